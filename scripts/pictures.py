@@ -63,4 +63,6 @@ def label_ends(axes, ends, min_spacing=0.055):
     taken = -1.0
     for height, name, color in heights:
         taken = max(height, taken + min_spacing)
-        axes.text(1.012, taken, name, transform=axes.transAxes, color=color, fontsize=10.5, fontweight="bold", va="center")
+        axes.text(
+            1.012, taken, name, transform=axes.transAxes, color=color, fontsize=10.5, fontweight="bold", va="center"
+        )

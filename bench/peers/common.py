@@ -25,7 +25,9 @@ def run(*command, text=None):
     """Returns the output of a command that must succeed. `text` is its input."""
     done = subprocess.run(list(map(str, command)), input=text, capture_output=True, text=True, timeout=300)
     if done.returncode != 0:
-        raise RuntimeError(f"{pathlib.Path(command[0]).name} exited with status {done.returncode}: {done.stderr[-500:]}")
+        raise RuntimeError(
+            f"{pathlib.Path(command[0]).name} exited with status {done.returncode}: {done.stderr[-500:]}"
+        )
     return done.stdout
 
 
@@ -38,8 +40,14 @@ def identity(number):
     """Returns a member's 30-byte name, and tags that encode to about 150 bytes and differ between members."""
     digest = hashlib.sha256(str(number).encode()).hexdigest()
     return f"web-{digest[:8]}-eu-central-1-{number:04}", {
-        "role": "web", "dc": "eu-central-1", "rack": f"r{number:03}", "instance": f"i-{digest[8:25]}", "uuid": digest[25:57],
-        "build": f"2.14.3-{digest[57:]}", "image": "debian-12-amd64"}
+        "role": "web",
+        "dc": "eu-central-1",
+        "rack": f"r{number:03}",
+        "instance": f"i-{digest[8:25]}",
+        "uuid": digest[25:57],
+        "build": f"2.14.3-{digest[57:]}",
+        "image": "debian-12-amd64",
+    }
 
 
 def identity_flags(number):
@@ -80,7 +88,10 @@ class Recorder:
                 traceback.print_exc()
             self.errors.append(f"{system} {prefix}{function.__name__}: {error}")
             return
-        print(f"  {system}: " + ", ".join(f"{prefix}{key} {text_of(value)}" for key, value in values.items()), file=sys.stderr)
+        print(
+            f"  {system}: " + ", ".join(f"{prefix}{key} {text_of(value)}" for key, value in values.items()),
+            file=sys.stderr,
+        )
         for key, value in values.items():
             self.values.setdefault(prefix + key, {}).setdefault(system, []).append(value)
 

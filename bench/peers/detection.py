@@ -52,24 +52,33 @@ def new_trial(system, fault_seconds):
         name, tags = identity(number)
         return {"name": name, "tags": tags, "key": key}
 
-    with (tempfile.TemporaryDirectory(prefix="detection-") as directory,
-          contextlib.closing(StoppableStage(None, directory, fault_seconds + LIMIT_SECONDS)) as stage):
+    with (
+        tempfile.TemporaryDirectory(prefix="detection-") as directory,
+        contextlib.closing(StoppableStage(None, directory, fault_seconds + LIMIT_SECONDS)) as stage,
+    ):
         yield scenarios.Trial(stage, kind, fault_seconds, LIMIT_SECONDS, settings=settings)
 
 
 def outcome(trial):
-    times = {label: f"> {trial.limits[label]}" if seconds is None else seconds for label, seconds in trial.seconds.items()}
+    times = {
+        label: f"> {trial.limits[label]}" if seconds is None else seconds for label, seconds in trial.seconds.items()
+    }
     return times | {"false": sum(trial.false_failures().values())}
 
 
 def usage(agents):
     """Returns the mean CPU time (ms), IP bytes sent and memory (MB) of the agents."""
+
     def of(process):
         sent_bytes, packets = map(int, (process / "net/dev").read_text().split("eth0:")[1].split()[8:10])
         kib = dict(re.findall(r"(\w+):\s+(\d+) kB", (process / "smaps_rollup").read_text()))
-        return {"cpu": sum(int(path.read_text().split()[0]) for path in process.glob("task/*/schedstat")) / 1e6,
-                "sent": sent_bytes - ETHERNET_HEADER_BYTES * packets,
-                "resident": int(kib["Rss"]) * 1024 / 1e6, "anonymous": int(kib["Anonymous"]) * 1024 / 1e6}
+        return {
+            "cpu": sum(int(path.read_text().split()[0]) for path in process.glob("task/*/schedstat")) / 1e6,
+            "sent": sent_bytes - ETHERNET_HEADER_BYTES * packets,
+            "resident": int(kib["Rss"]) * 1024 / 1e6,
+            "anonymous": int(kib["Anonymous"]) * 1024 / 1e6,
+        }
+
     each = [of(pathlib.Path(f"/proc/{agent.process.pid}")) for agent in agents]
     return {key: sum(one[key] for one in each) / len(each) for key in each[0]}
 
@@ -102,10 +111,18 @@ def run_scenario(system, name, fault_seconds):
 def measure_healthy(recorder, rounds, scale):
     # Clusters start a second apart, so that all others are idle while a detection of a few milliseconds is timed.
     systems = [system for system in ("starling", "default", "serf") for _ in range(rounds)]
-    recorder.side_by_side([(system, "", idle_then_fail, system, delay, 30 * scale) for delay, system in enumerate(systems)],
-                          len(systems))
+    recorder.side_by_side(
+        [(system, "", idle_then_fail, system, delay, 30 * scale) for delay, system in enumerate(systems)], len(systems)
+    )
 
 
 def measure_degraded(recorder, rounds, scale):
-    recorder.side_by_side([(system, f"{name}/", run_scenario, system, name, 20 * scale)
-                           for name in SCENARIOS for _ in range(rounds) for system in ("serf", "starling")], 12)
+    recorder.side_by_side(
+        [
+            (system, f"{name}/", run_scenario, system, name, 20 * scale)
+            for name in SCENARIOS
+            for _ in range(rounds)
+            for system in ("serf", "starling")
+        ],
+        12,
+    )

@@ -37,10 +37,15 @@ class Cluster:
         try:
             for host in self.hosts:
                 with open(self.directory / f"{host}.log", "wb") as log:
-                    self.processes.append(subprocess.Popen(self.command(host), stdin=subprocess.DEVNULL, stdout=log, stderr=log))
+                    self.processes.append(
+                        subprocess.Popen(self.command(host), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+                    )
                 self.wait(f"start at {host}", lambda: accepts_connections(host, self.port))
             if self.system != "nats":  # the client's probes wait for the routes of NATS
-                self.wait("join", lambda: all(self.log(host).count("EventMemberJoin") >= len(self.hosts) for host in self.hosts))
+                self.wait(
+                    "join",
+                    lambda: all(self.log(host).count("EventMemberJoin") >= len(self.hosts) for host in self.hosts),
+                )
         except BaseException:
             self.__exit__()
             raise
@@ -54,14 +59,34 @@ class Cluster:
 
     def command(self, host):
         config = self.directory / f"{host}.json"
-        earlier = self.hosts[:self.hosts.index(host)]
+        earlier = self.hosts[: self.hosts.index(host)]
         if self.system == "nats":
-            config.write_text(json.dumps({"listen": f"{host}:4222", "cluster": {
-                "name": "events", "listen": f"{host}:6222", "routes": [f"nats://{peer}:6222" for peer in earlier]}}, indent=1))
+            config.write_text(
+                json.dumps(
+                    {
+                        "listen": f"{host}:4222",
+                        "cluster": {
+                            "name": "events",
+                            "listen": f"{host}:6222",
+                            "routes": [f"nats://{peer}:6222" for peer in earlier],
+                        },
+                    },
+                    indent=1,
+                )
+            )
             return [program("nats-server"), "-c", config]
         config.write_text(json.dumps({"user_event_size_limit": 1200} if self.system == "serf" else {}))
-        return [program(self.system), "agent", *identity_flags(len(earlier)), f"-bind={host}:7946", f"-rpc-addr={host}:7373",
-                f"-encrypt={self.key}", f"-config-file={config}", *(f"-join={peer}" for peer in earlier), *self.flags]
+        return [
+            program(self.system),
+            "agent",
+            *identity_flags(len(earlier)),
+            f"-bind={host}:7946",
+            f"-rpc-addr={host}:7373",
+            f"-encrypt={self.key}",
+            f"-config-file={config}",
+            *(f"-join={peer}" for peer in earlier),
+            *self.flags,
+        ]
 
     def log(self, host):
         return (self.directory / f"{host}.log").read_text(errors="replace")
@@ -70,14 +95,25 @@ class Cluster:
         deadline = time.monotonic() + 60
         while not holds():
             if time.monotonic() > deadline or any(process.poll() is not None for process in self.processes):
-                raise RuntimeError(f"{self.system} did not {what}:\n{self.log(self.hosts[len(self.processes) - 1])[-1000:]}")
+                raise RuntimeError(
+                    f"{self.system} did not {what}:\n{self.log(self.hosts[len(self.processes) - 1])[-1000:]}"
+                )
             time.sleep(0.02)
 
     def load(self, size, rate, seconds, publishers=1):
         """Returns the client's result, with "intact" added. A rate of 0 saturates the cluster."""
         addresses = [f"{host}:{self.port}" for host in self.hosts]
-        result = json.loads(run(BUILD / "bench/event_load", "nats" if self.system == "nats" else "serf", size, rate, seconds,
-                                ",".join(addresses[:publishers]), ",".join(addresses)))
+        result = json.loads(
+            run(
+                BUILD / "bench/event_load",
+                "nats" if self.system == "nats" else "serf",
+                size,
+                rate,
+                seconds,
+                ",".join(addresses[:publishers]),
+                ",".join(addresses),
+            )
+        )
         defects = result["lost"] + result["duplicates"] + result["corrupt"]
         self.defects += defects
         if defects and self.system == "starling":
@@ -87,9 +123,14 @@ class Cluster:
 
     def shard_nanoseconds(self):
         """Returns the CPU time of each shard thread, as one list per agent."""
-        return [[int((task / "schedstat").read_text().split()[0])
-                 for task in sorted(pathlib.Path(f"/proc/{process.pid}/task").iterdir())
-                 if (task / "comm").read_text().startswith("shard")] for process in self.processes]
+        return [
+            [
+                int((task / "schedstat").read_text().split()[0])
+                for task in sorted(pathlib.Path(f"/proc/{process.pid}/task").iterdir())
+                if (task / "comm").read_text().startswith("shard")
+            ]
+            for process in self.processes
+        ]
 
 
 def highest_rate(cluster, size, seconds):
@@ -110,8 +151,11 @@ def highest_rate(cluster, size, seconds):
 
 def steady_load(cluster, seconds):
     result = cluster.load(64, 1000, seconds)
-    return {"p50": result["p50_ms"], "p99": result["p99_ms"],
-            "delivered": 100 * (1 - result["lost"] / (len(cluster.hosts) * result["accepted"]))}
+    return {
+        "p50": result["p50_ms"],
+        "p99": result["p99_ms"],
+        "delivered": 100 * (1 - result["lost"] / (len(cluster.hosts) * result["accepted"])),
+    }
 
 
 def time_for_large_event(cluster, seconds):
@@ -136,7 +180,7 @@ def measure_serf(row, members, seconds):
         # Gossip loses an occasional event at any rate, so only a backlog ends the search.
         best = 0
         for step in range(7):
-            result = cluster.load(SIZES[row], round((20 if row == "rate" else 2) * 1.6 ** step), 4 * seconds)
+            result = cluster.load(SIZES[row], round((20 if row == "rate" else 2) * 1.6**step), 4 * seconds)
             if result["p99_ms"] > 1500:
                 break
             if result["intact"]:
@@ -151,13 +195,22 @@ def measure_packet_loss(members, seconds):
         undo.callback(run, "ip", "link", "set", "lo", "gso_max_segs", segments_max)
         cluster = undo.enter_context(Cluster("starling", members))
         without_loss = highest_rate(cluster, 64, seconds)
-        run("nft", "-f", "-", text="""table ip loss { chain input {
+        run(
+            "nft",
+            "-f",
+            "-",
+            text="""table ip loss { chain input {
             type filter hook input priority 0;
             meta l4proto udp ip length > 1500 counter;
-            meta l4proto udp numgen random mod 10 0 counter drop; }; }""")
+            meta l4proto udp numgen random mod 10 0 counter drop; }; }""",
+        )
         undo.callback(run, "nft", "delete", "table", "ip", "loss")
         rate = highest_rate(cluster, 64, seconds)
-        rules = [entry["rule"] for entry in json.loads(run("nft", "-j", "list", "table", "ip", "loss"))["nftables"] if "rule" in entry]
+        rules = [
+            entry["rule"]
+            for entry in json.loads(run("nft", "-j", "list", "table", "ip", "loss"))["nftables"]
+            if "rule" in entry
+        ]
     batches, dropped = (part["counter"]["packets"] for rule in rules for part in rule["expr"] if "counter" in part)
     if batches or not dropped:
         raise RuntimeError(f"the loss did not apply to single packets: unsplit_batches={batches} dropped={dropped}")
@@ -178,7 +231,9 @@ def measure_shards(members, seconds):
         with Cluster("starling", members, f"-shards={shards}") as cluster:
             before = cluster.shard_nanoseconds()
             events = cluster.load(64, 0, seconds, publishers=members)["accepted"]
-            busiest = [max(end - start for start, end in zip(*agent)) for agent in zip(before, cluster.shard_nanoseconds())]
+            busiest = [
+                max(end - start for start, end in zip(*agent)) for agent in zip(before, cluster.shard_nanoseconds())
+            ]
         cost[shards] = statistics.mean(busiest) / events
         defects += cluster.defects
     return {"shards": cost[1] / cost[2], "defects": defects}
@@ -186,8 +241,15 @@ def measure_shards(members, seconds):
 
 def measure(recorder, rounds, seconds):
     # Timers limit Serf, not the CPU, so its clusters run concurrently.
-    recorder.side_by_side([("serf", f"{members}/", measure_serf, row, members, seconds)
-                           for row in (*SIZES, "delivered", "latency") for members in MEMBERS for _ in range(rounds)], 24)
+    recorder.side_by_side(
+        [
+            ("serf", f"{members}/", measure_serf, row, members, seconds)
+            for row in (*SIZES, "delivered", "latency")
+            for members in MEMBERS
+            for _ in range(rounds)
+        ],
+        24,
+    )
     for _, members in itertools.product(range(rounds), MEMBERS):
         for system in ("starling", "nats"):
             recorder.take(system, f"{members}/", measure_loads, system, members, seconds)

@@ -5,8 +5,10 @@ import os
 from common import BUILD, ROOT, run
 
 # Both programs use these names.
-BESIDE_MEMBERLIST = ("^((ping|alive)_(en|de)code|shard_poll_32_pings.*|alives_[a-z]+_100000|push_pull_100000_.*"
-                     "|lzw_.*_1400|aes128_gcm_.*_1400)($|/[0-9im])")
+BESIDE_MEMBERLIST = (
+    "^((ping|alive)_(en|de)code|shard_poll_32_pings.*|alives_[a-z]+_100000|push_pull_100000_.*"
+    "|lzw_.*_1400|aes128_gcm_.*_1400)($|/[0-9im])"
+)
 NANOSECONDS = {"ns": 1, "us": 1e3, "ms": 1e6}
 
 
@@ -16,8 +18,12 @@ def pinned(*command):
 
 def benchmarks(pattern, seconds):
     """Returns Google Benchmark's records by name, without the arguments that it appends to a name."""
-    report = pinned(BUILD / "bench/starling_bench", f"--benchmark_filter={pattern}", f"--benchmark_min_time={seconds}",
-                    "--benchmark_format=json")
+    report = pinned(
+        BUILD / "bench/starling_bench",
+        f"--benchmark_filter={pattern}",
+        f"--benchmark_min_time={seconds}",
+        "--benchmark_format=json",
+    )
     return {row["name"].split("/")[0]: row for row in report["benchmarks"]}
 
 
@@ -37,7 +43,7 @@ def kernels(vector, seconds):
 
 
 def sync_bytes(pattern):
-    row, = benchmarks(pattern, 1).values()
+    (row,) = benchmarks(pattern, 1).values()
     if not row.get("converged", True):
         raise RuntimeError("the tables did not converge")
     return {"sync": row["bytes"]}

@@ -54,7 +54,9 @@ class Cluster(contextlib.ExitStack):
         deadline = time.monotonic() + 30
         while not holds():
             if time.monotonic() > deadline:
-                logs = "\n".join(path.read_text(errors="replace")[-600:] for path in sorted(self.directory.glob("*.log")))
+                logs = "\n".join(
+                    path.read_text(errors="replace")[-600:] for path in sorted(self.directory.glob("*.log"))
+                )
                 raise RuntimeError(f"timed out waiting for {what}: system={self.system}\n{logs}")
             time.sleep(0.02)
 
@@ -64,29 +66,67 @@ class Cluster(contextlib.ExitStack):
         for member in MEMBERS:
             holder = self.spawn(f"namespace{member}", "unshare", "--net", "sleep", "infinity")
             self.namespaces.append(holder)
-            self.wait("a namespace", lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != os.readlink("/proc/self/ns/net"))
-            run("ip", "link", "add", f"m{member}", "up", "master", "members", "type", "veth", "peer", "eth0", "netns", holder.pid)
+            self.wait(
+                "a namespace", lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != os.readlink("/proc/self/ns/net")
+            )
+            run(
+                "ip",
+                "link",
+                "add",
+                f"m{member}",
+                "up",
+                "master",
+                "members",
+                "type",
+                "veth",
+                "peer",
+                "eth0",
+                "netns",
+                holder.pid,
+            )
             self.callback(run, "ip", "link", "delete", f"m{member}")
-            run(*self.inside(member), "ip", "-batch", "-",
-                text=f"link set lo up\nlink set eth0 up\naddress add {HOSTS[member]}/24 dev eth0\n")
+            run(
+                *self.inside(member),
+                "ip",
+                "-batch",
+                "-",
+                text=f"link set lo up\nlink set eth0 up\naddress add {HOSTS[member]}/24 dev eth0\n",
+            )
 
     def start_etcd(self):
         peers = ",".join(f"n{member}=http://{HOSTS[member]}:2380" for member in MEMBERS)
         for member, host in enumerate(HOSTS):
-            self.etcds.append(self.spawn(
-                f"etcd{member}", *self.inside(member), program("etcd"), f"--name=n{member}", f"--initial-cluster={peers}",
-                f"--data-dir={self.directory}/etcd{member}", f"--listen-peer-urls=http://{host}:2380",
-                f"--initial-advertise-peer-urls=http://{host}:2380", f"--listen-client-urls=http://{host}:2379",
-                f"--advertise-client-urls=http://{host}:2379"))
-        self.wait("etcd", lambda: all(accepts_connections(host, 2379) for host in HOSTS) and self.etcdctl("put", "ready", "1"))
+            self.etcds.append(
+                self.spawn(
+                    f"etcd{member}",
+                    *self.inside(member),
+                    program("etcd"),
+                    f"--name=n{member}",
+                    f"--initial-cluster={peers}",
+                    f"--data-dir={self.directory}/etcd{member}",
+                    f"--listen-peer-urls=http://{host}:2380",
+                    f"--initial-advertise-peer-urls=http://{host}:2380",
+                    f"--listen-client-urls=http://{host}:2379",
+                    f"--advertise-client-urls=http://{host}:2379",
+                )
+            )
+        self.wait(
+            "etcd", lambda: all(accepts_connections(host, 2379) for host in HOSTS) and self.etcdctl("put", "ready", "1")
+        )
 
     def etcdctl(self, *arguments):
-        return subprocess.run(["etcdctl", "--endpoints=" + ",".join(f"{host}:2379" for host in HOSTS), *arguments],
-                              env=os.environ | {"ETCDCTL_API": "3"}, capture_output=True, text=True).stdout
+        return subprocess.run(
+            ["etcdctl", "--endpoints=" + ",".join(f"{host}:2379" for host in HOSTS), *arguments],
+            env=os.environ | {"ETCDCTL_API": "3"},
+            capture_output=True,
+            text=True,
+        ).stdout
 
     def make_etcd_leader(self, member):
         status = json.loads(self.etcdctl("endpoint", "status", "-w", "json"))[member]["Status"]
-        if status["leader"] != status["header"]["member_id"] and not self.etcdctl("move-leader", f"{status['header']['member_id']:x}"):
+        if status["leader"] != status["header"]["member_id"] and not self.etcdctl(
+            "move-leader", f"{status['header']['member_id']:x}"
+        ):
             raise RuntimeError("failed to move the leadership of etcd")
 
     def start_agents(self):
@@ -97,14 +137,27 @@ class Cluster(contextlib.ExitStack):
                 flags = ["-sequencer=all", f"-journal=etcd:{servers}"]
             else:
                 flags = ["-sequencer=all", f"-journal={self.directory}/journal"] if member == 0 else []
-            self.agents.append(self.spawn(
-                f"agent{member}", *self.inside(member), program("starling"), "agent", *identity_flags(member), f"-bind={host}:7946",
-                f"-rpc-addr={host}:7373", f"-encrypt={key}", *flags, *(f"-join={peer}" for peer in HOSTS[:member])))
+            self.agents.append(
+                self.spawn(
+                    f"agent{member}",
+                    *self.inside(member),
+                    program("starling"),
+                    "agent",
+                    *identity_flags(member),
+                    f"-bind={host}:7946",
+                    f"-rpc-addr={host}:7373",
+                    f"-encrypt={key}",
+                    *flags,
+                    *(f"-join={peer}" for peer in HOSTS[:member]),
+                )
+            )
             self.wait("an agent", lambda: accepts_connections(host, 7373))
         self.wait("a leader", lambda: all(self.leader(member) is not None for member in MEMBERS))
 
     def leader(self, asked=0):
-        groups = json.loads(run(program("starling"), "topics", f"-rpc-addr={HOSTS[asked]}:7373", "-format=json"))["groups"]
+        groups = json.loads(run(program("starling"), "topics", f"-rpc-addr={HOSTS[asked]}:7373", "-format=json"))[
+            "groups"
+        ]
         return int(groups[0]["leader"].split("-")[-1]) if groups and groups[0]["leader"] else None
 
     def addresses(self, members):
@@ -113,8 +166,16 @@ class Cluster(contextlib.ExitStack):
     def load(self, seconds, rate=0, window=1, members=MEMBERS, publishers=None, fault=None):
         """Returns the client's result. A rate of 0 keeps the windows full. `fault` is called a second after the start."""
         spread = [members[number % len(members)] for number in range(publishers or len(members))]
-        command = [BUILD / "bench/order_load", "etcd" if self.system == "etcd" else "starling", EVENT_BYTES, rate, window, seconds,
-                   self.addresses(spread), self.addresses(members)]
+        command = [
+            BUILD / "bench/order_load",
+            "etcd" if self.system == "etcd" else "starling",
+            EVENT_BYTES,
+            rate,
+            window,
+            seconds,
+            self.addresses(spread),
+            self.addresses(members),
+        ]
         with subprocess.Popen(list(map(str, command)), stdout=subprocess.PIPE, text=True) as client:
             if client.stdout.readline() and fault:
                 time.sleep(1)
@@ -123,7 +184,9 @@ class Cluster(contextlib.ExitStack):
         if client.returncode != 0:
             raise RuntimeError(f"the load failed: system={self.system}")
         result = json.loads(output)
-        defects = sum(result[key] for key in ("lost", "duplicates", "misordered", "corrupt")) + (0 if fault else result["failed"])
+        defects = sum(result[key] for key in ("lost", "duplicates", "misordered", "corrupt")) + (
+            0 if fault else result["failed"]
+        )
         self.defects += defects
         if defects:
             print(f"  {self.system}: a load was not intact: rate={rate} window={window} {result}", file=sys.stderr)
@@ -133,12 +196,18 @@ class Cluster(contextlib.ExitStack):
 def measure_loads(system, seconds):
     with Cluster(system) as cluster:
         result = cluster.load(seconds, rate=200)
-        values = {"p50": result["p50_ms"], "p99": result["p99_ms"], "clients": cluster.load(seconds, publishers=64)["throughput"]}
+        values = {
+            "p50": result["p50_ms"],
+            "p99": result["p99_ms"],
+            "clients": cluster.load(seconds, publishers=64)["throughput"],
+        }
         if system != "etcd":
             values["pipelined"] = cluster.load(seconds, window=4096)["throughput"]
         if system == "file":
             everywhere = cluster.addresses(MEMBERS)
-            unordered = json.loads(run(BUILD / "bench/event_load", "serf", EVENT_BYTES, 0, seconds, everywhere, everywhere))
+            unordered = json.loads(
+                run(BUILD / "bench/event_load", "serf", EVENT_BYTES, 0, seconds, everywhere, everywhere)
+            )
             values["share"] = values["pipelined"] / unordered["throughput"]
     return values | {"defects": cluster.defects}
 
@@ -152,10 +221,12 @@ def measure_failover(system, row):
             if row == "isolate":
                 run("ip", "link", "set", f"m{leader}", "nomaster")
             else:
-                for process in [*cluster.agents[leader:leader + 1], cluster.etcds[leader]]:
+                for process in [*cluster.agents[leader : leader + 1], cluster.etcds[leader]]:
                     process.kill()
 
-        result = cluster.load(1 + FAULT_SECONDS, rate=200, members=[each for each in MEMBERS if each != leader], fault=fault)
+        result = cluster.load(
+            1 + FAULT_SECONDS, rate=200, members=[each for each in MEMBERS if each != leader], fault=fault
+        )
     return {row: result["stall_s"] if result["recovered"] else f"> {FAULT_SECONDS}", "defects": cluster.defects}
 
 

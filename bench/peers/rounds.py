@@ -37,10 +37,12 @@ class Agent:
         self.program = owner.options.build / "agent/starling"
         self.log = owner.logs / name
         addresses = [f"-{flag}=127.0.0.1:0" for flag in ("bind", "rpc-addr", "http-addr", "dns-addr")]
-        self.process = owner.spawn(name, self.program, "agent", f"-node={name}", "-zone=real", f"-encrypt={owner.key}",
-                                   *addresses, *flags)
+        self.process = owner.spawn(
+            name, self.program, "agent", f"-node={name}", "-zone=real", f"-encrypt={owner.key}", *addresses, *flags
+        )
         self.gossip, self.rpc, self.http, self.dns = (
-            self.logged_port(f"{label} addr: '") for label in ("Bind", "RPC", "HTTP", "DNS"))
+            self.logged_port(f"{label} addr: '") for label in ("Bind", "RPC", "HTTP", "DNS")
+        )
 
     def logged_port(self, prefix):
         return int(wait(prefix, lambda: re.search(prefix + r"127\.0\.0\.1:(\d+)", self.log.read_text()))[1])
@@ -87,7 +89,9 @@ class Round(contextlib.ExitStack):
 
     def spawn(self, name, *command):
         with open(self.logs / name, "wb") as log:
-            process = subprocess.Popen(list(map(str, command)), bufsize=0, stdin=subprocess.PIPE, stdout=log, stderr=log)
+            process = subprocess.Popen(
+                list(map(str, command)), bufsize=0, stdin=subprocess.PIPE, stdout=log, stderr=log
+            )
         self.enter_context(process)
         self.callback(process.kill)
         return process

@@ -58,7 +58,9 @@ class Space:
         must("ip", "netns", "exec", self.name, *command)
 
     def start(self, undo, *command, **options):
-        process = subprocess.Popen(["ip", "netns", "exec", self.name, *command], stdin=subprocess.DEVNULL, text=True, **options)
+        process = subprocess.Popen(
+            ["ip", "netns", "exec", self.name, *command], stdin=subprocess.DEVNULL, text=True, **options
+        )
         undo.callback(process.wait)
         undo.callback(process.kill)
         return process
@@ -127,7 +129,9 @@ class Traffic:
         for name, space in lan.back_ends.items():
             service = undo.enter_context(space.udp(f"{NET}.{BACK_ENDS[name]}", 5300))
             answers = undo.enter_context(space.udp(*SERVICE))
-            self.selector.register(service, selectors.EVENT_READ, lambda sock, name=name, out=answers: self.serve(sock, name, out))
+            self.selector.register(
+                service, selectors.EVENT_READ, lambda sock, name=name, out=answers: self.serve(sock, name, out)
+            )
 
     def serve(self, sock, name, out):
         request, client = sock.recvfrom(100)
@@ -180,7 +184,11 @@ class Traffic:
         self.settle()
         missing = set(self.sent).difference(*self.came.values())
         expect(not missing, f"{len(missing)} of {len(self.sent)} requests reached no back end")
-        unanswered = set(self.sent) - self.answered - {request for name in set(BACK_ENDS) - self.alive for request in self.came[name]}
+        unanswered = (
+            set(self.sent)
+            - self.answered
+            - {request for name in set(BACK_ENDS) - self.alive for request in self.came[name]}
+        )
         expect(not unanswered, f"{len(unanswered)} requests got no response")
 
 
@@ -194,14 +202,19 @@ def without(traffic, name, act):
     traffic.alive.remove(name)
     start = time.monotonic()
     last = lambda: max(traffic.came[name].values(), default=start)
-    expect(traffic.run(DETECT_SECONDS + SLOW_SECONDS + 1, lambda: time.monotonic() > max(last(), start + 0.2) + 1),
-           f"{name} still gets requests")
+    expect(
+        traffic.run(DETECT_SECONDS + SLOW_SECONDS + 1, lambda: time.monotonic() > max(last(), start + 0.2) + 1),
+        f"{name} still gets requests",
+    )
     traffic.run(0.2)  # so that every flow is seen afterwards
     traffic.expect_none_lost()
     after = traffic.homes(since=last())
     for flow, homes in before.items():
         expect(len(homes) == 1, f"flow {flow} went to {homes} while membership was stable")
-        expect(after.get(flow) == homes or homes == {name}, f"flow {flow} went from {homes} to {after.get(flow)} when {name} failed")
+        expect(
+            after.get(flow) == homes or homes == {name},
+            f"flow {flow} went from {homes} to {after.get(flow)} when {name} failed",
+        )
     took = last() - start
     traffic.begin()
     return took
@@ -219,13 +232,37 @@ def attempt():
         agents = {}
         for name, space in lan.back_ends.items():
             agents[name] = space.start(
-                undo, STARLING, "agent", f"-node={name}", f"-bind={NET}.{BACK_ENDS[name]}", f"-retry-join={NET}.11",
-                "-retry-interval=1s", "-tag", "backend=5300", "-tag", f"detect={DETECT_SECONDS:g}s", stdout=subprocess.DEVNULL)
+                undo,
+                STARLING,
+                "agent",
+                f"-node={name}",
+                f"-bind={NET}.{BACK_ENDS[name]}",
+                f"-retry-join={NET}.11",
+                "-retry-interval=1s",
+                "-tag",
+                "backend=5300",
+                "-tag",
+                f"detect={DETECT_SECONDS:g}s",
+                stdout=subprocess.DEVNULL,
+            )
         cores = ",".join(map(str, os.sched_getaffinity(0)))
         balancer = lan.balancer.start(
-            undo, BALANCER, "--no-huge", "--no-shconf", "--no-pci", "--no-telemetry", "-m", "64", f"--lcores=0@({cores})",
-            "--vdev=net_af_packet0,iface=eth0,blocksz=4096,framesz=2048,framecnt=2048", "--",
-            f"{NET}.1", "{}:{}".format(*SERVICE), f"{NET}.11", stdout=subprocess.PIPE)
+            undo,
+            BALANCER,
+            "--no-huge",
+            "--no-shconf",
+            "--no-pci",
+            "--no-telemetry",
+            "-m",
+            "64",
+            f"--lcores=0@({cores})",
+            "--vdev=net_af_packet0,iface=eth0,blocksz=4096,framesz=2048,framecnt=2048",
+            "--",
+            f"{NET}.1",
+            "{}:{}".format(*SERVICE),
+            f"{NET}.11",
+            stdout=subprocess.PIPE,
+        )
         undo.callback(expect_no_crash, balancer)
         traffic = Traffic(undo, lan)
         formed = traffic.run(30, lambda: all(traffic.came.values()) or balancer.poll() is not None)

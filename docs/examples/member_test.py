@@ -22,14 +22,18 @@ def until(condition, what):
 
 
 def command(*words):
-    return subprocess.run([starling, words[0], rpc, *words[1:]], capture_output=True, text=True, timeout=30, check=False).stdout
+    return subprocess.run(
+        [starling, words[0], rpc, *words[1:]], capture_output=True, text=True, timeout=30, check=False
+    ).stdout
 
 
 agent = None
 example = subprocess.Popen([member, "lamp", f"{net}.2", agent_address], stdout=subprocess.PIPE, text=True)
 try:
     time.sleep(1.5)  # the first join fails, so the example must retry
-    agent = subprocess.Popen([starling, "agent", "-node=agent", f"-bind={agent_address}", rpc], stdout=subprocess.DEVNULL)
+    agent = subprocess.Popen(
+        [starling, "agent", "-node=agent", f"-bind={agent_address}", rpc], stdout=subprocess.DEVNULL
+    )
     until(lambda: "agent" in command("members"), "the agent responds")
     until(lambda: "lamp" in command("members", "-status=alive"), "the example is a member")
     command("event", "-coalesce=false", "stop")

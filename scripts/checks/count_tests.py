@@ -16,11 +16,14 @@ def count(test):
     if result == "SKIP":
         return 0, 0, 1
     good = result in ("OK", "EXPECTEDFAIL")
-    numbers = {word: int(match[1]) if (match := re.search(pattern, output, re.M)) else 0 for word, pattern in {
-        "passed": r"^\[  PASSED  \] (\d+) test",
-        "skipped": r"^\[  SKIPPED \] (\d+) test",
-        "failed": r"^\[  FAILED  \] (\d+) test",
-    }.items()}
+    numbers = {
+        word: int(match[1]) if (match := re.search(pattern, output, re.M)) else 0
+        for word, pattern in {
+            "passed": r"^\[  PASSED  \] (\d+) test",
+            "skipped": r"^\[  SKIPPED \] (\d+) test",
+            "failed": r"^\[  FAILED  \] (\d+) test",
+        }.items()
+    }
     if sum(numbers.values()) == 0:
         ran = re.search(r"^Ran (\d+) tests? in", output + (test.get("stderr", "") or ""), re.M)
         if good and ran:
@@ -37,7 +40,7 @@ def failed_cases(output, lines_max=30):
     for case in re.split(r"^(?=\[ RUN      \] )", output, flags=re.M)[1:]:
         end = re.search(r"^\[ +(OK|SKIPPED|FAILED) +\] .*", case, re.M)
         if end and end[1] == "FAILED":
-            lines += case[:end.end()].splitlines()[:lines_max]
+            lines += case[: end.end()].splitlines()[:lines_max]
     return lines
 
 
@@ -46,7 +49,9 @@ def skips(test):
     output = (test.get("stdout") or "") + (test.get("stderr") or "")
     if test["result"] == "SKIP":
         return [(test["name"], output)]
-    return [(name, reason) for reason, name in re.findall(r": Skipped\n(.*?)^\[  SKIPPED \] (\S+)", output, re.M | re.S)]
+    return [
+        (name, reason) for reason, name in re.findall(r": Skipped\n(.*?)^\[  SKIPPED \] (\S+)", output, re.M | re.S)
+    ]
 
 
 def main():

@@ -51,13 +51,22 @@ class Agent:
         self.process = None
 
     def start(self, join=None):
-        command = [self.program, "agent", f"-node={self.name}", f"-bind={self.address}:7946",
-                   f"-rpc-addr={self.rpc}", "-profile=lan", "-log-level=debug", f"-tag=kind={self.name.split('-')[0]}",
-                   *self.options]
+        command = [
+            self.program,
+            "agent",
+            f"-node={self.name}",
+            f"-bind={self.address}:7946",
+            f"-rpc-addr={self.rpc}",
+            "-profile=lan",
+            "-log-level=debug",
+            f"-tag=kind={self.name.split('-')[0]}",
+            *self.options,
+        ]
         if join:
             command.append(f"-join={join}:7946")
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                                        stdin=subprocess.DEVNULL)
+        self.process = subprocess.Popen(
+            command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, stdin=subprocess.DEVNULL
+        )
         threading.Thread(target=self.follow, daemon=True).start()
 
     def follow(self):
@@ -74,8 +83,9 @@ class Agent:
         return self.process is not None and self.process.poll() is None
 
     def members(self):
-        done = subprocess.run([STARLING, "members", f"-rpc-addr={self.rpc}", "-format=json"], capture_output=True,
-                              text=True, timeout=10)
+        done = subprocess.run(
+            [STARLING, "members", f"-rpc-addr={self.rpc}", "-format=json"], capture_output=True, text=True, timeout=10
+        )
         if done.returncode != 0:
             return {}
         return {member["name"]: member for member in json.loads(done.stdout)["members"] or []}
@@ -108,7 +118,9 @@ def watch(agents, key, since, verb, seconds):
             delays.append(agent.seen[key] - since)
             print(f"   {named(agent)} {verb} after {delays[-1]:6.3f} s", flush=True)
         if time.monotonic() > deadline:
-            raise SystemExit(f"demo: timed out after {seconds} s waiting for {', '.join(a.name for a in waiting)} to log: {' '.join(key)}")
+            raise SystemExit(
+                f"demo: timed out after {seconds} s waiting for {', '.join(a.name for a in waiting)} to log: {' '.join(key)}"
+            )
         time.sleep(0.01)
     return delays
 
@@ -116,8 +128,13 @@ def watch(agents, key, since, verb, seconds):
 def run_cli(agent, *words):
     """Prints a command, runs it against an agent, and prints its output."""
     print(paint("2", f"   $ starling {' '.join(words)}"), flush=True)
-    done = subprocess.run([STARLING, words[0], f"-rpc-addr={agent.rpc}", *words[1:]], text=True, timeout=20,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    done = subprocess.run(
+        [STARLING, words[0], f"-rpc-addr={agent.rpc}", *words[1:]],
+        text=True,
+        timeout=20,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+    )
     for line in done.stdout.splitlines():
         for status, color in (("alive", "32"), ("failed", "31"), ("left", "33")):
             line = re.sub(rf"(?<=\s){status}(?=\s)", paint(color, status), line)
@@ -132,13 +149,23 @@ def show_order(publishers, readers):
     for number, agent in enumerate((*publishers, publishers[0]), 1):
         words = ["-order", "total", "charge", f"{number}0"]
         print(f"   {named(agent)}", paint("2", f"$ starling event {' '.join(words)}"), flush=True)
-        commands.append(subprocess.Popen([STARLING, "event", f"-rpc-addr={agent.rpc}", *words], stdout=subprocess.DEVNULL))
+        commands.append(
+            subprocess.Popen([STARLING, "event", f"-rpc-addr={agent.rpc}", *words], stdout=subprocess.DEVNULL)
+        )
     if any([command.wait(timeout=20) for command in commands]):
         raise SystemExit("demo: the sequencer did not acknowledge the events")
     for agent in readers:
-        delivered = subprocess.run([STARLING, "follow", f"-rpc-addr={agent.rpc}", "-after=oldest", "-count=3", "-format=json"],
-                              capture_output=True, text=True, timeout=20).stdout
-        print(f"   {named(agent)} delivered", ", ".join(json.loads(line)["payload"] for line in delivered.splitlines()), flush=True)
+        delivered = subprocess.run(
+            [STARLING, "follow", f"-rpc-addr={agent.rpc}", "-after=oldest", "-count=3", "-format=json"],
+            capture_output=True,
+            text=True,
+            timeout=20,
+        ).stdout
+        print(
+            f"   {named(agent)} delivered",
+            ", ".join(json.loads(line)["payload"] for line in delivered.splitlines()),
+            flush=True,
+        )
 
 
 def kill(victim, survivors):
@@ -160,8 +187,14 @@ def run_demo(agents):
     began = time.monotonic()
     all_names = {agent.name for agent in agents}
     # If gossip of a join misses a member, only a push/pull repairs that, and it runs every 30 s.
-    wait_for(lambda: all(set(name for name, member in agent.members().items() if member["status"] == "alive") == all_names
-                         for agent in agents), 90, "the cluster to converge")
+    wait_for(
+        lambda: all(
+            set(name for name, member in agent.members().items() if member["status"] == "alive") == all_names
+            for agent in agents
+        ),
+        90,
+        "the cluster to converge",
+    )
     converged = time.monotonic() - began
     print(f"   All {len(agents)} agents see each other {converged:.1f} s after the last one started.")
 
@@ -172,8 +205,11 @@ def run_demo(agents):
 
     # The sequencer announces itself with a tag. Wait for that update first, so that it is not mistaken for the one
     # timed below.
-    wait_for(lambda: all("sequencer" in (agent.members().get(first.name) or {}).get("tags", {}) for agent in agents), 60,
-             "the sequencer's tag to reach all agents")
+    wait_for(
+        lambda: all("sequencer" in (agent.members().get(first.name) or {}).get("tags", {}) for agent in agents),
+        60,
+        "the sequencer's tag to reach all agents",
+    )
     time.sleep(0.2)
     for agent in agents:
         agent.seen.pop(("updated", first.name), None)
@@ -205,8 +241,11 @@ def run_demo(agents):
     remaining = [agent for agent in survivors if agent is not leaver]
     headline(f"Stop {leaver.name} gracefully: it is listed as left, not failed")
     leaver.process.send_signal(signal.SIGINT)
-    wait_for(lambda: all((agent.members().get(leaver.name) or {}).get("status") == "left" for agent in remaining), 20,
-             "all agents to see the leave")
+    wait_for(
+        lambda: all((agent.members().get(leaver.name) or {}).get("status") == "left" for agent in remaining),
+        20,
+        "all agents to see the leave",
+    )
     run_cli(first, "members")
 
     headline("Summary")
@@ -222,7 +261,9 @@ def run_demo(agents):
     print("   scripts/demo --keep       keep this cluster running and explore its web page")
     print("   scripts/demo --million    simulate parts of a fleet of a million machines")
     print(f"   {program} agent -node me -bind 127.0.0.1 -http-addr 127.0.0.1:7380")
-    print("                             start your own agent, with its web page at http://127.0.0.1:7380/\n", flush=True)
+    print(
+        "                             start your own agent, with its web page at http://127.0.0.1:7380/\n", flush=True
+    )
 
 
 def keep(agents, page):

@@ -34,7 +34,9 @@ def sources_of(target):
 def read_programs(build):
     """Returns (ninja target, command, sources under tests/) for each test that has such sources."""
     targets = {target["id"]: target for target in json.loads((build / "meson-info/intro-targets.json").read_text())}
-    by_file = {os.path.normpath(target["filename"][0]): target for target in targets.values() if target["type"] == "executable"}
+    by_file = {
+        os.path.normpath(target["filename"][0]): target for target in targets.values() if target["type"] == "executable"
+    }
     programs = []
     for test in json.loads((build / "meson-info/intro-tests.json").read_text()):
         target = by_file.get(os.path.normpath(test["cmd"][0]))
@@ -50,14 +52,21 @@ def read_programs(build):
 
 def inside(source, directory):
     """Whether a test source belongs to a directory or module, such as core/swim, agent or core/swim/rules."""
-    return source.startswith(f"tests/{directory}/") or source in (f"tests/{directory}_test.cc", f"tests/{directory}_fuzz.cc")
+    return source.startswith(f"tests/{directory}/") or source in (
+        f"tests/{directory}_test.cc",
+        f"tests/{directory}_fuzz.cc",
+    )
 
 
 def chosen_tests(command, directory, build):
     """Yields the names of the tests in this directory that a GoogleTest command runs."""
     with tempfile.NamedTemporaryFile(suffix=".json") as listed:
-        subprocess.run([*command, "--gtest_list_tests", f"--gtest_output=json:{listed.name}"],
-                       check=True, stdout=subprocess.DEVNULL, cwd=build)
+        subprocess.run(
+            [*command, "--gtest_list_tests", f"--gtest_output=json:{listed.name}"],
+            check=True,
+            stdout=subprocess.DEVNULL,
+            cwd=build,
+        )
         suites = json.load(listed)["testsuites"]
     for suite in suites:
         for test in suite["testsuite"]:
@@ -72,15 +81,22 @@ def main():
     directory = re.sub(r"(_test|_fuzz)?\.(cc|h)$", "", directory)
     pattern = sys.argv[3] if len(sys.argv) > 3 else "*"
     programs = read_programs(build)
-    selected = [(target, command) for target, command, sources in programs if any(inside(name, directory) for name in sources)]
+    selected = [
+        (target, command) for target, command, sources in programs if any(inside(name, directory) for name in sources)
+    ]
     if not selected:
-        there = sorted({os.path.dirname(name)[len("tests/"):] for _, _, sources in programs for name in sources})
+        there = sorted({os.path.dirname(name)[len("tests/") :] for _, _, sources in programs for name in sources})
         print(f"test: no tests in '{directory}'. Choose from: {' '.join(there)} lint interop", file=sys.stderr)
         return 2
 
     # Show the build output only if the build fails.
-    built = subprocess.run([ROOT / "scripts/build", *dict.fromkeys(target for target, _ in selected)], text=True,
-                           env=os.environ | {"BUILD_DIR": str(build)}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    built = subprocess.run(
+        [ROOT / "scripts/build", *dict.fromkeys(target for target, _ in selected)],
+        text=True,
+        env=os.environ | {"BUILD_DIR": str(build)},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+    )
     if built.returncode != 0:
         print("\n".join(line for line in built.stdout.splitlines() if not line.startswith("[")))
         return 1

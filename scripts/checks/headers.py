@@ -19,15 +19,25 @@ import subprocess
 import sys
 
 DIRECTORIES = ["wire", "core", "node", "io", "lib/c", "sim", "agent", "tests", "bench"]
-FLAGS = ["-std=c++23", "-Wall", "-Wextra", "-Wpedantic", "-Wconversion", "-Wshadow",
-         "-Wno-missing-field-initializers", "-Werror", "-fsyntax-only",
-         # Macros that the build defines for some targets.
-         '-DSTARLING_VERSION="0"', '-DSTARLING_SOURCE_DIR="/"']
+FLAGS = [
+    "-std=c++23",
+    "-Wall",
+    "-Wextra",
+    "-Wpedantic",
+    "-Wconversion",
+    "-Wshadow",
+    "-Wno-missing-field-initializers",
+    "-Werror",
+    "-fsyntax-only",
+    # Macros that the build defines for some targets.
+    '-DSTARLING_VERSION="0"',
+    '-DSTARLING_SOURCE_DIR="/"',
+]
 
 
 def verified_by_build(root, header):
     """Whether the header's own source or test includes it first."""
-    stem = header[:-len(".h")]
+    stem = header[: -len(".h")]
     for source in (root / f"{stem}.cc", root / "tests" / f"{stem}_test.cc"):
         if source.is_file():
             first = re.search(r"^\s*#\s*include\s+(\S+)", source.read_text(errors="replace"), re.M)
@@ -57,7 +67,9 @@ def main():
         print("Google Benchmark is not installed")
         return 77
 
-    headers = sorted(path.relative_to(root).as_posix() for directory in DIRECTORIES for path in (root / directory).rglob("*.h"))
+    headers = sorted(
+        path.relative_to(root).as_posix() for directory in DIRECTORIES for path in (root / directory).rglob("*.h")
+    )
     if options.benchmarks:
         options.all = True
         options.skip.append("bench/dpdk_")  # needs DPDK's compiler flags
@@ -70,7 +82,9 @@ def main():
     def check(name):
         # A header is included twice, to test its include guard.
         source = [name] if options.benchmarks else ["-include", name, "-include", name, "-xc++", os.devnull]
-        return subprocess.run([*compiler, *FLAGS, "-I.", "-Ilib/include", "-c", *source], capture_output=True, text=True, cwd=root)
+        return subprocess.run(
+            [*compiler, *FLAGS, "-I.", "-Ilib/include", "-c", *source], capture_output=True, text=True, cwd=root
+        )
 
     failed = 0
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:

@@ -18,13 +18,16 @@ def read(path):
 
 def table_rows():
     source = re.sub(r'"\s+"', "", read("agent/status/limit_table.cc"))
-    return [{key: text or word for key, text, word in re.findall(r'\.(\w+) =\s+(?:"([^"]*)"|(?:&\w+::)?(\w+))', row)}
-            for row in re.findall(r"\{\.name.*?\}", source, re.S)]
+    return [
+        {key: text or word for key, text, word in re.findall(r'\.(\w+) =\s+(?:"([^"]*)"|(?:&\w+::)?(\w+))', row)}
+        for row in re.findall(r"\{\.name.*?\}", source, re.S)
+    ]
 
 
 def markdown(row):
     def code(key):
         return ", ".join(f"`{name}`" for name in row.get(key, "").split(",") if name)
+
     policy = row["policy"] + ("; **not ready**" if "unready" in row else "")
     return f"| {code('name')} | {row['bound']} | {policy} | {code('option')} | {code('counter')} |\n"
 
@@ -40,8 +43,12 @@ def problems(rows, page):
         yield f"{name} is not listed; add a row to the limit table, or describe it in docs/reference/limits.md"
     for name in {name for row in rows if "option" in row for name in row["option"].split(",")} - keys:
         yield f"the limit table names the unknown option {name}"
-    reported = {name for layer in ("agent", "node") for path in (ROOT / layer).rglob("*.cc")
-                for name in re.findall(r'(?:count_limit\(\s*"|"limit:)(\w+)"', path.read_text())}
+    reported = {
+        name
+        for layer in ("agent", "node")
+        for path in (ROOT / layer).rglob("*.cc")
+        for name in re.findall(r'(?:count_limit\(\s*"|"limit:)(\w+)"', path.read_text())
+    }
     for name in reported ^ {row["name"] for row in rows if "counter" not in row}:
         yield f"the limit {name} needs both a row without a counter and code that reports it"
 

@@ -21,14 +21,19 @@ BANNED = [
     # protozero reports malformed input with an exception.
     ("an exception", r"\b(throw|try|catch)\b", [*SANS_IO, "io"], (*PROGRAMS, "io/journal/etcd_messages.cc")),
     ("unseeded randomness", r"\b(s?rand|random)\s*\(|\brandom_device\b", SANS_IO, ()),
-    ("console output", r"\b(v?f?printf|puts|fputs|perror)\s*\(|\bstd::(cout|cerr|clog)\b", [*SANS_IO, "io"],
-     (*PROGRAMS, "wire/base/check.cc")),
+    (
+        "console output",
+        r"\b(v?f?printf|puts|fputs|perror)\s*\(|\bstd::(cout|cerr|clog)\b",
+        [*SANS_IO, "io"],
+        (*PROGRAMS, "wire/base/check.cc"),
+    ),
     ("an allocation by hand", r"(?<!operator )\bnew\s+[A-Za-z_:]|\b(malloc|calloc|realloc)\s*\(", ["wire", "core"], ()),
     ("a DPDK name", r"\brte_\w+", [*SANS_IO, "io", "agent", "tests"], ("io/dpdk/", "tests/io/dpdk/")),
 ]
 
 COMMENT_OR_LITERAL = re.compile(
-    r'//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|(?<![0-9a-fA-F])\'(?:\\.|[^\'\\\n])+\'', re.S)
+    r'//[^\n]*|/\*.*?\*/|R"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|(?<![0-9a-fA-F])\'(?:\\.|[^\'\\\n])+\'', re.S
+)
 
 
 def code_only(text):
@@ -58,7 +63,9 @@ def banned_words(root):
 def built_sources(root):
     """Each .cc must be named by a meson.build of its directory or of one above it."""
     for name, path in sources(root, DIRECTORIES, {".cc"}):
-        build_files = filter(pathlib.Path.exists, (root / above / "meson.build" for above in pathlib.Path(name).parents))
+        build_files = filter(
+            pathlib.Path.exists, (root / above / "meson.build" for above in pathlib.Path(name).parents)
+        )
         listed = str(path).removesuffix("_fuzz.cc")  # a fuzz target is listed by its name
         if not any(f"'{os.path.relpath(listed, file.parent)}'" in file.read_text() for file in build_files):
             yield f"{name}: no meson.build names it"
@@ -72,8 +79,11 @@ def walk(root):
         if path.is_file():
             yield path
         elif path.is_dir() and path.name != "shared":
-            yield from (found for found in sorted(path.rglob("*"))
-                        if found.is_file() and "__pycache__" not in found.parts and "bin" not in found.parts)
+            yield from (
+                found
+                for found in sorted(path.rglob("*"))
+                if found.is_file() and "__pycache__" not in found.parts and "bin" not in found.parts
+            )
 
 
 def one_version(root):
@@ -91,7 +101,9 @@ def one_version(root):
         "docs/guides/edge.md": f"starling:{version}",
         "docs/guides/kubernetes.md": f"starling:{version}",
         "docs/examples/kubernetes/Chart.yaml": f"version: {version}\nappVersion: {version}\n",
-        "lib/include/starling/base.h": "".join(f"#define STARLING_VERSION_{part} {number}\n" for part, number in macros),
+        "lib/include/starling/base.h": "".join(
+            f"#define STARLING_VERSION_{part} {number}\n" for part, number in macros
+        ),
         "lib/python/pyproject.toml": f'version = "{version}"',
         "lib/python/starling/_native.py": "VERSION_MINOR = {}, {}\n".format(*version.split(".")),
     }.items():
@@ -102,7 +114,7 @@ def one_version(root):
 def main():
     root = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else pathlib.Path(__file__).parents[2]).resolve()
     bad = 0
-    for rule in (banned_words, built_sources,  one_version):
+    for rule in (banned_words, built_sources, one_version):
         for violation in rule(root):
             print(violation)
             bad += 1

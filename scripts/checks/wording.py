@@ -95,7 +95,9 @@ def pronoun_rates(files):
         if pronouns := len(PRONOUN.findall(words)):
             total["pronouns"] += pronouns
             total["files"].append(name)
-    return {kind: (10_000 * total["pronouns"] / max(1, total["words"]), total["files"]) for kind, total in totals.items()}
+    return {
+        kind: (10_000 * total["pronouns"] / max(1, total["words"]), total["files"]) for kind, total in totals.items()
+    }
 
 
 def main():

@@ -42,6 +42,7 @@ class WebServer:
 
             def log_message(self, *_):
                 pass
+
         self.server = http.server.ThreadingHTTPServer((address, port), Handler)
         self.server.daemon_threads = True
         self.server.handle_error = lambda *_: None  # health checks close their connection immediately
@@ -90,24 +91,37 @@ class Load:
 def expect_balancer_tracks_members(stage, ports, start_balancer):
     """Checks that a balancer tracks drained and failed servers. start_balancer(agent, address) must listen on address:8000."""
     address = stage.addresses.take()
-    balancer_agent = stage.started("starling", "balancer", address=address, args=[f"-dns-addr={address}:8600"], handle="")
+    balancer_agent = stage.started(
+        "starling", "balancer", address=address, args=[f"-dns-addr={address}:8600"], handle=""
+    )
     agents, servers = {}, {}
     for number, port in enumerate(ports, 1):
         name = f"web-{number}"
-        agents[name] = stage.started("starling", name, join=[balancer_agent], args=[f"-service=web:{port}", "-detect=1s"], handle="")
+        agents[name] = stage.started(
+            "starling", name, join=[balancer_agent], args=[f"-service=web:{port}", "-detect=1s"], handle=""
+        )
         servers[name] = WebServer(stage, name, agents[name].address, port)
     stage.expect_all_alive([balancer_agent, *agents.values()])
     start_balancer(balancer_agent, address)
     load = Load(stage, address, 8000)
-    stage.wait("every server receives requests", lambda: ((seen := load.since(time.monotonic() - 1)) == set(servers), seen), 20)
+    stage.wait(
+        "every server receives requests", lambda: ((seen := load.since(time.monotonic() - 1)) == set(servers), seen), 20
+    )
 
     # Draining a server must not fail any request.
     before = len(load.failures)
     agents["web-2"].do("tags", "-set", f"svc.web={ports[1]} draining")
-    stage.wait("the draining server receives no requests",
-               lambda: ((seen := load.since(time.monotonic() - 1)) == {"web-1", "web-3"}, seen), 10)
+    stage.wait(
+        "the draining server receives no requests",
+        lambda: ((seen := load.since(time.monotonic() - 1)) == {"web-1", "web-3"}, seen),
+        10,
+    )
     agents["web-2"].do("tags", "-set", f"svc.web={ports[1]}")
-    stage.wait("the drained server receives requests again", lambda: ((seen := load.since(time.monotonic() - 1)) == set(servers), seen), 10)
+    stage.wait(
+        "the drained server receives requests again",
+        lambda: ((seen := load.since(time.monotonic() - 1)) == set(servers), seen),
+        10,
+    )
 
     agents["web-3"].process.kill()
     while balancer_agent.members().get("web-3", {}).get("status") != "failed":
@@ -117,8 +131,12 @@ def expect_balancer_tracks_members(stage, ports, start_balancer):
     time.sleep(LAST_REQUEST_SECONDS + 3)
     load.end()
     late = servers["web-3"].times[-1] - detected_at
-    expect(late <= LAST_REQUEST_SECONDS, f"the failed server received a request {late:.1f} s after it was marked failed")
-    expect_equal(load.since(detected_at + LAST_REQUEST_SECONDS), {"web-1", "web-2"}, "servers that respond after the failure")
+    expect(
+        late <= LAST_REQUEST_SECONDS, f"the failed server received a request {late:.1f} s after it was marked failed"
+    )
+    expect_equal(
+        load.since(detected_at + LAST_REQUEST_SECONDS), {"web-1", "web-2"}, "servers that respond after the failure"
+    )
     expect_equal(load.failures[before:], [], "requests that failed after the balancer was up")
     return f"last request {late:+.2f} s after detection, {len(load.responses)} responses"
 
@@ -150,7 +168,9 @@ def load_balancer_guide_serves_requests(stage):
     server, balancer_agent = re.findall(r"```json\n(.*?)```", page, re.DOTALL)
     WebServer(stage, "web", back, 8080)
     for address, text in ((front, balancer_agent), (back, server)):
-        stage.started("starling", address=address, config=json.loads(relocated(text, address, stage.directory)), handle="")
+        stage.started(
+            "starling", address=address, config=json.loads(relocated(text, address, stage.directory)), handle=""
+        )
     file = stage.directory / "haproxy.cfg"
     file.write_text(relocated((EXAMPLES / "haproxy/haproxy.cfg").read_text(), front, stage.directory))
     stage.spawn([haproxy.path, "-db", "-f", str(file)], "haproxy.log", env=haproxy.environment)
@@ -163,10 +183,20 @@ def start_nginx(stage, nginx, configuration):
     directory = stage.directory / "nginx"
     for part in ("conf.d", "logs"):
         (directory / part).mkdir(parents=True, exist_ok=True)
-    temporary = "".join(f"    {kind}_temp_path {directory}/{kind};\n" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    temporary = "".join(
+        f"    {kind}_temp_path {directory}/{kind};\n" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
+    )
     text = re.sub(r"^http \{\n", f"http {{\n{temporary}", configuration, flags=re.MULTILINE)
     (directory / "nginx.conf").write_text(f"pid {directory}/pid;\nerror_log {directory}/error.log;\n{text}")
-    command = [nginx.path, "-p", str(directory), "-e", str(directory / "error.log"), "-c", str(directory / "nginx.conf")]
+    command = [
+        nginx.path,
+        "-p",
+        str(directory),
+        "-e",
+        str(directory / "error.log"),
+        "-c",
+        str(directory / "nginx.conf"),
+    ]
     process = stage.spawn([*command, "-g", "daemon off;"], "nginx.log", env=nginx.environment)
     stage.at_end(lambda: os.killpg(process.pid, signal.SIGKILL))  # the workers outlive the master
     return command
@@ -178,7 +208,10 @@ def nginx_drops_drained_and_failed_servers(stage):
     nginx = consumers.program("nginx", "usr/sbin/nginx")
     configuration = (EXAMPLES / "nginx/nginx.conf").read_text()
     return expect_balancer_tracks_members(
-        stage, [8080, 8080, 8080], lambda _, address: start_nginx(stage, nginx, relocated(configuration, address, stage.directory)))
+        stage,
+        [8080, 8080, 8080],
+        lambda _, address: start_nginx(stage, nginx, relocated(configuration, address, stage.directory)),
+    )
 
 
 @check(60)
@@ -187,7 +220,9 @@ def rejected_render_leaves_nginx_config_unchanged(stage):
     nginx = consumers.program("nginx", "usr/sbin/nginx")
     one = stage.started("starling", "web-1", args=["-service=web:8081"], handle="")
     two = stage.started("starling", "web-2", join=[one], args=["-service=web:8082"], handle="")
-    stage.expect_all_alive([one, two, stage.started("starling", "without-port", join=[one], tags={"role": "web"}, handle="")])
+    stage.expect_all_alive(
+        [one, two, stage.started("starling", "without-port", join=[one], tags={"role": "web"}, handle="")]
+    )
     servers = [WebServer(stage, agent.name, agent.address, port) for agent, port in ((one, 8081), (two, 8082))]
     directory = stage.directory / "nginx"
     (directory / "conf.d").mkdir(parents=True)
@@ -196,15 +231,23 @@ def rejected_render_leaves_nginx_config_unchanged(stage):
     address = stage.addresses.take()
     render_args = ["render", "-strict", "-service=web", f"-template={template}", f"-out={rendered}"]
     one.do(*render_args, "-once")
-    command = start_nginx(stage, nginx, f"""events {{}}
+    command = start_nginx(
+        stage,
+        nginx,
+        f"""events {{}}
 http {{
     access_log off;
     include {directory}/conf.d/*.conf;
     server {{ listen {address}:8000; location / {{ proxy_pass http://web; }} }}
 }}
-""")
+""",
+    )
     load = Load(stage, address, 8000, clients=1)
-    stage.wait("both servers receive requests", lambda: ((seen := load.since(time.monotonic() - 1)) == {"web-1", "web-2"}, seen), 20)
+    stage.wait(
+        "both servers receive requests",
+        lambda: ((seen := load.since(time.monotonic() - 1)) == {"web-1", "web-2"}, seen),
+        20,
+    )
     # Run the commands as the systemd unit does, but with the library path of the unpacked nginx.
     libraries = f"LD_LIBRARY_PATH='{nginx.environment.get('LD_LIBRARY_PATH', '')}'"
     run = " ".join([libraries, *command])
@@ -217,11 +260,25 @@ http {{
     expect_equal(rendered.read_text(), before, "the rendered file after the rejection")
 
     template.write_text((EXAMPLES / "nginx/upstream.mustache").read_text())
-    stage.spawn([str(pathlib.Path(one.command[0])), "render", f"-rpc-addr={one.rpc}", *render_args[1:], *commands, "-wait=100ms:1s"], "render.log")
+    stage.spawn(
+        [
+            str(pathlib.Path(one.command[0])),
+            "render",
+            f"-rpc-addr={one.rpc}",
+            *render_args[1:],
+            *commands,
+            "-wait=100ms:1s",
+        ],
+        "render.log",
+    )
     two.do("tags", "-set", "svc.web=8082 down")
-    stage.wait("only web-1 receives requests", lambda: ((seen := load.since(time.monotonic() - 1)) == {"web-1"}, seen), 15)
+    stage.wait(
+        "only web-1 receives requests", lambda: ((seen := load.since(time.monotonic() - 1)) == {"web-1"}, seen), 15
+    )
     load.end()
-    expect_equal([failure for failure in load.failures if failure[0] > load.responses[0][0]], [], "requests that failed")
+    expect_equal(
+        [failure for failure in load.failures if failure[0] > load.responses[0][0]], [], "requests that failed"
+    )
     return f"{len(servers)} servers, {len(load.responses)} requests"
 
 
@@ -229,8 +286,21 @@ http {{
 def dig_resolves_services_and_members(stage):
     """dig resolves services, ports and members over UDP and TCP, but no unknown names. A Serf member advertises by tag."""
     dig = consumers.program("bind9-dnsutils", "usr/bin/dig")
-    one = stage.agent("starling", "one", args=["-service=web:8080"], handle="", config={"services": [
-        {"name": "db", "port": 5432, "check": {"script": f"test -e {stage.directory}/db-healthy", "interval": "200ms"}}]})
+    one = stage.agent(
+        "starling",
+        "one",
+        args=["-service=web:8080"],
+        handle="",
+        config={
+            "services": [
+                {
+                    "name": "db",
+                    "port": 5432,
+                    "check": {"script": f"test -e {stage.directory}/db-healthy", "interval": "200ms"},
+                }
+            ]
+        },
+    )
     one.command.append(f"-dns-addr={one.address}:8600")
     one.start()
     two = stage.started("serf", "two", join=[one], tags={"svc.web": "8081", "role": "cache"}, handle="")
@@ -243,21 +313,30 @@ def dig_resolves_services_and_members(stage):
 
     def short(*question):
         return sorted(ask("+short", *question).split("\n")[:-1])
+
     for transport in ("+notcp", "+tcp"):
         expect_equal(short(transport, "web.service.starling"), sorted([one.address, two.address]), "addresses")
     endpoints = {line.split()[2] + " " + line.split()[3] for line in short("_web._tcp.service.starling", "SRV")}
     names = {agent.address: "".join(f"{int(part):02x}" for part in agent.address.split(".")) for agent in (one, two)}
-    expect_equal(endpoints, {f"8080 {names[one.address]}.addr.starling.", f"8081 {names[two.address]}.addr.starling."}, "ports")
+    expect_equal(
+        endpoints, {f"8080 {names[one.address]}.addr.starling.", f"8081 {names[two.address]}.addr.starling."}, "ports"
+    )
     expect_equal(short("cache.service.starling"), [two.address], "addresses for the role cache")
     expect_equal(short("two.node.starling"), [two.address], "address of a member")
     expect_equal(short(f"{names[two.address]}.addr.starling"), [two.address], "address of an SRV target")
     expect("status: NXDOMAIN" in ask("missing.service.starling"), "expected NXDOMAIN for an unknown service")
     expect("status: REFUSED" in ask("example.com"), "expected REFUSED for another domain")
-    expect("malformed" not in ask("starling", "SOA") + ask("web.service.starling", "ANY"), "dig reports a malformed response")
+    expect(
+        "malformed" not in ask("starling", "SOA") + ask("web.service.starling", "ANY"),
+        "dig reports a malformed response",
+    )
 
     expect_equal(short("db.service.starling"), [], "addresses of a service whose health check fails")
     one.expect_logged("Service db is not up yet: exit status 1")
     (pathlib.Path(stage.directory) / "db-healthy").write_text("")
-    stage.wait("the service resolves once its health check passes",
-               lambda: ((seen := short("db.service.starling")) == [one.address], seen), 15)
+    stage.wait(
+        "the service resolves once its health check passes",
+        lambda: ((seen := short("db.service.starling")) == [one.address], seen),
+        15,
+    )
     return json.dumps(sorted(endpoints))

@@ -29,9 +29,11 @@ def user_events(agent):
 
 def expect_tags(stage, viewers, name, tags, seconds=10):
     for viewer in viewers:
+
         def probe():
             seen = viewer.members().get(name, {}).get("tags")
             return seen == tags, seen
+
         stage.wait(f"{viewer.name} sees the tags {tags} of {name}", probe, seconds)
 
 
@@ -42,16 +44,20 @@ def expect_events_once(stage, agents, expected, seconds=35):
     """
     expected = sorted(expected)
     for agent in agents:
+
         def probe():
             seen = sorted(user_events(agent))
             return len(seen) >= len(expected), f"{len(seen)} of {len(expected)} events"
+
         stage.wait(f"{agent.name} receives the events", probe, seconds)
     time.sleep(1.5)  # allow time for a duplicate delivery
     for agent in agents:
         seen = sorted(user_events(agent))
         if seen != expected:
             extra = [event for event in seen if seen.count(event) != expected.count(event)]
-            raise Failure(f"{agent.name}: expected each event once, got {len(seen)} of {len(expected)}, with wrong counts: {extra[:4]}")
+            raise Failure(
+                f"{agent.name}: expected each event once, got {len(seen)} of {len(expected)}, with wrong counts: {extra[:4]}"
+            )
 
 
 @check(40, EACH_KIND)
@@ -68,6 +74,7 @@ def join_event_has_tags_set_right_after_join(stage, kind):
     def probe():
         rows = [(event, text) for event, _, _, text in viewer.events() if "late" in text]
         return bool(rows), rows
+
     stage.wait("the viewer's handler runs", probe, 15)
     event, text = probe()[1][0]
     expect_equal(event, "member-join", "first event about the new member")
@@ -88,7 +95,9 @@ def join_command_forms_cluster(stage, joiner, target):
             record = members[agent.name]
             expect_equal(record["addr"], f"{agent.address}:7946", f"address of {agent.name} at {viewer.name}")
             expect_equal(record["tags"], tags, f"tags of {agent.name} at {viewer.name}")
-            expect_equal(record["protocol"], {"max": 5, "min": 2, "version": 5}, f"protocol of {agent.name} at {viewer.name}")
+            expect_equal(
+                record["protocol"], {"max": 5, "min": 2, "version": 5}, f"protocol of {agent.name} at {viewer.name}"
+            )
 
 
 @check(40, BOTH_WAYS)
@@ -98,12 +107,18 @@ def join_at_startup_is_reported_once(stage, joiner, target):
     two = stage.started(joiner, "joiner", join=[one])
     late = stage.started(joiner, "late", args=[f"-retry-join={one.address}", "-retry-interval=1s"])
     stage.expect_all_alive([one, two, late])
-    stage.wait("the joiner logs the completed join",
-               lambda: ("Join completed. Synced with 1 initial agents" in two.log(), two.log()[:600]), 5)
+    stage.wait(
+        "the joiner logs the completed join",
+        lambda: ("Join completed. Synced with 1 initial agents" in two.log(), two.log()[:600]),
+        5,
+    )
     for agent in (one, two, late):
         expected = sorted(("member-join", other.name) for other in (one, two, late))
-        stage.wait(f"{agent.name} reports every join once",
-                   lambda: (sorted(agent.member_events()) == expected, agent.member_events()), 10)
+        stage.wait(
+            f"{agent.name} reports every join once",
+            lambda: (sorted(agent.member_events()) == expected, agent.member_events()),
+            10,
+        )
 
 
 @check(40, EACH_KIND)
@@ -129,7 +144,9 @@ def basic_operations_work(stage, first, setting):
     stage.expect_all_alive(agents)
     expect_tags(stage, agents, "one", {"role": "one", "padding": "x" * 200})
     encrypted = "true" if options.get("key") else "false"
-    expect_equal(json.loads(one.do("info", "-format=json"))["serf"]["encrypted"], encrypted, "the encrypted field of info")
+    expect_equal(
+        json.loads(one.do("info", "-format=json"))["serf"]["encrypted"], encrypted, "the encrypted field of info"
+    )
 
     one.do("tags", "-set", "role=changed", "-delete", "padding")
     two.do("tags", "-set", "more=things")
@@ -153,7 +170,15 @@ def basic_operations_work(stage, first, setting):
 def expect_query_answered(agents, origin, by=None):
     """Expects an ack and a handler response from every agent to an unfiltered query."""
     names = [agent.name for agent in agents]
-    expect_responses(origin, ["whoami"], names, {name: f"i am {name}\n" for name in names}, f"a query by {origin.name}", seconds=2, by=by)
+    expect_responses(
+        origin,
+        ["whoami"],
+        names,
+        {name: f"i am {name}\n" for name in names},
+        f"a query by {origin.name}",
+        seconds=2,
+        by=by,
+    )
 
 
 @check(90, BOTH_WAYS)
@@ -184,8 +209,11 @@ def coalesced_events_deliver_only_the_last(stage, sender, receiver):
     client.close()
     expect_equal(client.errors, [], "RPC errors from sending events")
     for agent in (one, two):
-        stage.wait(f"{agent.name} receives the last event",
-                   lambda: (("restart", "5;") in user_events(agent), user_events(agent)), 35)
+        stage.wait(
+            f"{agent.name} receives the last event",
+            lambda: (("restart", "5;") in user_events(agent), user_events(agent)),
+            35,
+        )
     time.sleep(1.5)
     expect_equal(user_events(two), [("restart", "5;")], "events at the receiver")
 
@@ -221,7 +249,11 @@ def query_reaches_serf_members_through_starling(stage):
 
     def both_respond():
         acks, responses = acks_and_responses(one, "-timeout=2s", "whoami")
-        return {"one", "two"} <= set(acks) and {"one": "i am one\n", "two": "i am two\n"}.items() <= responses.items(), (acks, responses)
+        return {"one", "two"} <= set(acks) and {
+            "one": "i am one\n",
+            "two": "i am two\n",
+        }.items() <= responses.items(), (acks, responses)
+
     stage.wait("both Serf members respond", both_respond, 5)
 
 
@@ -237,9 +269,12 @@ def query_filters_and_relays_work(stage, origin, other):
     expect_query_answered(agents, two)
 
     for what, arguments, acks, answers in (
-            ("to one node", ["-node=two"], ["two"], ["two"]), ("by tag", ["-tag=role=web"], ["one", "three"], ["one", "three"]),
-            ("with no match", ["-tag=role=missing"], [], []), ("without acks", ["-no-ack", "-node=three"], [], ["three"]),
-            ("with relays", ["-relay-factor=1"], ["one", "three", "two"], ["one", "three", "two"])):
+        ("to one node", ["-node=two"], ["two"], ["two"]),
+        ("by tag", ["-tag=role=web"], ["one", "three"], ["one", "three"]),
+        ("with no match", ["-tag=role=missing"], [], []),
+        ("without acks", ["-no-ack", "-node=three"], [], ["three"]),
+        ("with relays", ["-relay-factor=1"], ["one", "three", "two"], ["one", "three", "two"]),
+    ):
         expect_responses(one, [*arguments, "whoami"], acks, answers, f"query {what}")
 
     # The handlers of both kinds receive the query's name and payload.
@@ -247,6 +282,7 @@ def query_filters_and_relays_work(stage, origin, other):
         one.do("query", "-timeout=1s", "shout", "loud")
         seen = {agent.name: [(name, text) for _, name, _, text in agent.events("query")][-3:] for agent in agents}
         return all(("shout", "loud;") in queries for queries in seen.values()), seen
+
     stage.wait("all handlers receive the query", delivered, 5)
 
 
@@ -254,12 +290,17 @@ def query_filters_and_relays_work(stage, origin, other):
 def reachability_and_rtt_succeed(stage, origin):
     """Every member acks the reachability query, and probes exchange coordinates."""
     one, two = stage.pair(origin, OTHER[origin])
-    stage.wait("all members are reachable",
-               lambda: ("Successfully contacted all live nodes" in (seen := one.cli("reachability").stdout), seen), 10)
+    stage.wait(
+        "all members are reachable",
+        lambda: ("Successfully contacted all live nodes" in (seen := one.cli("reachability").stdout), seen),
+        10,
+    )
     for agent in (one, two):
+
         def probe():
             done = agent.cli("rtt", one.name, two.name)
             return done.returncode == 0 and "rtt: " in done.stdout, done.stdout
+
         stage.wait(f"{agent.name} knows both coordinates", probe, 15)
 
 
@@ -297,14 +338,21 @@ def keyring_files_with_shared_primary_interoperate(stage, first, second):
 
 def change_keys(stage, agent, *step):
     """Runs a `keys` operation until it succeeds on all members. Retries cover members that missed the query or responded late."""
+
     def succeeded():
         done = agent.cli("keys", *step)
         return done.returncode == 0, done.stdout
+
     stage.wait(f"keys {step[0]} succeeds on all members", succeeded, 20)
 
 
-@check(90, {f"{bytes_count}-bytes-{kind}": (kind, bytes_count) for kind, bytes_count in
-            (("starling", 16), ("serf", 24), ("starling", 32))})
+@check(
+    90,
+    {
+        f"{bytes_count}-bytes-{kind}": (kind, bytes_count)
+        for kind, bytes_count in (("starling", 16), ("serf", 24), ("starling", 32))
+    },
+)
 def keys_rotate_and_update_keyring_files(stage, origin, bytes_count):
     """One member installs, uses and removes a key in a mixed cluster, and every keyring file is updated."""
     old, new = new_key(bytes_count), new_key(bytes_count)
@@ -318,10 +366,15 @@ def keys_rotate_and_update_keyring_files(stage, origin, bytes_count):
 
     def expect_keys(*keys):
         def listed():
-            seen = {line.split()[0]: line.split()[1] for line in one.cli("keys", "-list").stdout.splitlines()
-                    if line and not line.startswith("==>")}
+            seen = {
+                line.split()[0]: line.split()[1]
+                for line in one.cli("keys", "-list").stdout.splitlines()
+                if line and not line.startswith("==>")
+            }
             return seen == dict.fromkeys(keys, "[3/3]"), seen
+
         stage.wait(f"all members have {len(keys)} keys", listed, 10)
+
     expect_keys(old)
     change_keys(stage, one, "-install", new)
     expect_keys(old, new)
@@ -331,7 +384,9 @@ def keys_rotate_and_update_keyring_files(stage, origin, bytes_count):
     change_keys(stage, one, "-remove", old)
     expect_keys(new)
     for agent in agents:
-        expect_equal(json.loads((stage.directory / f"{agent.name}.keyring").read_text()), [new], f"keyring file of {agent.name}")
+        expect_equal(
+            json.loads((stage.directory / f"{agent.name}.keyring").read_text()), [new], f"keyring file of {agent.name}"
+        )
     agents[1].do("event", "-coalesce=false", "after", "rotation")
     expect_events_once(stage, agents, [("after", "rotation;")])
 
@@ -357,6 +412,7 @@ def keys_rotate_without_losing_events(stage, origin):
     def expect_more(count):  # count events rather than seconds: a busy machine sends slowly
         expected = len(sent) + count
         stage.wait(f"{count} more events are sent", lambda: (len(sent) >= expected, len(sent)), 20)
+
     sender = threading.Thread(target=send)
     sender.start()
     try:

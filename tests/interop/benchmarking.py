@@ -6,7 +6,9 @@ from harness import BINARIES, check, expect, expect_equal, new_key
 
 def starling_cluster(stage, count, **options):
     agents = [stage.started("starling", "starling-1", **options)]
-    agents += [stage.started("starling", f"starling-{number}", join=agents[:1], **options) for number in range(2, count + 1)]
+    agents += [
+        stage.started("starling", f"starling-{number}", join=agents[:1], **options) for number in range(2, count + 1)
+    ]
     stage.expect_all_alive(agents)
     return agents
 
@@ -27,8 +29,11 @@ def bench_reaches_every_starling_and_no_handler_or_serf_member(stage):
         result = json.loads(starlings[0].do("bench", "-time=1s", "-senders=3", "-format=json", *flags, seconds=30))
         run = result["runs"][0]
         expect(run["accepted"] > 0, f"no event was accepted: {run}")
-        expect_equal({member["member"]: member["received"] for member in run["sample"]},
-                     {agent.name: run["accepted"] for agent in starlings}, "events received")
+        expect_equal(
+            {member["member"]: member["received"] for member in run["sample"]},
+            {agent.name: run["accepted"] for agent in starlings},
+            "events received",
+        )
         accepted += run["accepted"]
     sent = [events_sent(agent) for agent in starlings]
     expect(all(sent) and sum(sent) == accepted, f"the agents sent {sent} events, but the command reported {accepted}")
@@ -41,7 +46,9 @@ def bench_reaches_every_starling_and_no_handler_or_serf_member(stage):
 @check(60)
 def bench_senders_stop_when_the_command_dies(stage):
     first, second = starling_cluster(stage, 2)
-    command = stage.spawn([BINARIES["starling"], "bench", f"-rpc-addr={first.rpc}", "-senders=2", "-time=10m"], "bench.log")
+    command = stage.spawn(
+        [BINARIES["starling"], "bench", f"-rpc-addr={first.rpc}", "-senders=2", "-time=10m"], "bench.log"
+    )
     stage.wait("the second agent sends", lambda: (events_sent(second) > 0, "no events"), 20)
     command.kill()
     stage.wait("another run is accepted", lambda: (first.cli("bench", "-time=100ms").returncode == 0, "refused"), 20)

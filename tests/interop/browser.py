@@ -17,8 +17,11 @@ HOSTILE = "<img src=x onerror=alert(1)>"
 PAINTED_SECONDS = 2
 # The load average lags behind the actual load, so only a large miss fails the check. The measured time is printed.
 PAINTED_SLACK_SECONDS = 4
-VIEWPORTS = {"wide-light": {"width": 1280, "height": 800}, "wide-dark": {"width": 1280, "height": 800, "dark": True},
-         "phone-dark": {"width": 400, "height": 800, "dark": True}}
+VIEWPORTS = {
+    "wide-light": {"width": 1280, "height": 800},
+    "wide-dark": {"width": 1280, "height": 800, "dark": True},
+    "phone-dark": {"width": 400, "height": 800, "dark": True},
+}
 HEADLINE = "document.getElementById('headline').textContent"
 # Accessibility roles that need a name for screen readers.
 CONTROLS = {"button", "textbox", "searchbox", "combobox", "link", "image"}
@@ -59,15 +62,22 @@ def expect_clean(page, address):
 
 def unnamed_controls(page):
     nodes = page.call("Accessibility.getFullAXTree")["nodes"]
-    return [node["role"]["value"] for node in nodes if not node["ignored"] and node.get("role", {}).get("value") in CONTROLS
-            and not node.get("name", {}).get("value", "").strip()]
+    return [
+        node["role"]["value"]
+        for node in nodes
+        if not node["ignored"]
+        and node.get("role", {}).get("value") in CONTROLS
+        and not node.get("name", {}).get("value", "").strip()
+    ]
 
 
 @check(60)
 def page_shows_failure_without_reload(stage):
     """The page shows three agents, escapes markup in a name, and shows a killed agent as failed without a reload."""
-    agents = [stage.agent("starling", name, args=["-http-addr=HERE:7380"], tags={"role": HOSTILE}, profile="local")
-              for name in ("one", "two")]
+    agents = [
+        stage.agent("starling", name, args=["-http-addr=HERE:7380"], tags={"role": HOSTILE}, profile="local")
+        for name in ("one", "two")
+    ]
     for agent in agents:
         agent.command = [part.replace("HERE", agent.address) for part in agent.command]
     one, two = agents
@@ -80,22 +90,40 @@ def page_shows_failure_without_reload(stage):
     page.open(address)
     expect_headline(stage, page, "All 3 members are alive.", 10)
     page.run("window.opened = 'once'")
-    expect_equal(page.wait("[...document.querySelectorAll('#tiles b')].map((name) => name.textContent).sort().join()"),
-                 ",".join(sorted([HOSTILE, "one", "two"])), "the names in the cells")
+    expect_equal(
+        page.wait("[...document.querySelectorAll('#tiles b')].map((name) => name.textContent).sort().join()"),
+        ",".join(sorted([HOSTILE, "one", "two"])),
+        "the names in the cells",
+    )
     two.cli("event", "deploy", HOSTILE)
-    stage.wait("the event appears in the feed", lambda: (HOSTILE in (seen := page.run("document.getElementById('feed').textContent")), seen), 10)
+    stage.wait(
+        "the event appears in the feed",
+        lambda: (HOSTILE in (seen := page.run("document.getElementById('feed').textContent")), seen),
+        10,
+    )
     burst = [request("event", number, {"Name": f"bulk{number}", "Payload": b"x" * 400}) for number in range(2, 200)]
     exchange(one, [request("handshake", 1, {"Version": 1}), *burst])
-    stage.wait("the feed shows previews and a gap",
-               lambda: ("x…" in (seen := page.run("document.getElementById('feed').textContent")) and "not shown" in seen, seen), 10)
+    stage.wait(
+        "the feed shows previews and a gap",
+        lambda: (
+            "x…" in (seen := page.run("document.getElementById('feed').textContent")) and "not shown" in seen,
+            seen,
+        ),
+        10,
+    )
     for name, shown in (("two", f"role={HOSTILE}"), (HOSTILE, f"{hostile.address}:7946")):
         page.run(f"choose({{name: {name!r}}})")
-        stage.wait(f"the details of {name} are shown",
-                   lambda: (shown in (seen := page.run("document.getElementById('chosen').textContent")), seen), 10)
+        stage.wait(
+            f"the details of {name} are shown",
+            lambda: (shown in (seen := page.run("document.getElementById('chosen').textContent")), seen),
+            10,
+        )
     take_screenshots(stage, page, "alive")
     hostile.kill()
     expect_headline(stage, page, f"{HOSTILE} has failed.", 40)
-    expect_equal(page.run("document.querySelector('#tiles .s4 b').textContent"), HOSTILE, "the cell of the failed member")
+    expect_equal(
+        page.run("document.querySelector('#tiles .s4 b').textContent"), HOSTILE, "the cell of the failed member"
+    )
     expect_equal(page.run("window.opened"), "once", "the marker that a reload would clear")
     expect_equal(page.run("document.querySelectorAll('img').length"), 0, "img elements injected through a name")
     take_screenshots(stage, page, "failed")
@@ -112,11 +140,18 @@ def page_paints_a_million_members_quickly(stage):
         page.open(address)
         painted = page.wait("typeof ready !== 'undefined' && ready && bands.length && performance.now()", 60) / 1000
         busy = max(1, os.getloadavg()[0] / len(os.sched_getaffinity(0)))
-        expect(painted < PAINTED_SECONDS * busy + PAINTED_SLACK_SECONDS, f"a million members were painted after {painted:.1f} s")
+        expect(
+            painted < PAINTED_SECONDS * busy + PAINTED_SLACK_SECONDS,
+            f"a million members were painted after {painted:.1f} s",
+        )
         frames = []
         for _ in range(3):
             page.listen(1)
-            frames.append(page.run("(() => { const begin = performance.now(); draw(); renderStatus(); return performance.now() - begin; })()"))
+            frames.append(
+                page.run(
+                    "(() => { const begin = performance.now(); draw(); renderStatus(); return performance.now() - begin; })()"
+                )
+            )
         frame = sorted(frames)[1]  # use the median: the browser may be preempted during one frame
         expect(frame < 100 * busy, f"a frame took {frame:.0f} ms")
     expect(page.run("total[ALIVE] + total[FAILED] > 900000"), "members are missing")
@@ -142,15 +177,20 @@ def page_updates_while_cluster_grows(stage):
         process = stage.spawn(["sleep", "300"], "west.log")
         pid_file.write_text(str(process.pid))
         return process
+
     west = start_west()
     for zone, more in (("east", {}), ("west", {"pid_file": str(pid_file)})):
         file = stage.directory / f"{zone}.json"
-        file.write_text(json.dumps([{"name": f"{zone}-{number}", "tags": {"zone": zone}} | more for number in range(15)]))
+        file.write_text(
+            json.dumps([{"name": f"{zone}-{number}", "tags": {"zone": zone}} | more for number in range(15)])
+        )
         stage.started("starling", zone, join=[one], args=[f"-host-members={file}"], handle="")
     expect_headline(stage, page, "All 33 members are alive.", 30)
     expect(page.wait("ready && groups.includes('west')"), "zones that were added later are not shown as groups")
-    expect(page.wait("distances().then(() => near.some((one) => one.angle !== 0))", every=0.5),
-           "all members have the same angle in the distance plot")
+    expect(
+        page.wait("distances().then(() => near.some((one) => one.angle !== 0))", every=0.5),
+        "all members have the same angle in the distance plot",
+    )
     expect(page.wait("past.length"), "the page has no history")
     west.kill()
     expect_headline(stage, page, "No live members in west.", 20)
@@ -170,7 +210,9 @@ def page_prompts_until_token_is_correct(stage):
     page.open(start_fake_agent(stage, 5, token="right"))
     for token in ("wrong", "right"):
         expect(page.wait("document.getElementById('token-dialog').open"), "the page does not ask for a token")
-        page.run(f"document.querySelector('#token-dialog input').value = {token!r}; document.querySelector('#token-dialog form').requestSubmit()")
+        page.run(
+            f"document.querySelector('#token-dialog input').value = {token!r}; document.querySelector('#token-dialog form').requestSubmit()"
+        )
         page.listen(0.5)
     expect_headline(stage, page, "All 5 members are alive.", 10)
     expect(not page.run("document.getElementById('token-dialog').open"), "the page still asks for the token")
@@ -188,6 +230,8 @@ def page_reports_lost_connection(stage):
     hide = "Object.defineProperty(document, 'hidden', {value: %s, configurable: true}); document.dispatchEvent(new Event('visibilitychange'))"
     page.run(hide % "true")
     one.kill()
-    expect(page.wait("document.title.startsWith('?')"), "the title of a background tab does not show the lost connection")
+    expect(
+        page.wait("document.title.startsWith('?')"), "the title of a background tab does not show the lost connection"
+    )
     page.run(hide % "false")
     expect_headline(stage, page, "No connection to this agent.", 30)

@@ -38,7 +38,11 @@ def cells_deliver_events_once_while_bridges_are_killed(stage):
     sender.do("event", "-coalesce=false", "-scope=cell", "step", "local")
     sender.do("event", "-coalesce=false", "step", "x" * 100_000)
     for agent in fleet.running():
-        fleet.expect(f"{agent.name} delivers all events", lambda: payloads(received[agent]), [*sent, *["local"] * (agent in east), "x" * 100_000])
+        fleet.expect(
+            f"{agent.name} delivers all events",
+            lambda: payloads(received[agent]),
+            [*sent, *["local"] * (agent in east), "x" * 100_000],
+        )
     expect_error(sender.cli("event", "-gossip=hops", "step"), "add -scope=cell")
 
 
@@ -81,8 +85,12 @@ def cells_first_member_is_ready_once_it_has_the_kv_store(stage):
 def cells_keep_one_total_order_when_the_sequencer_fails(stage):
     etcd = Etcd(stage, [(stage.addresses.take(), [])])
     fleet, east, west = two_cells(stage, handle=None)
-    sequencers = [fleet.add(f"sequencer-{cell}", cell, "-sequencer=all", config=etcd.config) for cell in ("hub", "north")]
-    fleet.expect("one sequencer serves", lambda: sorted(info(each)["sequencer"] for each in sequencers), ["serving", "standby"])
+    sequencers = [
+        fleet.add(f"sequencer-{cell}", cell, "-sequencer=all", config=etcd.config) for cell in ("hub", "north")
+    ]
+    fleet.expect(
+        "one sequencer serves", lambda: sorted(info(each)["sequencer"] for each in sequencers), ["serving", "standby"]
+    )
     senders, sent = [ordinary(east)[0], bridges(west)[0]], [str(number) for number in range(10)]
     received = record(ordinary(west)[0], "user")
     for number, payload in enumerate(sent):
@@ -100,14 +108,19 @@ def cells_keep_one_total_order_when_the_sequencer_fails(stage):
 def cells_serve_lookups_with_and_without_a_directory(stage):
     fleet = Fleet(stage)
     client = fleet.add("client", "east")
-    directory, balancer = fleet.add("directory", "east", "-view=all"), fleet.add("balancer", "east", "-subscribe=svc.web")
+    directory, balancer = fleet.add("directory", "east", "-view=all"), fleet.add(
+        "balancer", "east", "-subscribe=svc.web"
+    )
     web = fleet.add_cell("west", 3, "-service=web:80", zone="west")
     fleet.expect_formed()
     (stage.directory / "template").write_text("{{#instances}}{{name}} {{/instances}}")
 
     def render(agent):
-        done = agent.cli("render", "-once", "-service=web", f"-template={stage.directory}/template", f"-out={stage.directory}/out")
+        done = agent.cli(
+            "render", "-once", "-service=web", f"-template={stage.directory}/template", f"-out={stage.directory}/out"
+        )
         return (stage.directory / "out").read_text() if done.returncode == 0 else None
+
     addresses = sorted(agent.address for agent in web)
     expect_equal(sorted(client.members("-tag=cell=west", by="serf")), ["west-0", "west-1", "west-2"], "Serf's client")
     expect_equal(fleet.dig(client, "web.service.starling", "+tcp"), ("NOERROR", addresses), "DNS over TCP")
@@ -137,12 +150,21 @@ def cells_report_a_lost_cell_until_it_is_removed(stage):
     fleet, east, west = two_cells(stage, handle="user")
     for agent in west:
         agent.pause()
-    fleet.expect("the cell is unreachable", lambda: collections.Counter(statuses(east[0]).values()), {"alive": 6, "unreachable": 5}, 60)
+    fleet.expect(
+        "the cell is unreachable",
+        lambda: collections.Counter(statuses(east[0]).values()),
+        {"alive": 6, "unreachable": 5},
+        60,
+    )
     expect_error(east[0].cli("query", "whoami"), "cell 'west': the cell is unreachable")
     expect_error(east[0].cli("keys", f"-use={fleet.key}"), "no key was changed")
     expect_error(east[0].cli("force-leave", "cell:south"), "unknown cell")
     east[0].do("force-leave", "cell:west")
-    fleet.expect("the cell is gone", lambda: (statuses(east[0]).get("west-0"), sorted(cells_of(east[0]))), ("left", ["east", "hub"]))
+    fleet.expect(
+        "the cell is gone",
+        lambda: (statuses(east[0]).get("west-0"), sorted(cells_of(east[0]))),
+        ("left", ["east", "hub"]),
+    )
 
 
 @check(60)
@@ -182,8 +204,11 @@ def cells_bypass_a_bridge_whose_backbone_port_is_blocked(stage, joins_later):
         if not joins_later:
             fleet.add("healthy", "east")
         fleet.expect_formed()
-        space.run("nft", "add table ip t; add chain ip t c { type filter hook input priority 0; }; "
-                  f"add rule ip t c ip daddr {blocked.address} th dport 8946 drop; add rule ip t c ip saddr {blocked.address} th sport 8946 drop")
+        space.run(
+            "nft",
+            "add table ip t; add chain ip t c { type filter hook input priority 0; }; "
+            f"add rule ip t c ip daddr {blocked.address} th dport 8946 drop; add rule ip t c ip saddr {blocked.address} th sport 8946 drop",
+        )
         if joins_later:
             fleet.start(fleet.agent("healthy", "east"), [blocked])
         fleet.expect("the agent notices", lambda: "No member of the backbone responds" in blocked.log(), True)
@@ -200,15 +225,26 @@ def cells_directory_serves_nothing_until_it_has_joined_its_cell(stage, has_peer)
         seed = fleet.add("seed", "hub", "-view=all")
         web = fleet.add("web", "east")
         fleet.expect_formed()
-        space.run("nft", "add table ip t; add chain ip t c { type filter hook input priority 0; }; "
-                  f"add rule ip t c ip daddr {web.address} tcp dport 7946 drop; add rule ip t c ip saddr {web.address} tcp dport 7946 drop")
-        new = [fleet.agent(f"directory-{number}", "east", "-view=all", f"-retry-join={seed.address}", "-retry-interval=1s")
-               for number in range(1 + has_peer)]
+        space.run(
+            "nft",
+            "add table ip t; add chain ip t c { type filter hook input priority 0; }; "
+            f"add rule ip t c ip daddr {web.address} tcp dport 7946 drop; add rule ip t c ip saddr {web.address} tcp dport 7946 drop",
+        )
+        new = [
+            fleet.agent(f"directory-{number}", "east", "-view=all", f"-retry-join={seed.address}", "-retry-interval=1s")
+            for number in range(1 + has_peer)
+        ]
         for directory in new:
             directory.start(wait=False)
-        stage.wait("the directory responds to RPC", lambda: (directory.cli("info").returncode == 0, directory.log_tail()), 20)
-        fleet.expect("the directories are on the backbone", lambda: int(info(directory)["backbone_members"]), 2 + len(new))
-        stage.hold("no list is partial", lambda: (not (seen := directory.members()) or web.name in seen, sorted(seen)), 8)
+        stage.wait(
+            "the directory responds to RPC", lambda: (directory.cli("info").returncode == 0, directory.log_tail()), 20
+        )
+        fleet.expect(
+            "the directories are on the backbone", lambda: int(info(directory)["backbone_members"]), 2 + len(new)
+        )
+        stage.hold(
+            "no list is partial", lambda: (not (seen := directory.members()) or web.name in seen, sorted(seen)), 8
+        )
         space.run("nft", "delete table ip t")
         fleet.agents += new
         fleet.expect_formed()
@@ -218,14 +254,27 @@ def cells_directory_serves_nothing_until_it_has_joined_its_cell(stage, has_peer)
 def cells_fill_by_zone_and_keep_their_members(stage):
     fleet = Fleet(stage)
     seed = fleet.add("seed", "auto", "-view=all", "-cell-size=4", handle=None)
-    burst = [fleet.agent(f"{zone}-host-{number}", "auto", "-cell-size=4", f"-snapshot={stage.directory}/{zone}{number}", zone=zone, handle=None)
-             for zone in ("east", "west") for number in range(5)]
+    burst = [
+        fleet.agent(
+            f"{zone}-host-{number}",
+            "auto",
+            "-cell-size=4",
+            f"-snapshot={stage.directory}/{zone}{number}",
+            zone=zone,
+            handle=None,
+        )
+        for zone in ("east", "west")
+        for number in range(5)
+    ]
     for agent in burst:
         agent.start([seed], wait=False)
     fleet.agents += burst
     fleet.expect_formed(viewers=[seed])
-    fleet.expect("the sizes of the cells", lambda: {name: cell["Alive"] for name, cell in cells_of(seed).items()},
-                 {"east-1": 4, "east-2": 2, "west-1": 4, "west-2": 1})
+    fleet.expect(
+        "the sizes of the cells",
+        lambda: {name: cell["Alive"] for name, cell in cells_of(seed).items()},
+        {"east-1": 4, "east-2": 2, "west-1": 4, "west-2": 1},
+    )
     restarted = next(agent for agent in burst if info(agent)["cell"] == "west-1")
     restarted.signal(signal.SIGHUP)
     restarted.expect_logged("Configuration unchanged")
@@ -234,8 +283,11 @@ def cells_fill_by_zone_and_keep_their_members(stage):
     restarted.kill()
     expect_equal(info(fleet.start(restarted))["cell"], "west-1", "the cell after a restart")
     expect_error(restarted.cli("tags", "-delete=cell"), "cannot change")
-    for arguments, error in ((["-zone=north"], "is in zone 'west', not 'north'"), (["-cell-serf"], "without -cell-serf"),
-                             (["-label=other"], "the same key and label")):
+    for arguments, error in (
+        (["-zone=north"], "is in zone 'west', not 'north'"),
+        (["-cell-serf"], "without -cell-serf"),
+        (["-label=other"], "the same key and label"),
+    ):
         expect_error(stage.run([*fleet.agent("wrong", "west-1", *arguments).command, f"-join={seed.address}"]), error)
 
 
@@ -243,7 +295,9 @@ def cells_fill_by_zone_and_keep_their_members(stage):
 def cells_apply_the_policy_to_remote_commands(stage):
     secret, public = key_pair(stage)
     (stage.directory / "key").write_text(secret)
-    (stage.directory / "policy").write_text(f"domain prod\nkey ci {public}\nallow ci event deploy\nallow ci query whoami\n")
+    (stage.directory / "policy").write_text(
+        f"domain prod\nkey ci {public}\nallow ci event deploy\nallow ci query whoami\n"
+    )
     sign, fleet = (f"-sign-key={stage.directory}/key", "-sign-domain=prod"), Fleet(stage)
     sender = fleet.add("sender", "east", "-view=all")
     guarded = fleet.add("guarded", "west", config={"policy_file": f"{stage.directory}/policy"})
@@ -272,7 +326,12 @@ def cells_take_over_a_running_serf_cluster(stage):
     received = [record(agent, "user") for agent in (serf, flat, fleet.agents[0])]
     library.record_user_events()
     new.do("event", "-coalesce=false", "deploy", "v2")
-    fleet.expect("all kinds of members receive the event", lambda: [*map(payloads, received), library.user_events("deploy")], [["v2"]] * 4, 40)
+    fleet.expect(
+        "all kinds of members receive the event",
+        lambda: [*map(payloads, received), library.user_events("deploy")],
+        [["v2"]] * 4,
+        40,
+    )
     names = ["bridge", "flat", "library", "new", "serf"]
     expect_responses(new, ["whoami"], names, names, "a query to the Serf cell")
     expect_equal(keys_of(new), {fleet.key: 5}, "the keys")
@@ -282,7 +341,9 @@ def cells_take_over_a_running_serf_cluster(stage):
     flat.kill()
     flat.command += ["-cell=auto", "-zone=east"]
     fleet.start(flat)
-    fleet.expect("the member has moved", lambda: statuses(new, Tags={"cell": "east-1"}), {"flat": "alive", "new": "alive"})
+    fleet.expect(
+        "the member has moved", lambda: statuses(new, Tags={"cell": "east-1"}), {"flat": "alive", "new": "alive"}
+    )
 
 
 @check(60)
@@ -302,7 +363,9 @@ def cells_reconnect_to_a_seed_at_a_new_address(stage):
     old = fleet.add("old", "hub", "-view=all")
     seeds.write_text(old.address)
     for number in range(2):
-        fleet.start(fleet.agent(f"west-{number}", "west", f"-retry-join=exec=cat {seeds}", "-retry-interval=1s"), join=[])
+        fleet.start(
+            fleet.agent(f"west-{number}", "west", f"-retry-join=exec=cat {seeds}", "-retry-interval=1s"), join=[]
+        )
     fleet.expect_formed()
     old.kill()
     seeds.write_text(fleet.start(fleet.agent("new", "hub", "-view=all"), join=[]).address)

@@ -8,8 +8,14 @@ from web import with_http
 
 def start_in(stage, cell, name, join=(), args=()):
     """Starts an agent in the zone with which the cell's name begins. Returns (agent, HTTP client)."""
-    agent, client = with_http(stage, name=name, profile="local", handle="", tags={"role": name.split("-")[0]},
-                              args=[f"-cell={cell}", f"-zone={cell.split('-')[0]}", *args])
+    agent, client = with_http(
+        stage,
+        name=name,
+        profile="local",
+        handle="",
+        tags={"role": name.split("-")[0]},
+        args=[f"-cell={cell}", f"-zone={cell.split('-')[0]}", *args],
+    )
     agent.start(join)
     return agent, client
 
@@ -28,7 +34,10 @@ def start_fleet(stage):
 
 def expect_output(agent, command, text, status=0):
     done = agent.cli(*command.split(), by="starling", seconds=30)
-    expect(done.returncode == status and text in done.stdout + done.stderr, f"{command}: expected {text!r} and status {status}, got {done}")
+    expect(
+        done.returncode == status and text in done.stdout + done.stderr,
+        f"{command}: expected {text!r} and status {status}, got {done}",
+    )
 
 
 def expect_text(stage, page, selector, text):
@@ -40,6 +49,7 @@ def expect_cells(stage, client, statuses):
     def probe():
         seen = json.loads(client.request("/v1/cells")[1])
         return {cell["name"]: cell["status"] for cell in seen.get("cells", [])} == statuses, seen
+
     stage.wait(f"the cells are {statuses}", probe, 40)
 
 
@@ -49,7 +59,9 @@ def cells_display_in_flat_cluster(stage):
     starling, serf = stage.pair()
     expect_output(starling, "cells", "the agent runs without -cell")
     expect_output(serf, "cells", "does not support cells", 1)
-    expect_equal({"cell", "fleet"} & set(json.loads(starling.do("top", "-count=1", "-format=json"))), set(), "fields of top")
+    expect_equal(
+        {"cell", "fleet"} & set(json.loads(starling.do("top", "-count=1", "-format=json"))), set(), "fields of top"
+    )
 
 
 @check(150)
@@ -70,9 +82,15 @@ def cells_display_in_commands(stage):
         agent.pause()
     stage.expect_status([web], "db-1", "unreachable", 60)
     expect_cells(stage, client, europe | {"us-1": "unreachable"})
-    expect_equal(client.json("/v1/summary")["all"], {"alive": 4, "leaving": 0, "left": 0, "failed": 0, "unreachable": 2}, "the summary")
+    expect_equal(
+        client.json("/v1/summary")["all"],
+        {"alive": 4, "leaving": 0, "left": 0, "failed": 0, "unreachable": 2},
+        "the summary",
+    )
     expect_output(web, "cells", "3 cells (1 unreachable)")
-    expect_equal([one["up"] for one in client.json("/v1/services/db")["instances"]], [False, False], "the instances of db")
+    expect_equal(
+        [one["up"] for one in client.json("/v1/services/db")["instances"]], [False, False], "the instances of db"
+    )
     expect_output(web, "services -service=db", "member unreachable")
     stage.wait("top names the cell", lambda: ("; unreachable: us-1" in (seen := web.do("top", "-count=1")), seen), 10)
     expect_output(web, "reachability", "Incomplete results from cell 'us-1'", 1)

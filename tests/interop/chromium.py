@@ -32,12 +32,28 @@ class Browser:
     def __init__(self, directory, binary=None, env=None, prefix=()):
         to_us, from_browser = os.pipe()
         to_browser, from_us = os.pipe()
-        command = [*prefix, binary or program(), "--headless", "--remote-debugging-pipe", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
-                   "--disable-background-networking", "--no-first-run", "--hide-scrollbars", f"--user-data-dir={directory}"]
+        command = [
+            *prefix,
+            binary or program(),
+            "--headless",
+            "--remote-debugging-pipe",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--disable-dev-shm-usage",
+            "--disable-background-networking",
+            "--no-first-run",
+            "--hide-scrollbars",
+            f"--user-data-dir={directory}",
+        ]
         # Chromium reads from descriptor 3 and writes to 4, so a shell redirects the two pipes there.
         script = 'exec "$@" 3<&%d 4>&%d' % (to_browser, from_browser)
-        self._process = subprocess.Popen(["bash", "-c", script, "-", *command], pass_fds=(to_browser, from_browser),
-                                         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env={**os.environ, **(env or {})})
+        self._process = subprocess.Popen(
+            ["bash", "-c", script, "-", *command],
+            pass_fds=(to_browser, from_browser),
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            env={**os.environ, **(env or {})},
+        )
         os.close(to_browser)
         os.close(from_browser)
         self._out, self._in = from_us, to_us
@@ -68,7 +84,13 @@ class Browser:
         """Sends a DevTools command and returns its result."""
         self._request_id += 1
         number = self._request_id
-        os.write(self._out, json.dumps({"id": number, "method": method, "params": parameters, **({"sessionId": session} if session else {})}).encode() + b"\0")
+        os.write(
+            self._out,
+            json.dumps(
+                {"id": number, "method": method, "params": parameters, **({"sessionId": session} if session else {})}
+            ).encode()
+            + b"\0",
+        )
         deadline = time.monotonic() + RESPONSE_SECONDS
         while (message := self._message(deadline)) is not None:
             if message.get("id") == number:
@@ -113,8 +135,17 @@ class Page:
         self._browser.listen(seconds)
 
     def set_viewport(self, width, height, scale=1, dark=False):
-        self.call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=scale, mobile=width < 600)
-        self.call("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": "dark" if dark else "light"}])
+        self.call(
+            "Emulation.setDeviceMetricsOverride",
+            width=width,
+            height=height,
+            deviceScaleFactor=scale,
+            mobile=width < 600,
+        )
+        self.call(
+            "Emulation.setEmulatedMedia",
+            features=[{"name": "prefers-color-scheme", "value": "dark" if dark else "light"}],
+        )
 
     def on_event(self, method, params):
         if method == "Network.requestWillBeSent":

@@ -11,8 +11,14 @@ def discovery_command_runs_at_each_attempt(stage):
     """The command first fails, then prints nothing, then prints two unconnected agents. It always logs to stderr."""
     seeds = [stage.started("serf"), stage.started("starling")]
     listing = stage.directory / "instances"
-    agent = stage.started("starling", config={
-        "retry_join": [f"exec=echo '[DEBUG] region' >&2; cat '{listing}'"], "retry_interval": "1s", "disable_auto_rejoin": True})
+    agent = stage.started(
+        "starling",
+        config={
+            "retry_join": [f"exec=echo '[DEBUG] region' >&2; cat '{listing}'"],
+            "retry_interval": "1s",
+            "disable_auto_rejoin": True,
+        },
+    )
     agent.expect_logged('command failed: exit status 1: stderr="[DEBUG] region')
     listing.touch()
     agent.expect_logged("command printed no addresses")
@@ -34,8 +40,9 @@ def hung_discovery_command_ends_with_agent(stage):
     """The agent serves clients while a command runs, and kills the command on exit."""
     pid = stage.directory / "pid"
     pid.touch()
-    agent = stage.started("starling", config={
-        "retry_join": [f"exec=echo $$ > '{pid}'; exec sleep 120"], "disable_auto_rejoin": True})
+    agent = stage.started(
+        "starling", config={"retry_join": [f"exec=echo $$ > '{pid}'; exec sleep 120"], "disable_auto_rejoin": True}
+    )
     stage.wait("the command starts", lambda: (pid.read_text().endswith("\n"), agent.log_tail()), 10)
     status = pathlib.Path(f"/proc/{int(pid.read_text())}/status")
     agent.do("info")
@@ -48,6 +55,7 @@ def hung_discovery_command_ends_with_agent(stage):
             return "zombie" in status.read_text(), status
         except (FileNotFoundError, ProcessLookupError):  # the process was reaped before or during the read
             return True, None
+
     stage.wait("the command ends", ended, 5)
 
 

@@ -10,11 +10,13 @@ KINDS = {kind: (kind,) for kind in ("agent", "managed", "polled", "python")}
 
 def eventually(stage, what, action, expected=None, seconds=20):
     """Repeats `action` until it succeeds and returns `expected`."""
+
     def probe():
         try:
             return (seen := action()) == expected, seen
         except Failure as failure:
             return False, failure
+
     stage.wait(what, probe, seconds)
 
 
@@ -54,7 +56,9 @@ def expect_owner_wins(stage, owner, voters, claimant_kind):
     eventually(stage, "the claimant reports its defeat", claimant.reported_lost_name, True)
     stage.hold("the owner keeps its name", lambda: (not owner.reported_lost_name(), owner.log()[-300:]), 1)
     for viewer in (owner, *voters):
-        expect_equal(viewer.members()[owner.name]["addr"], f"{owner.address}:7946", f"the owner's address at {viewer.name}")
+        expect_equal(
+            viewer.members()[owner.name]["addr"], f"{owner.address}:7946", f"the owner's address at {viewer.name}"
+        )
     stage.expect_all_alive([owner, *voters])
 
 
@@ -86,10 +90,17 @@ def conformance_filtered_query(stage, kind):
     member = start(stage, kind, "member", serf, tags={"role": "web-12"})
     agent = start(stage, "agent", "agent", serf, tags={"role": "cache"})
     stage.expect_all_alive([serf, member, agent])
-    for origin, pattern, names in ((serf, "^web-[0-9]+$", {"member"}), (agent, "^(db|web)$", {"serf"}),
-                                   (member, "b", {"serf", "member"})):
-        eventually(stage, f"the query for {pattern}", lambda: origin.query("role", pattern),
-                   (names, {name: f"i am {name}" for name in names}))
+    for origin, pattern, names in (
+        (serf, "^web-[0-9]+$", {"member"}),
+        (agent, "^(db|web)$", {"serf"}),
+        (member, "b", {"serf", "member"}),
+    ):
+        eventually(
+            stage,
+            f"the query for {pattern}",
+            lambda: origin.query("role", pattern),
+            (names, {name: f"i am {name}" for name in names}),
+        )
 
 
 @check(60, KINDS)
@@ -97,7 +108,10 @@ def conformance_kv_among_members_without_replica(stage, kind):
     """A late joiner finds the only replica, and writes do not wait for anti-entropy."""
     agent = start(stage, "agent", "agent")
     agent.kv("set", "early", "1")
-    others = [start(stage, "serf", "serf", agent), *(start(stage, "polled", f"plain-{number}", agent) for number in range(25))]
+    others = [
+        start(stage, "serf", "serf", agent),
+        *(start(stage, "polled", f"plain-{number}", agent) for number in range(25)),
+    ]
     member = start(stage, kind, "member", agent, ["kv"])
     stage.expect_all_alive([agent, member], names=[each.name for each in (agent, member, *others)])
     entries = {"early": "1"}
@@ -124,8 +138,12 @@ def conformance_total_order(stage, kind):
     payloads = {member: [f"{member.name}/{number}" for number in range(20)] for member in members}
     concurrently(lambda member: [member.publish(payload) for payload in payloads[member]], members)
     for member in members:
-        eventually(stage, f"{member.name} delivers each event once", lambda: sorted(member.user_events("charge")),
-                   sorted(sum(payloads.values(), [])))
+        eventually(
+            stage,
+            f"{member.name} delivers each event once",
+            lambda: sorted(member.user_events("charge")),
+            sorted(sum(payloads.values(), [])),
+        )
         expect_equal(member.user_events("charge"), sequencer.user_events("charge"), f"the order at {member.name}")
 
 
@@ -141,8 +159,13 @@ def conformance_churn_through_small_table(stage, kind):
         for pod in pods:
             pod.begin_leave()
         # Late gossip can add an evicted pod again, which then counts as failed until the next push/pull.
-        eventually(stage, "no pod is alive",
-                   lambda: {name for name, row in member.members().items() if row["status"] == "alive"}, {"serf", "member"}, 40)
+        eventually(
+            stage,
+            "no pod is alive",
+            lambda: {name for name, row in member.members().items() if row["status"] == "alive"},
+            {"serf", "member"},
+            40,
+        )
     start(stage, "agent", "newcomer", serf)
     for name in ("newcomer", "serf"):
         stage.expect_status([member], name, "alive", 40)
@@ -171,7 +194,9 @@ def conformance_label(stage, kind):
     """The member exchanges streams and datagrams within its label, and no join succeeds across labels."""
     agent = start(stage, "agent", "agent", label="blue")
     member = start(stage, kind, "member", agent, label="blue", tags={"role": "web"})
-    eventually(stage, "the member responds", lambda: agent.query("role", "web"), ({"member"}, {"member": "i am member"}))
+    eventually(
+        stage, "the member responds", lambda: agent.query("role", "web"), ({"member"}, {"member": "i am member"})
+    )
     for outsider in (start(stage, "serf", "unlabeled"), start(stage, "agent", "green", label="green")):
         for joiner, seed in ((member, outsider), (outsider, member)):
             joined = False

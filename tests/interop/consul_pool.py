@@ -22,8 +22,17 @@ class Pool:
         self.stage, self.key, self.space = stage, new_key(), space
         self.nodes = []
         for name in [f"server-{i}" for i in range(servers)] + [f"client-{i}" for i in range(clients)]:
-            self.nodes.append(Consul(stage, name, server=name.startswith("server"), servers=servers, join=self.nodes[:1],
-                                     key=self.key, space=space))
+            self.nodes.append(
+                Consul(
+                    stage,
+                    name,
+                    server=name.startswith("server"),
+                    servers=servers,
+                    join=self.nodes[:1],
+                    key=self.key,
+                    space=space,
+                )
+            )
         self.servers, self.clients = self.nodes[:servers], self.nodes[servers:]
         self.api = self.servers[0].api
         self.expect_healthy()
@@ -40,8 +49,13 @@ class Pool:
         keyring = self.stage.directory / f"{name}.keyring"
         shutil.copy(self.servers[0].keyring_file, keyring)
         local = {"retry_join": [self.servers[0].gossip], "keyring_file": str(keyring)}
-        agent = self.stage.started("starling", name, config=dry_run | (enforcement if enforce else {}) | local | overrides,
-                                   handle=None, prefix=self.space.prefix if self.space else ())
+        agent = self.stage.started(
+            "starling",
+            name,
+            config=dry_run | (enforcement if enforce else {}) | local | overrides,
+            handle=None,
+            prefix=self.space.prefix if self.space else (),
+        )
         self.stage.expect_status(self.nodes, name, "alive", 40)
         await_heartbeats(self.stage, [agent])
         return agent
@@ -49,7 +63,7 @@ class Pool:
     def seconds_to_critical(self, client):
         """Kills the client, and returns the time until the catalog reports its serfHealth check as critical."""
         path = f"/v1/health/node/{client.name}"
-        health, = self.api(path)
+        (health,) = self.api(path)
         expect_equal(health["Status"], "passing", f"{client.name} before it is killed")
         self.nodes.remove(client)
         start = time.monotonic()
@@ -84,8 +98,10 @@ def consul_killed_client_is_critical_within_a_second(stage):
     alone = [pool.seconds_to_critical(client) for client in pool.clients[:3]]
     pool.observer()
     observed = [pool.seconds_to_critical(client) for client in pool.clients[3:]]
-    measured = "; ".join(f"{label}: {', '.join(f'{each:.2f}' for each in times)} s"
-                         for label, times in (("Consul alone", alone), ("with starling", observed)))
+    measured = "; ".join(
+        f"{label}: {', '.join(f'{each:.2f}' for each in times)} s"
+        for label, times in (("Consul alone", alone), ("with starling", observed))
+    )
     expect(statistics.median(observed) < 1 < statistics.median(alone), measured)
     expect_equal(pool.ever_failed(), {client.name for client in pool.clients}, "the members that failed")
     return measured
@@ -122,7 +138,11 @@ def consul_dry_run_only_reports_a_pause(stage):
     pool = Pool(stage, servers=1, clients=2)
     agent = pool.observer(enforce=False)
     pause(pool.clients[0])
-    stage.wait("the agent logs the pause", lambda: ("Dry run: would mark client-0 as failed" in agent.log(), agent.log_tail()), 10)
+    stage.wait(
+        "the agent logs the pause",
+        lambda: ("Dry run: would mark client-0 as failed" in agent.log(), agent.log_tail()),
+        10,
+    )
     expect(counter(agent, "heartbeat_failures_dry_run") > 0, "the pause was not counted")
     expect_equal(pool.ever_failed(), set(), "the members that failed")
 
@@ -140,13 +160,22 @@ def consul_read_only_agent_follows_rotation_and_changes_nothing(stage):
     def lan_keys():
         return next(ring["Keys"] for ring in pool.api("/v1/operator/keyring") if not ring["WAN"])
 
-    for command in (*changes(denied, "denied"), ("keys", "-list"), ("query", "_serf_list-keys"), ("force-leave", "client-0")):
+    for command in (
+        *changes(denied, "denied"),
+        ("keys", "-list"),
+        ("query", "_serf_list-keys"),
+        ("force-leave", "client-0"),
+    ):
         done = reader.cli(*command)
-        expect(done.returncode != 0 and "Permission denied" in done.stdout + done.stderr, f"{command[0]}: {done.stdout}")
+        expect(
+            done.returncode != 0 and "Permission denied" in done.stdout + done.stderr, f"{command[0]}: {done.stdout}"
+        )
     for command in changes(allowed, "allowed"):
         writer.do(*command)
     # Consul logs each event with its own prefix that it does not know.
-    stage.wait("Consul receives the event", lambda: ("consul:allowed" in (log := pool.servers[0].log()), log[-200:]), 10)
+    stage.wait(
+        "Consul receives the event", lambda: ("consul:allowed" in (log := pool.servers[0].log()), log[-200:]), 10
+    )
     expect("consul:denied" not in pool.servers[0].log(), "Consul received the event of the read-only agent")
     expect_equal(lan_keys(), {pool.key: 4, allowed: 4}, "the members that hold each key")
 
@@ -154,7 +183,9 @@ def consul_read_only_agent_follows_rotation_and_changes_nothing(stage):
         done = stage.run(["consul", "keyring", f"-http-addr={pool.servers[0].address}:8500", change])
         expect_equal(done.returncode, 0, f"consul keyring {change}: {done.stderr}")
     expect_equal(lan_keys(), {rotated: 4}, "the members that hold each key")
-    expect_equal(json.loads((stage.directory / f"{reader.name}.keyring").read_text()), [rotated], "the agent's keyring file")
+    expect_equal(
+        json.loads((stage.directory / f"{reader.name}.keyring").read_text()), [rotated], "the agent's keyring file"
+    )
 
 
 @check(60)
@@ -174,4 +205,7 @@ def alertmanager_refusal_names_the_delegate_version(stage):
     alertmanager = Alertmanager(stage, "alertmanager")
     done = stage.started("starling").cli("join", alertmanager.gossip)
     for text in ("delegate version 0", f"starling inspect {alertmanager.gossip}"):
-        expect(done.returncode != 0 and text in done.stdout + done.stderr, f"{text!r} is missing from: {done.stdout}{done.stderr}")
+        expect(
+            done.returncode != 0 and text in done.stdout + done.stderr,
+            f"{text!r} is missing from: {done.stdout}{done.stderr}",
+        )

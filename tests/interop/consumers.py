@@ -31,8 +31,16 @@ class Program:
 
 def _run(command, directory="/"):
     try:
-        done = subprocess.run(command, cwd=directory, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=DOWNLOAD_SECONDS,
-                              env=os.environ | {"LC_ALL": "C.UTF-8"}, check=False)
+        done = subprocess.run(
+            command,
+            cwd=directory,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=DOWNLOAD_SECONDS,
+            env=os.environ | {"LC_ALL": "C.UTF-8"},
+            check=False,
+        )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise Skip(f"{command[0]}: {error}") from None
     if done.returncode != 0:
@@ -73,7 +81,12 @@ def program(package, path):
             _fetch(package, directory)
     if not os.access(directory / path, os.X_OK):
         raise Skip(f"the package {package} has no {path}")
-    libraries = sorted({str(file.parent) for top in ("usr/lib", "lib") for file in (directory / top).rglob("*.so*") if file.is_file()})
+    libraries = sorted(
+        {str(file.parent) for top in ("usr/lib", "lib") for file in (directory / top).rglob("*.so*") if file.is_file()}
+    )
     inherited = os.environ.get("LD_LIBRARY_PATH")
-    return Program(str(directory / path), directory,
-                   os.environ | {"LD_LIBRARY_PATH": ":".join([*libraries, *([inherited] if inherited else [])])})
+    return Program(
+        str(directory / path),
+        directory,
+        os.environ | {"LD_LIBRARY_PATH": ":".join([*libraries, *([inherited] if inherited else [])])},
+    )

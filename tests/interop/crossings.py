@@ -29,8 +29,11 @@ def both(agent, command, *arguments, **options):
 
 def expect_same(results, what, change=lambda text: text):
     ours, theirs = results["starling"], results["serf"]
-    expect_equal((ours.returncode, change(ours.stdout), change(ours.stderr)),
-                 (theirs.returncode, change(theirs.stdout), change(theirs.stderr)), what)
+    expect_equal(
+        (ours.returncode, change(ours.stdout), change(ours.stderr)),
+        (theirs.returncode, change(theirs.stdout), change(theirs.stderr)),
+        what,
+    )
 
 
 @check(60, EACH_KIND)
@@ -40,9 +43,22 @@ def members_output_matches_serf(stage, kind):
     two = stage.started(OTHER[kind], "a-longer-name", join=[one], tags={"role": "db"})
     three = stage.started(kind, "bare", join=[one])
     stage.expect_all_alive([one, two, three])
-    for arguments in ([], ["-detailed"], ["-name=one"], ["-name=.*n.*"], ["-status=alive"], ["-status=failed"],
-                      ["-tag=role=web"], ["-tag=role=w.*", "-tag=dc=east"], ["-tag=role="], ["-role=db"], ["-name=missing"],
-                      ["-format=xml"], ["-name=("], ["-nonsense"]):
+    for arguments in (
+        [],
+        ["-detailed"],
+        ["-name=one"],
+        ["-name=.*n.*"],
+        ["-status=alive"],
+        ["-status=failed"],
+        ["-tag=role=web"],
+        ["-tag=role=w.*", "-tag=dc=east"],
+        ["-tag=role="],
+        ["-role=db"],
+        ["-name=missing"],
+        ["-format=xml"],
+        ["-name=("],
+        ["-nonsense"],
+    ):
         results = both(one, "members", *arguments)
         if arguments == ["-nonsense"]:
             for by, done in results.items():
@@ -52,7 +68,10 @@ def members_output_matches_serf(stage, kind):
         expect_same(results, f"members {' '.join(arguments)}", normalized)
     for arguments in ([], ["-detailed"], ["-name=bare"], ["-name=missing"]):
         texts = {by: done.stdout for by, done in both(one, "members", "-format=json", *arguments).items()}
-        values = {by: sorted((json.loads(text)["members"] or []), key=lambda member: member["name"]) for by, text in texts.items()}
+        values = {
+            by: sorted((json.loads(text)["members"] or []), key=lambda member: member["name"])
+            for by, text in texts.items()
+        }
         expect_equal(values["starling"], values["serf"], f"members -format=json {arguments}")
         if "missing" in str(arguments) or "bare" in str(arguments):
             expect_equal(texts["starling"], texts["serf"], "JSON text of members")
@@ -64,32 +83,71 @@ def error_output_matches_serf(stage, kind):
     """For invalid commands, both clients print the same message and exit with the same status."""
     agent = stage.started(kind, "agent")
     full_text = [
-        ("event",), ("force-leave", "no-such-member"), ("tags", "-set", "broken"), ("query",),
-        ("query", "-format=z", "load"), ("query", "-relay-factor=256", "load"), ("query", "_serf_ping_x"),
-        ("event", "big", "x" * 600), ("rtt", "missing"), ("rtt", "a", "b", "c"), ("keys", "-list"), ("keys", "-install", "short"),
-        ("keys", "-use", "AAAAAAAAAAAAAAAAAAAAAA=="), ("keys", "-list", "-use", "x"),
-        ("monitor", "-log-level=nonsense"), ("info", "-format=xml"), ("join", "127.0.0.1:1"),
+        ("event",),
+        ("force-leave", "no-such-member"),
+        ("tags", "-set", "broken"),
+        ("query",),
+        ("query", "-format=z", "load"),
+        ("query", "-relay-factor=256", "load"),
+        ("query", "_serf_ping_x"),
+        ("event", "big", "x" * 600),
+        ("rtt", "missing"),
+        ("rtt", "a", "b", "c"),
+        ("keys", "-list"),
+        ("keys", "-install", "short"),
+        ("keys", "-use", "AAAAAAAAAAAAAAAAAAAAAA=="),
+        ("keys", "-list", "-use", "x"),
+        ("monitor", "-log-level=nonsense"),
+        ("info", "-format=xml"),
+        ("join", "127.0.0.1:1"),
     ]
+
     def first_line(text):
         # The first paragraph is the message. Client-specific help may follow.
         return text.split("\n\n")[0].strip().removeprefix("==> ")
+
     for command, *arguments in full_text:
         results = both(agent, command, *arguments)
         ours, theirs = results["starling"], results["serf"]
         what = f"{command} {' '.join(arguments)[:40]}"
         expect_equal(ours.returncode, theirs.returncode, f"exit status of {what}")
-        expect_equal(without_product_name(first_line(ours.stdout)), without_product_name(first_line(theirs.stdout)), f"message of {what}")
+        expect_equal(
+            without_product_name(first_line(ours.stdout)),
+            without_product_name(first_line(theirs.stdout)),
+            f"message of {what}",
+        )
         expect_equal(bool(ours.stderr.strip()), bool(theirs.stderr.strip()), f"whether {what} writes to stderr")
-    for command in (("event", "a", "b", "c"), ("force-leave",), ("tags",), ("join",), ("nonsense",), (), ("members", "-help"),
-                    ("-nonsense",), ("event", "-h")):
+    for command in (
+        ("event", "a", "b", "c"),
+        ("force-leave",),
+        ("tags",),
+        ("join",),
+        ("nonsense",),
+        (),
+        ("members", "-help"),
+        ("-nonsense",),
+        ("event", "-h"),
+    ):
         results = {by: stage.run([BINARIES[by], *command]) for by in KINDS}
         ours, theirs = results["starling"], results["serf"]
         what = "starling " + " ".join(command)
         expect_equal(ours.returncode, theirs.returncode, f"exit status of {what}")
         for stream in ("stdout", "stderr"):
-            expect_equal(bool(getattr(ours, stream).strip()), bool(getattr(theirs, stream).strip()), f"whether {what} writes to {stream}")
+            expect_equal(
+                bool(getattr(ours, stream).strip()),
+                bool(getattr(theirs, stream).strip()),
+                f"whether {what} writes to {stream}",
+            )
     agent.kill()
-    for command in (("members",), ("event", "x"), ("info",), ("leave",), ("query", "x"), ("monitor",), ("reachability",)):
+    for command in (
+        ("members",),
+        ("event", "x"),
+        ("info",),
+        ("leave",),
+        ("query", "x"),
+        ("monitor",),
+        ("reachability",),
+    ):
         results = both(agent, *command)
         expect_same(results, f"{command[0]} without an agent", without_product_name)
 
@@ -102,8 +160,11 @@ def commands_work_on_agent_of_other_kind(stage, kind):
     by = OTHER[kind]
     expect_equal(one.do("join", two.address, by=by), "Successfully joined cluster by contacting 1 nodes.\n", "join")
     stage.expect_all_alive([one, two])
-    expect_equal(one.do("event", "-coalesce=false", "deploy", "v1", by=by),
-                 "Event 'deploy' dispatched! Coalescing enabled: false\n", "event")
+    expect_equal(
+        one.do("event", "-coalesce=false", "deploy", "v1", by=by),
+        "Event 'deploy' dispatched! Coalescing enabled: false\n",
+        "event",
+    )
     stage.wait("the event arrives", lambda: (len(two.events("user")) == 1, two.events("user")), 30)
     expect_equal(one.do("tags", "-set", "a=1", "-set", "b=2", by=by), "Successfully updated agent tags\n", "tags")
     expect_equal(one.do("tags", "-delete", "a", by=by), "Successfully updated agent tags\n", "tags")
@@ -113,10 +174,19 @@ def commands_work_on_agent_of_other_kind(stage, kind):
     def shown():
         lines = one.do("query", "-timeout=1s", "-node=one", "whoami", by=by).splitlines()
         return [lines[0], *sorted(lines[1:3]), *lines[3:]] == [  # the ack and the response arrive in either order
-            "Query 'whoami' dispatched", "Ack from 'one'", "Response from 'one': i am one", "Total Acks: 1", "Total Responses: 1"], lines
+            "Query 'whoami' dispatched",
+            "Ack from 'one'",
+            "Response from 'one': i am one",
+            "Total Acks: 1",
+            "Total Responses: 1",
+        ], lines
+
     stage.wait("the query prints the expected text", shown, 5)
-    stage.wait("all members are reachable",
-               lambda: ("Successfully contacted all live nodes" in (seen := one.cli("reachability", by=by).stdout), seen), 10)
+    stage.wait(
+        "all members are reachable",
+        lambda: ("Successfully contacted all live nodes" in (seen := one.cli("reachability", by=by).stdout), seen),
+        10,
+    )
     expect_equal(one.do("force-leave", "missing", by=by), "", "force-leave")
     expect_equal(one.do("leave", by=by), "Graceful leave complete\n", "leave")
     one.expect_exit(0, 10)
@@ -133,8 +203,12 @@ def info_output_matches_serf(stage, kind):
     def keys(agent, by):
         value = json.loads(agent.do("info", "-format=json", by=by))
         runtime = {"goroutines"}  # implementation-specific, like the "starling" group
-        return {group: sorted(set(fields) - runtime) for group, fields in value.items()
-                if group not in ("event_handlers", "starling")}, value
+        return {
+            group: sorted(set(fields) - runtime)
+            for group, fields in value.items()
+            if group not in ("event_handlers", "starling")
+        }, value
+
     expected, value = keys(one, kind)
     for agent in (one, two):
         for by in KINDS:
@@ -147,8 +221,12 @@ def info_output_matches_serf(stage, kind):
 
     def stable_lines(text):
         text = re.sub(r"^starling:\n(\t.*\n)*", "", text, flags=re.M)  # these counters change between two calls
-        return "\n".join(line for line in text.splitlines()
-                         if not re.match(r"\t(goroutines|health_score|member_time|[a-z]+_queue) = ", line))
+        return "\n".join(
+            line
+            for line in text.splitlines()
+            if not re.match(r"\t(goroutines|health_score|member_time|[a-z]+_queue) = ", line)
+        )
+
     expect_same(both(one, "info"), "info as text", stable_lines)
 
 
@@ -164,7 +242,9 @@ def version_and_keygen_match_serf(stage):
         keys = set()
         for _ in range(3):
             done = stage.run([BINARIES[kind], "keygen"])
-            expect(done.returncode == 0 and re.fullmatch(r"[A-Za-z0-9+/]{43}=\n", done.stdout), f"{kind} keygen: {done}")
+            expect(
+                done.returncode == 0 and re.fullmatch(r"[A-Za-z0-9+/]{43}=\n", done.stdout), f"{kind} keygen: {done}"
+            )
             keys.add(done.stdout)
         expect_equal(len(keys), 3, "number of distinct keys")
 
@@ -181,7 +261,11 @@ def startup_banner_matches_serf(stage, kind):
         log = agent.log().split("Log data will now stream in")[0]
         log = log.replace(address, "ADDRESS").replace(agent.name, "NAME")
         # Ignore the lines that only starling prints.
-        plain[each] = "".join(line for line in without_product_name(log).splitlines(True) if not re.match(" +(IO|Memory|Hosted members): ", line))
+        plain[each] = "".join(
+            line
+            for line in without_product_name(log).splitlines(True)
+            if not re.match(" +(IO|Memory|Hosted members): ", line)
+        )
         agent.do("leave")
         agent.expect_exit(0, 10)
     expect_equal(plain[kind], plain[OTHER[kind]], "start output")
@@ -207,7 +291,9 @@ def monitor_output_matches_serf(stage, kind):
     one, two = stage.pair(kind, OTHER[kind])
     monitors = {}
     for by in KINDS:
-        monitors[by] = stage.spawn([BINARIES[by], "monitor", f"-rpc-addr={one.rpc}", "-log-level=debug"], f"monitor-{by}")
+        monitors[by] = stage.spawn(
+            [BINARIES[by], "monitor", f"-rpc-addr={one.rpc}", "-log-level=debug"], f"monitor-{by}"
+        )
     greetings = 0
 
     def ready():  # a monitor subscribes to events only after it has printed the first log lines
@@ -216,30 +302,47 @@ def monitor_output_matches_serf(stage, kind):
         two.do("event", "-coalesce=false", "hello")
         texts = [(stage.directory / f"monitor-{by}").read_text() for by in KINDS]
         return all("[" in text and 'Name: "hello"' in text for text in texts), texts
+
     stage.wait("both monitors show the agent's log and its events", ready, 10)
     two.do("event", "-coalesce=false", "deploy", "p")
     two.do("event", "-coalesce=false", "empty")
     origin = one if kind == "serf" else two
     origin.do("query", "-timeout=1s", "load", "now")
     three = stage.started(kind, "three", join=[one])
-    expected = {"user deploy": {'Event: "user"', 'Name: "deploy"', "Payload: []byte{0x70}", "Coalesce: false",
-                              f"LTime: {greetings + 1}"},
-              "user empty": {'Event: "user"', 'Name: "empty"', "Coalesce: false", f"LTime: {greetings + 2}"},
-              "query": {'Event: "query"', 'Name: "load"', "Payload: []byte{0x6e, 0x6f, 0x77}"},
-              "member-join": {'Event: "member-join"'}}
+    expected = {
+        "user deploy": {
+            'Event: "user"',
+            'Name: "deploy"',
+            "Payload: []byte{0x70}",
+            "Coalesce: false",
+            f"LTime: {greetings + 1}",
+        },
+        "user empty": {'Event: "user"', 'Name: "empty"', "Coalesce: false", f"LTime: {greetings + 2}"},
+        "query": {'Event: "query"', 'Name: "load"', "Payload: []byte{0x6e, 0x6f, 0x77}"},
+        "member-join": {'Event: "member-join"'},
+    }
 
     def shown():
-        missing = [f"{what} at {by}" for by in KINDS for what, lines in expected.items()
-                   if not any(lines <= block for block in blocks((stage.directory / f"monitor-{by}").read_text()))]
+        missing = [
+            f"{what} at {by}"
+            for by in KINDS
+            for what, lines in expected.items()
+            if not any(lines <= block for block in blocks((stage.directory / f"monitor-{by}").read_text()))
+        ]
         return not missing, missing
+
     stage.wait("both monitors show every event", shown, 12)
     for by, process in monitors.items():
         process.send_signal(signal.SIGINT)
         expect_equal(process.wait(timeout=60), 0, f"exit status of {by} monitor")
 
     def comparable(by):
-        return sorted(sorted(block) for block in blocks((stage.directory / f"monitor-{by}").read_text())
-                      if not any("member-" in line or "hello" in line for line in block))
+        return sorted(
+            sorted(block)
+            for block in blocks((stage.directory / f"monitor-{by}").read_text())
+            if not any("member-" in line or "hello" in line for line in block)
+        )
+
     expect_equal(comparable("starling"), comparable("serf"), "events shown")
     # A monitor exits with status 1 when its agent dies.
     last = stage.spawn([BINARIES[OTHER[kind]], "monitor", f"-rpc-addr={three.rpc}"], "monitor-last")
@@ -248,10 +351,14 @@ def monitor_output_matches_serf(stage, kind):
         two.do("event", "-coalesce=false", "hello")
         text = (stage.directory / "monitor-last").read_text()
         return 'Name: "hello"' in text, text
+
     stage.wait("the monitor shows events", shows_events, 8)
     three.kill()
     expect_equal(last.wait(timeout=60), 1, "exit status of a monitor whose agent crashed")
-    expect("Remote side ended the monitor!" in (stage.directory / "monitor-last").read_text(), "the monitor did not report why it exited")
+    expect(
+        "Remote side ended the monitor!" in (stage.directory / "monitor-last").read_text(),
+        "the monitor did not report why it exited",
+    )
 
 
 @check(45, EACH_KIND)
@@ -277,6 +384,7 @@ def harness_fails_on_wrong_expectations(stage):
     stage.wait("the event arrives", lambda: (len(two.events("user")) == 1, two.events("user")), 35)
     stage.extra_timeout = 0
     from basics import expect_events_once, expect_tags
+
     for what, wrong in {
         "status": lambda: stage.expect_status([two], one.name, "failed", 1),
         "absence": lambda: stage.expect_status([two], one.name, None, 1),

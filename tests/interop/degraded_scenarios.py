@@ -44,8 +44,9 @@ class Trial:
         for _ in range(count):
             number = len(self.agents) + 1
             own = {"name": f"{kind}-{number}"} | self.settings(number) | options
-            self.agents.append(self.router.agent(kind, args=args, handle=None,
-                                                 config={"reconnect_interval": "30s"}, **own))  # the default interval
+            self.agents.append(
+                self.router.agent(kind, args=args, handle=None, config={"reconnect_interval": "30s"}, **own)
+            )  # the default interval
         return self.agents[-count:]
 
     def start(self, count=0):
@@ -100,11 +101,17 @@ class Trial:
         self.agents = others(self.agents, *victims)
 
     def await_failed(self, label, names, start, viewers=None, limit_seconds=None):
-        self._measure(label, start, lambda: all(self._failed[viewer.name] >= set(names) for viewer in viewers or self.agents),
-                      limit_seconds or self.limit_seconds)
+        self._measure(
+            label,
+            start,
+            lambda: all(self._failed[viewer.name] >= set(names) for viewer in viewers or self.agents),
+            limit_seconds or self.limit_seconds,
+        )
 
     def await_recovery(self, start):
-        self._measure("recovered", start, lambda: not any(self._failed[viewer.name] for viewer in self.agents), self.limit_seconds)
+        self._measure(
+            "recovered", start, lambda: not any(self._failed[viewer.name] for viewer in self.agents), self.limit_seconds
+        )
 
     def false_failures(self):
         """Returns the number of false failure episodes by member: the most that one viewer with a working path has logged."""
@@ -136,7 +143,7 @@ class Trial:
             with path.open("rb") as log:
                 log.seek(offset)
                 text = log.read()
-            text = text[:text.rfind(b"\n") + 1]
+            text = text[: text.rfind(b"\n") + 1]
             self._offsets[agent.name] = offset + len(text)
             for event, member in re.findall(r"EventMember(Failed|Join): (\S+)", text.decode(errors="replace")):
                 if event == "Join":
@@ -164,7 +171,7 @@ def killed(trial, members, victims):
 def killed_gateway(trial):
     """An agent with 200 hosted members, which have no detection time, is killed. Returns that agent."""
     needs(trial.kind == "starling", "Serf has no hosted members")
-    gateway, = trial.add(1, flags=[f"-detect={DETECT}", "-host-members=device:200", "-hosted-max=256"])
+    (gateway,) = trial.add(1, flags=[f"-detect={DETECT}", "-host-members=device:200", "-hosted-max=256"])
     trial.start(4)
     hosted = set(gateway.members()) - set(names_of(trial.agents))
     trial.stage.expect_all_alive(trial.agents, names=[*hosted, *names_of(trial.agents)])
@@ -232,7 +239,7 @@ def udp_blocked_to_serf(trial):
 
 def latency_step(trial):
     """The round trip to one member rises to 600 ms."""
-    slow, = trial.add(1, round_trip=0.6)
+    (slow,) = trial.add(1, round_trip=0.6)
     agents = trial.start(4)
     trial.router.slow_down(slow)
     hold_then_silence(trial, agents[-1])

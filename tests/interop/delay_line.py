@@ -28,6 +28,7 @@ def main():
     def start_delaying(number, frame):
         nonlocal delay
         delay = float(sys.argv[3])
+
     signal.signal(signal.SIGUSR1, start_delaying)
     one, two = open_tun(sys.argv[1]), open_tun(sys.argv[2])
     queue = collections.deque()

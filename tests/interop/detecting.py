@@ -50,8 +50,10 @@ class Logs:
             if not missing:
                 return took
             if late:
-                raise Failure(f"{event} is missing {len(missing)} times after {took:.1f} s, for example for "
-                              f"{min(missing)[1]} at {min(missing)[0]}")
+                raise Failure(
+                    f"{event} is missing {len(missing)} times after {took:.1f} s, for example for "
+                    f"{min(missing)[1]} at {min(missing)[0]}"
+                )
             time.sleep(every)
 
     def expect_failed_only(self, names=(), why=""):
@@ -60,9 +62,19 @@ class Logs:
             text = self.of(viewer)
             wrong = set(re.findall(r"EventMemberFailed: (\S+)", text)) - set(names)
             if wrong:
-                reasons = sorted({line.split("] ", 1)[1] for name in self.paths for line in self.of(name).splitlines()
-                                   if "memberlist: Marking" in line and any(f" {each} as failed" in line for each in wrong)})
-                raise Failure("; ".join(filter(None, [f"{viewer} marked {', '.join(sorted(wrong))} as failed", why, *reasons[:3]])))
+                reasons = sorted(
+                    {
+                        line.split("] ", 1)[1]
+                        for name in self.paths
+                        for line in self.of(name).splitlines()
+                        if "memberlist: Marking" in line and any(f" {each} as failed" in line for each in wrong)
+                    }
+                )
+                raise Failure(
+                    "; ".join(
+                        filter(None, [f"{viewer} marked {', '.join(sorted(wrong))} as failed", why, *reasons[:3]])
+                    )
+                )
 
 
 def cluster(stage, kinds, make=None, within=f"{WITHIN:g}s", profile="wan"):
@@ -101,7 +113,9 @@ def await_heartbeats(stage, agents):
     """Waits until every starling agent sends heartbeats. An agent picks its first targets one probe interval after startup."""
     for agent in agents:
         if agent.kind == "starling":
-            stage.wait(f"{agent.name} sends heartbeats", lambda: (counter(agent, "heartbeats_sent") > 0, "no heartbeats"), 10)
+            stage.wait(
+                f"{agent.name} sends heartbeats", lambda: (counter(agent, "heartbeats_sent") > 0, "no heartbeats"), 10
+            )
     time.sleep(WARMUP_SECONDS)
 
 
@@ -204,8 +218,12 @@ def detect_killed_process_and_its_restart(stage, kind):
 @check(60, {"tag": (True,), "detect-others": (False,)})
 def detect_serf_failures_with_three_observers(stage, tagged):
     """Three starling agents can monitor twelve Serf agents, through either the `detect` tag or -detect-others."""
+
     def make(kind, name, **options):
-        return stage.agent(kind, name, args=[] if tagged or kind == "serf" else [f"-detect-others={WITHIN:g}s"], **options)
+        return stage.agent(
+            kind, name, args=[] if tagged or kind == "serf" else [f"-detect-others={WITHIN:g}s"], **options
+        )
+
     agents = cluster(stage, ["starling"] * 3 + ["serf"] * 12, make, f"{WITHIN:g}s" if tagged else None)
     if not tagged:
         await_heartbeats(stage, agents)
@@ -223,7 +241,10 @@ def detect_exit_by_liveness_connection(stage):
     time.sleep(3)  # a quarter of the detection time
     victim = agents[-2]
     took = time_to_fail(agents, [victim], victim.process.kill, SLOW_SECONDS)
-    expect(sum(counter(agent, "process_exits_detected") for agent in agents[:-2:2]) > 0, "no agent detected the process exit")
+    expect(
+        sum(counter(agent, "process_exits_detected") for agent in agents[:-2:2]) > 0,
+        "no agent detected the process exit",
+    )
     return f"detected after {took:.2f} s"
 
 
@@ -232,9 +253,13 @@ def detect_hosted_process_crashes(stage):
     """Two hosted processes crash and one restarts. An immediate handler reports both; a delayed handler reports only the
     other.
     """
+
     def make(kind, name, **options):
-        handlers = [f"-event-handler=member-failed{delay}=cut -f1 >> {stage.directory}/failed{delay}" for delay in ("", "+5s")]
+        handlers = [
+            f"-event-handler=member-failed{delay}=cut -f1 >> {stage.directory}/failed{delay}" for delay in ("", "+5s")
+        ]
         return stage.agent(kind, name, args=handlers if name == "starling-1" else [], **options)
+
     agents = cluster(stage, ["starling", "serf", "starling"], make, within=None, profile="lan")
 
     def start(name):
@@ -246,12 +271,15 @@ def detect_hosted_process_crashes(stage):
     def handled(delay):
         file = stage.directory / f"failed{delay}"
         return sorted(file.read_text().split()) if file.exists() else []
+
     processes = [start("web"), start("db")]
     logs = Logs(agents)
     for process in processes:
         process.kill()
     took = logs.wait("EventMemberFailed", ["db", "web"], SLOW_SECONDS)
-    stage.wait("the immediate handler reports both failures", lambda: (handled("") == ["db", "web"], handled("")), SLOW_SECONDS)
+    stage.wait(
+        "the immediate handler reports both failures", lambda: (handled("") == ["db", "web"], handled("")), SLOW_SECONDS
+    )
     start("web")
     stage.wait("the delayed handler runs", lambda: ("db" in handled("+5s"), handled("+5s")), 10)
     expect_equal(handled("+5s"), ["db"], "members that were still failed after the delay")
@@ -267,7 +295,11 @@ def detect_false_dead_message_is_refuted(stage, kind):
 
     def accuse():
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sender:
-            sender.sendto(b"\x05" + pack({"From": agents[1].name, "Incarnation": 2**31, "Node": victim.name}), (agents[0].address, 7946))
+            sender.sendto(
+                b"\x05" + pack({"From": agents[1].name, "Incarnation": 2**31, "Node": victim.name}),
+                (agents[0].address, 7946),
+            )
+
     back = time_to_return(agents[:1], [victim], accuse)
     stage.extra_timeout = 0
     stage.expect_all_alive(agents, 2 * WITHIN + SLOW_SECONDS)
@@ -296,6 +328,7 @@ def detect_crash_despite_address_reuse(stage):
     def replace():
         victim.kill()
         stage.agent("starling", "replacement", address=victim.address, profile="wan", handle=None).start(wait=False)
+
     return f"detected after {time_to_fail(agents, [victim], replace):.1f} s"
 
 
@@ -308,6 +341,7 @@ def detect_rack_failure(stage, how):
     def kill():
         for victim in rack:
             victim.signal(how)
+
     # A third of the voters are down too, so some quorum probes have to be repeated.
     return f"four of twelve detected after {time_to_fail(agents, rack, kill, 2.2 * WITHIN + SLOW_SECONDS):.1f} s"
 
@@ -364,7 +398,9 @@ def detect_starved_observer_fails_no_peer(stage):
     busy.kill()
     group.free()
     time.sleep(2)
-    return f"the starved agent was{'' if accused else ' not'} marked failed; " + expect_pause_detected(others(agents, starved), victim)
+    return f"the starved agent was{'' if accused else ' not'} marked failed; " + expect_pause_detected(
+        others(agents, starved), victim
+    )
 
 
 @check(60)
@@ -380,6 +416,7 @@ def detect_dry_run_only_logs(stage):
 
     def logged():
         return any(line in all_logs.of(agent.name) for agent in agents), "no such line"
+
     stage.extra_timeout = 0
     stage.wait(f"an agent logs {line!r}", logged, WITHIN + SLOW_SECONDS)
     all_logs.expect_failed_only()

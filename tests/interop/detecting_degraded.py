@@ -54,7 +54,9 @@ def detect_killed_majority_and_its_restart(stage):
     logs = Logs(agents)
     for victim in victims:
         victim.kill()
-    stage.wait("the ports of the victims are free", lambda: (not any(listens(victim) for victim in victims), "still bound"), 10)
+    stage.wait(
+        "the ports of the victims are free", lambda: (not any(listens(victim) for victim in victims), "still bound"), 10
+    )
     back = time_to_return(agents, victims, lambda: [victim.start(join=agents[:1], wait=False) for victim in victims])
     stage.expect_all_alive(agents)
     logs.expect_failed_only(names_of(victims))
@@ -92,6 +94,7 @@ def detect_killed_gateway_by_liveness_connection(stage):
     def explained():
         texts = [agent.do("explain", gateway.name) for agent in trial.agents]
         return any("process exited" in text for text in texts), texts[0]
+
     stage.extra_timeout = 0
     stage.wait(f"an agent explains that the process of {gateway.name} exited", explained, PROMPT_SECONDS)
     return measured
@@ -126,8 +129,10 @@ def detect_shows_member_without_direct_path_as_degraded(stage):
     for observer in observers:
         stage.wait(f"{observer.name} counts a degraded path", lambda: (paths_degraded(observer) > 0, 0), 5)
     for agent in others(agents, member):
+
         def explained():
             text = agent.do("explain", member.name)
             return "degraded" in text, text
+
         stage.wait(f"{agent.name} explains that {member.name} is degraded", explained, 5)
     expect_accurate(trial)

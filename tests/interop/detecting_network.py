@@ -4,8 +4,19 @@ Needs root. See detecting.py for the setup.
 """
 import time
 
-from detecting import (SLOW_SECONDS, WITHIN, Logs, brief_fault, cluster, counter, expect_pause_detected, names_of, others,
-                       time_to_fail, time_to_return)
+from detecting import (
+    SLOW_SECONDS,
+    WITHIN,
+    Logs,
+    brief_fault,
+    cluster,
+    counter,
+    expect_pause_detected,
+    names_of,
+    others,
+    time_to_fail,
+    time_to_return,
+)
 from failures import PartitionedNetwork
 from harness import EACH_KIND, KINDS, check, expect, expect_equal
 from lost_path import Switch
@@ -41,6 +52,7 @@ def two_sided_cluster(stage, on_b, on_a):
         agent = network.agent(side, number, kind, **options)
         sides.setdefault(side, []).append(agent)
         return agent
+
     return network, cluster(stage, ["starling", "serf"] * ((on_a + on_b) // 2), make), sides
 
 
@@ -128,11 +140,22 @@ def lose_packets(switch, agent, percent, direction="input"):
     """Drops `percent` of the packets that an agent receives, or of those that it sends if `way` is "output". 0 ends the loss."""
     cable = "iifname eth0" if direction == "input" else "oifname eth0"
     switch.spaces[agent.name].run(
-        "nft", f"add table inet loss; flush table inet loss; add chain inet loss {direction}s {{ type filter hook {direction} priority 0; }}; "
-               f"add rule inet loss {direction}s {cable} numgen random mod 100 offset 1 <= {percent} drop" if percent else "delete table inet loss")
+        "nft",
+        f"add table inet loss; flush table inet loss; add chain inet loss {direction}s {{ type filter hook {direction} priority 0; }}; "
+        f"add rule inet loss {direction}s {cable} numgen random mod 100 offset 1 <= {percent} drop"
+        if percent
+        else "delete table inet loss",
+    )
 
 
-@check(90, {f"{word}-{kind}": (kind, direction) for kind in KINDS for word, direction in (("inbound", "input"), ("outbound", "output"))})
+@check(
+    90,
+    {
+        f"{word}-{kind}": (kind, direction)
+        for kind in KINDS
+        for word, direction in (("inbound", "input"), ("outbound", "output"))
+    },
+)
 def detect_one_way_outage_once(stage, kind, direction):
     """An outage in one direction of a member's link causes exactly one failure and recovery, and only of that member."""
     switch = Switch(stage)

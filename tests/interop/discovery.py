@@ -20,9 +20,11 @@ def two_spaces(stage):
         space.ip("route add default dev cable")
     # Serf abandons its mDNS query while its IPv6 address is still tentative.
     for space in spaces:
+
         def settled(space=space):
             done = stage.run(["ip", "-n", space.name, "-6", "addr", "show", "dev", "cable", "tentative"])
             return not done.stdout.strip(), done.stdout
+
         stage.wait(f"the IPv6 address of {space.name} is usable", settled, 10)
     return list(zip(spaces, addresses))
 
@@ -33,11 +35,25 @@ def mdns_discovers_only_the_same_cluster(stage, first, second):
     agents = []
     hosts = two_spaces(stage)
     for name, kind, (space, address), cluster in (("one", first, hosts[0], "here"), ("two", second, hosts[1], "here")):
-        agents.append(stage.started(kind, name, address=address, rpc="127.0.0.1:7373", prefix=space.prefix,
-                                    args=[f"-discover={cluster}", "-iface=cable"]))
+        agents.append(
+            stage.started(
+                kind,
+                name,
+                address=address,
+                rpc="127.0.0.1:7373",
+                prefix=space.prefix,
+                args=[f"-discover={cluster}", "-iface=cable"],
+            )
+        )
     stage.expect_all_alive(agents)
-    other = stage.started("starling", "other", address="127.0.0.9", rpc="127.0.0.1:7374",
-                          prefix=hosts[0][0].prefix, args=["-discover=elsewhere", "-mdns-iface=cable"])
+    other = stage.started(
+        "starling",
+        "other",
+        address="127.0.0.9",
+        rpc="127.0.0.1:7374",
+        prefix=hosts[0][0].prefix,
+        args=["-discover=elsewhere", "-mdns-iface=cable"],
+    )
     time.sleep(2)
     expect_equal(set(other.members()), {"other"}, "members known to the agent of the other cluster")
     expect_equal(set(agents[0].members()), {"one", "two"}, "members known to the first agent")
@@ -55,7 +71,8 @@ class NameServer:
         directory.mkdir(parents=True)
         stage.at_end(lambda: shutil.rmtree(directory))
         (directory / "resolv.conf").write_text(
-            f"{resolv_conf}nameserver {self.ADDRESS}\noptions timeout:{timeout} attempts:{attempts}\n")
+            f"{resolv_conf}nameserver {self.ADDRESS}\noptions timeout:{timeout} attempts:{attempts}\n"
+        )
         (directory / "nsswitch.conf").write_text("hosts: files dns\n")
         self.prefix = space.prefix
         self.zone = stage.directory / "zone.json"
@@ -64,7 +81,9 @@ class NameServer:
         stage.spawn([*self.prefix, sys.executable, str(server), self.ADDRESS, str(self.zone)], "name-server")
         # A lookup before the server has bound its port is refused immediately, which makes a starting agent exit.
         server_log = stage.directory / "name-server"
-        stage.wait("the DNS server is listening", lambda: ("ready" in server_log.read_text(), server_log.read_text()), 10)
+        stage.wait(
+            "the DNS server is listening", lambda: ("ready" in server_log.read_text(), server_log.read_text()), 10
+        )
 
     def serve(self, zone):
         fresh = self.zone.with_suffix(".new")
@@ -91,7 +110,9 @@ def join_by_srv_name_contacts_all_targets(stage):
     two = stage.started("starling", "two", address="127.0.0.12", args=["-bind=127.0.0.12:8102"], **where)
     names.serve(zone_of(one=8101, two=8102))
     three = stage.started("starling", "three", address="127.0.0.13", **where)
-    expect_equal(three.do("join", SERVICE).strip(), "Successfully joined cluster by contacting 2 nodes.", "output of join")
+    expect_equal(
+        three.do("join", SERVICE).strip(), "Successfully joined cluster by contacting 2 nodes.", "output of join"
+    )
     stage.expect_all_alive([one, two, three])
     refused = three.cli("join", "_nothing._tcp.cluster.test")
     expect_equal(refused.returncode, 1, "exit status of joining an unknown SRV name")
@@ -104,11 +125,18 @@ def retry_join_resolves_srv_name_each_attempt(stage):
     names = NameServer(stage)
     where = {"prefix": names.prefix}
     one = stage.started("serf", "one", address="127.0.0.11", args=["-bind=127.0.0.11:8101"], **where)
-    late = stage.started("starling", "late", address="127.0.0.13", config={"retry_interval": "500ms"},
-                         args=[f"-retry-join={SERVICE}"], **where)
+    late = stage.started(
+        "starling",
+        "late",
+        address="127.0.0.13",
+        config={"retry_interval": "500ms"},
+        args=[f"-retry-join={SERVICE}"],
+        **where,
+    )
 
     def expect_logged(text):
         stage.wait(f"{late.name} logs {text!r}", lambda: (text in late.log(), late.log_tail()), 15)
+
     expect_logged("no such host")
     names.serve(zone_of(one=8999))
     expect_logged("connection refused")
@@ -123,9 +151,13 @@ def srv_names_use_search_domains(stage):
     names = NameServer(stage, resolv_conf="search other.test cluster.test test\noptions ndots:5\n")
     stage.started("serf", "one", address="127.0.0.11", args=["-bind=127.0.0.11:8101"], prefix=names.prefix)
     two = stage.started("starling", "two", address="127.0.0.12", prefix=names.prefix)
-    names.serve(zone_of(one=8101) | {
-        "_serf._tcp.cluster": {"SRV": [[10, 5, 8999, "one.cluster.test"]]},  # would win with ndots:1
-        "one.cluster.test.other.test": {"A": ["127.0.0.99"]}})
+    names.serve(
+        zone_of(one=8101)
+        | {
+            "_serf._tcp.cluster": {"SRV": [[10, 5, 8999, "one.cluster.test"]]},  # would win with ndots:1
+            "one.cluster.test.other.test": {"A": ["127.0.0.99"]},
+        }
+    )
     for name in ("_serf._tcp", "_serf._tcp.cluster", SERVICE, f"{SERVICE}."):
         two.do("join", name)
     expect("no such host" in two.cli("join", "_serf._tcp.").stdout, "an absolute name used the search domains")

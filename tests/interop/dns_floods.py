@@ -11,8 +11,14 @@ from harness import check, expect
 
 def question(name, kind=1, number=1):
     labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
-    return struct.pack(">HHHHHH", number, 0x0100, 1, 0, 0, 1) + labels + b"\0" + struct.pack(">HH", kind, 1) + \
-        b"\0" + struct.pack(">HHIH", 41, 65535, 0, 0)
+    return (
+        struct.pack(">HHHHHH", number, 0x0100, 1, 0, 0, 1)
+        + labels
+        + b"\0"
+        + struct.pack(">HH", kind, 1)
+        + b"\0"
+        + struct.pack(">HHIH", 41, 65535, 0, 0)
+    )
 
 
 def time_legitimate_query(target):
@@ -31,11 +37,22 @@ def dns_flood_stays_within_bounds(stage):
     target = Target(stage, dns=True, members_max=4000)
     endpoint = (target.agent.address, 8600)
     for number in range(400):  # add many members with the role web, to make the responses large
-        target.send([compound([alive(f"web-{number:05}-{i}", f"127.1.{number % 250}.{i + 1}", b"\xff\x81\xa4role\xa3web") for i in range(8)])])
+        target.send(
+            [
+                compound(
+                    [
+                        alive(f"web-{number:05}-{i}", f"127.1.{number % 250}.{i + 1}", b"\xff\x81\xa4role\xa3web")
+                        for i in range(8)
+                    ]
+                )
+            ]
+        )
         time.sleep(0.001)
     stopped, sent, answered = threading.Event(), [0], [0]
     stage.at_end(stopped.set)
-    questions = [question("web.service.starling", kind, number) for number, kind in enumerate((1, 28, 33, 6, 255))] + [b"\xff" * 40]
+    questions = [question("web.service.starling", kind, number) for number, kind in enumerate((1, 28, 33, 6, 255))] + [
+        b"\xff" * 40
+    ]
 
     def ask():
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
@@ -49,6 +66,7 @@ def dns_flood_stays_within_bounds(stage):
                 with contextlib.suppress(OSError):
                     while client.recv(65536):
                         answered[0] += 1
+
     stage_source = stage.addresses.take()
     threads = [threading.Thread(target=ask, daemon=True) for _ in range(2)]
     for thread in threads:
@@ -72,10 +90,15 @@ def dns_flood_stays_within_bounds(stage):
             slowest = max(slowest, time_legitimate_query(target))
         for peer in peers:
             peer.close()
+
     for_seconds(5, step)
     stopped.set()
     for thread in threads:
         thread.join()
     expect(answered[0] > 100, f"only {answered[0]} of {sent[0]} DNS queries were answered")
     # The memory bound covers the members, 64 connections with a response and pending queries each, and kernel buffers.
-    target.end(f"{sent[0]} DNS queries", {"s for the slowest legitimate response": (round(slowest, 3), RESPONSE_SECONDS_MAX)}, 32 * MEBIBYTE)
+    target.end(
+        f"{sent[0]} DNS queries",
+        {"s for the slowest legitimate response": (round(slowest, 3), RESPONSE_SECONDS_MAX)},
+        32 * MEBIBYTE,
+    )

@@ -25,9 +25,9 @@ def parse_question(packet):
     """Returns the name, type and raw bytes of the first question."""
     labels, at = [], 12
     while packet[at]:
-        labels.append(packet[at + 1:at + 1 + packet[at]].decode())
+        labels.append(packet[at + 1 : at + 1 + packet[at]].decode())
         at += 1 + packet[at]
-    return ".".join(labels).lower(), struct.unpack_from(">H", packet, at + 1)[0], packet[12:at + 5]
+    return ".".join(labels).lower(), struct.unpack_from(">H", packet, at + 1)[0], packet[12 : at + 5]
 
 
 def data_of(kind, record):
@@ -42,8 +42,10 @@ def answer(packet, zone):
     kind = TYPES.get(number)
     records = zone.get(name, {}).get(kind, [])
     flags = 0x8580 | (0 if name in zone else NO_SUCH_NAME)  # QR, AA, RD and RA
-    body = b"".join(b"\xc0\x0c" + struct.pack(">HHIH", number, 1, 0, len(data)) + data
-                    for data in (data_of(kind, record) for record in records))
+    body = b"".join(
+        b"\xc0\x0c" + struct.pack(">HHIH", number, 1, 0, len(data)) + data
+        for data in (data_of(kind, record) for record in records)
+    )
     return packet[:2] + struct.pack(">HHHHH", flags, 1, len(records), 0, 0) + question + body
 
 

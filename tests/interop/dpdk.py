@@ -17,7 +17,9 @@ from detecting import WITHIN, await_heartbeats, time_to_fail, time_to_return
 from harness import Failure, Skip, Space, check, detection_bound, expect, expect_equal, new_key
 
 PREFIX_BITS = 24
-AF_PACKET = "--no-huge --vdev=net_af_packet0,iface={iface},blocksz=4096,framesz=2048,framecnt=512,qpairs=1,qdisc_bypass=1"
+AF_PACKET = (
+    "--no-huge --vdev=net_af_packet0,iface={iface},blocksz=4096,framesz=2048,framecnt=512,qpairs=1,qdisc_bypass=1"
+)
 AF_PACKET_PAIRS = AF_PACKET.replace("qpairs=1", "qpairs=2")
 AF_XDP = "--vdev=net_af_xdp0,iface={iface},start_queue=0,queue_count=1"
 TAP = "--vdev=net_tap0,iface={tap}"
@@ -50,9 +52,20 @@ class Cable:
     def agent(self, side, dpdk, name=None, shards=1, **options):
         extra = []
         if side == "star":
-            extra = ["-io=dpdk", f"-shards={shards}", "-dpdk-args=" + dpdk.format(iface=self.iface["star"], tap=self.tap)]
-        return self.stage.agent("starling" if side == "star" else "serf", name or side, address=self.address[side],
-                                rpc="127.0.0.1:7373", prefix=self.spaces[side].prefix, args=extra, **options)
+            extra = [
+                "-io=dpdk",
+                f"-shards={shards}",
+                "-dpdk-args=" + dpdk.format(iface=self.iface["star"], tap=self.tap),
+            ]
+        return self.stage.agent(
+            "starling" if side == "star" else "serf",
+            name or side,
+            address=self.address[side],
+            rpc="127.0.0.1:7373",
+            prefix=self.spaces[side].prefix,
+            args=extra,
+            **options,
+        )
 
 
 def start(agent, join=()):
@@ -81,10 +94,12 @@ def pair(stage, dpdk, first, tap=False, **options):
 
 def in_namespace(name, function):
     """Returns the result of `function`, called on a thread that has entered the network namespace `name`."""
+
     def call():
         with open(f"/run/netns/{name}") as space:
             expect_equal(ctypes.CDLL(None).setns(space.fileno(), 0), 0, "result of setns")
         return function()
+
     with concurrent.futures.ThreadPoolExecutor(1) as thread:
         return thread.submit(call).result()
 
@@ -94,7 +109,11 @@ def client_in(agent):
 
 
 def counters(star):
-    return {name: int(value) for name, value in json.loads(star.do("info", "-format=json"))["starling"].items() if value.isdigit()}
+    return {
+        name: int(value)
+        for name, value in json.loads(star.do("info", "-format=json"))["starling"].items()
+        if value.isdigit()
+    }
 
 
 def probes_both_ways(stage, star, serf):
@@ -107,11 +126,15 @@ def probes_both_ways(stage, star, serf):
     def both():
         nonlocal before, misses, required
         now = counters(star)
-        seen = [now["stream_pings_sent"], now["suspicions_started"],
-                *(serf.log().count(words) for words in ("Failed ping", "Suspect ", "Refuting"))]
+        seen = [
+            now["stream_pings_sent"],
+            now["suspicions_started"],
+            *(serf.log().count(words) for words in ("Failed ping", "Suspect ", "Refuting")),
+        ]
         if seen != misses:
             before, misses, required = now, seen, 10
         return all(now[name] >= before[name] + required for name in ("acks_received", "pings_answered")), (now, seen)
+
     stage.wait("probes succeed in both directions", both, 20)
     expect_equal(counters(star)["packets_dropped"], 0, "packets_dropped")
 
@@ -184,8 +207,15 @@ def af_packet_carries_bursts_and_large_events(stage, io):
     cable, key = Cable(stage), new_key()
     options = {"key": key, "handle": None}
     star = cable.agent("star", AF_PACKET, **options)
-    peer = stage.agent("starling", "peer", address=cable.address["serf"], rpc="127.0.0.1:7373",
-                       prefix=cable.spaces["serf"].prefix, args=[f"-io={io}"], **options)
+    peer = stage.agent(
+        "starling",
+        "peer",
+        address=cable.address["serf"],
+        rpc="127.0.0.1:7373",
+        prefix=cable.spaces["serf"].prefix,
+        args=[f"-io={io}"],
+        **options,
+    )
     start(star)
     start(peer, join=[star])
     stage.expect_all_alive([star, peer])
@@ -198,11 +228,19 @@ def af_packet_carries_bursts_and_large_events(stage, io):
         for payload in [*(secrets.token_hex(200) for _ in range(3000)), secrets.token_hex(1 << 19)]:
             clients[sender].event("burst", payload)
             sent.append(payload)
-        stage.wait(f"all events of {sender.name} arrive",
-                   lambda: (min(seen := [len(records) for records in received.values()]) >= len(sent),
-                            (seen, clients[sender].errors[:1])), 20)
+        stage.wait(
+            f"all events of {sender.name} arrive",
+            lambda: (
+                min(seen := [len(records) for records in received.values()]) >= len(sent),
+                (seen, clients[sender].errors[:1]),
+            ),
+            20,
+        )
     for agent, client in clients.items():
-        expect([record.get("Payload") for record in received[agent]] == sent, f"{agent.name} received other events than were sent")
+        expect(
+            [record.get("Payload") for record in received[agent]] == sent,
+            f"{agent.name} received other events than were sent",
+        )
         expect_equal(counters(agent)["packets_dropped"], 0, f"packets_dropped at {agent.name}")
         client.close()
 
@@ -248,7 +286,11 @@ def af_packet_recovers_from_mac_change(stage):
     for words in (f"link set {iface} down", f"link set {iface} address 02:00:00:00:77:01", f"link set {iface} up"):
         expect_equal(stage.run(["ip", "-n", serf_namespace, *words.split()]).returncode, 0, words)
     before = counters(star)["acks_received"]
-    stage.wait("acks arrive from the new MAC address", lambda: ((seen := counters(star)["acks_received"]) >= before + 5, seen), 60)
+    stage.wait(
+        "acks arrive from the new MAC address",
+        lambda: ((seen := counters(star)["acks_received"]) >= before + 5, seen),
+        60,
+    )
     stage.expect_all_alive([star, serf], 35)
 
 

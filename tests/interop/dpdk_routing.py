@@ -43,8 +43,15 @@ def connect(one, other):
 
 
 def agent_in(stage, space, name, address, *args, prefix=()):
-    return stage.agent("starling", name, address=address, prefix=[*space.prefix, *prefix], handle=None,
-                       rpc=f"127.0.0.{address.split('.')[-1]}:7373", args=list(args))
+    return stage.agent(
+        "starling",
+        name,
+        address=address,
+        prefix=[*space.prefix, *prefix],
+        handle=None,
+        rpc=f"127.0.0.{address.split('.')[-1]}:7373",
+        args=list(args),
+    )
 
 
 def dpdk_agent(stage, space, name, address, dpdk, *args, prefix=()):
@@ -56,7 +63,9 @@ def dpdk_agent(stage, space, name, address, dpdk, *args, prefix=()):
     if dpdk == XDP:
         source, library = (stage.directory / f"{name}-channels.{suffix}" for suffix in ("c", "so"))
         source.write_text(COMBINED_CHANNELS)
-        expect_equal(stage.run(["cc", "-shared", "-fPIC", "-o", library, source], 60).returncode, 0, "exit status of cc")
+        expect_equal(
+            stage.run(["cc", "-shared", "-fPIC", "-o", library, source], 60).returncode, 0, "exit status of cc"
+        )
         prefix = [*prefix, "env", f"LD_PRELOAD={library}"]
     return agent_in(stage, space, name, address, "-io=dpdk", "-shards=2", f"-dpdk-args={dpdk}", *args, prefix=prefix)
 
@@ -77,7 +86,9 @@ def exchange_events(stage, agents):
         client.event("large", payload)
     stage.wait("all events arrive", lambda: (min(seen := list(map(len, received))) >= len(sent), seen), 40)
     for agent, records in zip(agents, received):
-        expect(sorted(record.get("Payload") for record in records) == sorted(sent), f"{agent.name} received other events")
+        expect(
+            sorted(record.get("Payload") for record in records) == sorted(sent), f"{agent.name} received other events"
+        )
         expect_equal(counters(agent)["packets_dropped"], 0, f"packets_dropped at {agent.name}")
 
 
@@ -126,6 +137,7 @@ class Routed:
         def probe():
             before = self.by_kernel()
             return self.acked() and self.by_kernel() == before, before
+
         self.stage.wait("DPDK carries a ping and its ack", probe, seconds)
 
 
@@ -146,8 +158,11 @@ def source_route_serves_new_destinations_without_the_kernel(stage, dpdk):
     net = Routed(stage, dpdk)
     net.star.expect_logged("2 receive queues for 2 shards")
     net.near.ip("route del default")
-    stage.wait("acks without a route are counted",
-               lambda: (not net.acked(seconds=0.05) and counters(net.star)["transport_send_failed"] > 0, None), 30)
+    stage.wait(
+        "acks without a route are counted",
+        lambda: (not net.acked(seconds=0.05) and counters(net.star)["transport_send_failed"] > 0, None),
+        30,
+    )
     net.star.expect_logged("transport_send_failed=")
     net.near.ip(f"route add default via {GATEWAY} table 7")
     net.near.ip(f"rule add from {STAR} table 7")
@@ -181,8 +196,10 @@ def vlan_carries_datagrams_and_kernel_traffic(stage, dpdk):
     """Both agents use DPDK. A packet socket then replaces one of them and reads the tag."""
     spaces = Space(stage, "one"), Space(stage, "other")
     connect(*spaces)
-    agents = [dpdk_agent(stage, space, name, address, dpdk, "-dpdk-vlan=5")
-              for space, name, address in zip(spaces, ("star", "peer"), (STAR, GATEWAY))]
+    agents = [
+        dpdk_agent(stage, space, name, address, dpdk, "-dpdk-vlan=5")
+        for space, name, address in zip(spaces, ("star", "peer"), (STAR, GATEWAY))
+    ]
     start(agents[0])
     start(agents[1], join=agents[:1])
     stage.expect_all_alive(agents)
@@ -207,11 +224,15 @@ def link_state_is_reported(stage, dpdk):
         connection = http.client.HTTPConnection("127.0.0.1", 7380, timeout=20)
         connection.request("GET", "/metrics")
         return connection.getresponse().read().decode()
+
     for state, value in (("down", 0), ("up", 1)):
         net.router.ip(f"link set wire {state}")
         net.star.expect_logged(f"Transport link is {state}", 30)
         expect_equal(counters(net.star)["transport_link_up"], value, "transport_link_up")
-        expect(f"\nstarling_transport_link_up {value}\n" in in_namespace(net.near.name, metrics), "/metrics lacks the link state")
+        expect(
+            f"\nstarling_transport_link_up {value}\n" in in_namespace(net.near.name, metrics),
+            "/metrics lacks the link state",
+        )
     net.await_fast_path()
 
 

@@ -62,9 +62,11 @@ def expect_udp_between(stage, agents):
     """Queries and their responses use only UDP."""
     stage.expect_all_alive(agents)
     for agent in agents:
+
         def all_respond(agent=agent):
             output = agent.do("query", "-timeout=1s", "whoami")
             return all(f"i am {other.name}" in output for other in agents), output
+
         stage.wait(f"all members respond to {agent.name}", all_respond, 10)
 
 
@@ -94,7 +96,9 @@ def library_wildcard_works_on_ipv6_only_host(stage):
     hosts[0].ip("addr del 10.78.0.1/24 dev cable")
     LibraryMember(stage, "managed", "one", {"bind": "0.0.0.0"}, [], prefix=hosts[0].prefix)
     two = on_wildcard(stage, "serf", "two", hosts[1].prefix, "-advertise=[fd78::2]:7946", "-join=[fd78::1]:7946")
-    stage.wait("the node responds", lambda: ("i am one" in two.do("query", "-timeout=1s", "whoami"), two.log_tail()), 10)
+    stage.wait(
+        "the node responds", lambda: ("i am one" in two.do("query", "-timeout=1s", "whoami"), two.log_tail()), 10
+    )
     expect_equal(two.members()["one"]["addr"], "[fd78::1]:7946", "advertised address")
 
 
@@ -145,8 +149,13 @@ def rpc_address_has_go_syntax(stage, kind):
     directory.mkdir(parents=True)
     stage.at_end(lambda: shutil.rmtree(directory))
     (directory / "hosts").write_text("::1 both.test\n127.0.0.1 both.test\n")
-    for listen, dial in (("both.test:7001", "127.0.0.1:7001"), ("[::1]:7002", "both.test:7002"), (":7003", "[::1]:7003"),
-                         ("127.0.0.1:http", ":80"), ("[fe80::1%wire]:7004", "[fe80::1%wire]:7004")):
+    for listen, dial in (
+        ("both.test:7001", "127.0.0.1:7001"),
+        ("[::1]:7002", "both.test:7002"),
+        (":7003", "[::1]:7003"),
+        ("127.0.0.1:http", ":80"),
+        ("[fe80::1%wire]:7004", "[fe80::1%wire]:7004"),
+    ):
         stage.started(kind, rpc=listen, prefix=host.prefix).do("members", f"-rpc-addr={dial}")
 
 

@@ -21,8 +21,11 @@ def members_work_without_streams(stage):
     stage.expect_all_alive(agents)
     streamless[0].do("event", "-coalesce=false", "deploy", "v2")
     for agent in agents:
-        stage.wait(f"{agent.name} receives the event",
-                   lambda agent=agent: (any("deploy" in line for line in agent.events("user")), "no event"), 20)
+        stage.wait(
+            f"{agent.name} receives the event",
+            lambda agent=agent: (any("deploy" in line for line in agent.events("user")), "no event"),
+            20,
+        )
     streamless[1].kill()
     others = [agent for agent in agents if agent is not streamless[1]]
     stage.expect_status(others, streamless[1].name, "failed", 40)
@@ -43,6 +46,7 @@ def appliance_removes_failed_back_end(stage):
     def table():
         lines = (stage.directory / "appliance").read_text().splitlines()
         return lines[-1] if lines else ""
+
     both = (f"one={starling.address}:80", f"two={serf.address}:80")
     stage.wait("the appliance lists both back ends", lambda: (all(each in table() for each in both), table()), 20)
     serf.kill()
@@ -60,7 +64,9 @@ def appliance_that_cannot_join_is_not_marked_failed(stage):
     """Without streams, the appliance cannot join through Serf. If Serf still learns of it, Serf must list it as left."""
     needs(APPLIANCE.exists(), f"no program at {APPLIANCE}")
     serf = stage.started("serf", "serf")
-    appliance = stage.spawn([APPLIANCE, "lamp", f"{stage.addresses.take()}:7946", f"{serf.address}:7946", "--no-tcp"], "appliance")
+    appliance = stage.spawn(
+        [APPLIANCE, "lamp", f"{stage.addresses.take()}:7946", f"{serf.address}:7946", "--no-tcp"], "appliance"
+    )
     expect(appliance.wait(30) == 1, f"the appliance exited with status {appliance.returncode}")
     listed = [line for line in serf.cli("members").stdout.splitlines() if line.startswith("lamp")]
     expect(all(" left" in line for line in listed), f"Serf does not list the appliance as left: {listed}")

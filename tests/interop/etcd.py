@@ -15,7 +15,10 @@ class Etcd:
     """
 
     def __init__(self, stage, hosts=None):
-        needs(shutil.which("etcd") and shutil.which("etcdctl"), "etcd is not installed (packages etcd-server and etcd-client)")
+        needs(
+            shutil.which("etcd") and shutil.which("etcdctl"),
+            "etcd is not installed (packages etcd-server and etcd-client)",
+        )
         self.stage = stage
         self.hosts = hosts or [(stage.addresses.take(), []) for _ in range(3)]
         self.directory = stage.directory / "etcd"
@@ -29,8 +32,15 @@ class Etcd:
         for number in range(len(self.hosts)):
             self.start(number)
         self.leader()
-        for command in (f"user add root:{PASSWORD}", "user grant-role root root", f"user add {USER}:{PASSWORD}", "role add journal",
-                        f"role grant-permission journal --prefix readwrite {PREFIX}/", f"user grant-role {USER} journal", "auth enable"):
+        for command in (
+            f"user add root:{PASSWORD}",
+            "user grant-role root root",
+            f"user add {USER}:{PASSWORD}",
+            "role add journal",
+            f"role grant-permission journal --prefix readwrite {PREFIX}/",
+            f"user grant-role {USER} journal",
+            "auth enable",
+        ):
             done = self.ctl(*command.split())
             expect(done.returncode == 0, f"etcdctl {command}: {done.stderr}")
 
@@ -42,8 +52,17 @@ class Etcd:
     @property
     def config(self):
         """The journal's keys for an agent's configuration file."""
-        files = {"ca_file": "ca.pem", "cert_file": f"{USER}.pem", "key_file": f"{USER}.key", "password_file": "password"}
-        return {"journal": self.journal, "etcd_user": USER, **{f"etcd_{key}": str(self.directory / name) for key, name in files.items()}}
+        files = {
+            "ca_file": "ca.pem",
+            "cert_file": f"{USER}.pem",
+            "key_file": f"{USER}.key",
+            "password_file": "password",
+        }
+        return {
+            "journal": self.journal,
+            "etcd_user": USER,
+            **{f"etcd_{key}": str(self.directory / name) for key, name in files.items()},
+        }
 
     @property
     def flags(self):
@@ -54,12 +73,23 @@ class Etcd:
         address, prefix = self.hosts[number]
         cluster = ",".join(f"e{other}=http://{host}:2380" for other, (host, _) in enumerate(self.hosts))
         self.processes[number] = self.stage.spawn(
-            [*prefix, "etcd", f"--name=e{number}", f"--data-dir={self.stage.directory}/etcd-{number}", f"--initial-cluster={cluster}",
-             f"--listen-client-urls=https://{address}:2379", f"--advertise-client-urls=https://{address}:2379",
-             f"--listen-peer-urls=http://{address}:2380", f"--initial-advertise-peer-urls=http://{address}:2380",
-             f"--cert-file={self.directory}/server.pem", f"--key-file={self.directory}/server.key",
-             f"--trusted-ca-file={self.directory}/ca.pem", "--client-cert-auth"],
-            f"etcd-{number}.log")
+            [
+                *prefix,
+                "etcd",
+                f"--name=e{number}",
+                f"--data-dir={self.stage.directory}/etcd-{number}",
+                f"--initial-cluster={cluster}",
+                f"--listen-client-urls=https://{address}:2379",
+                f"--advertise-client-urls=https://{address}:2379",
+                f"--listen-peer-urls=http://{address}:2380",
+                f"--initial-advertise-peer-urls=http://{address}:2380",
+                f"--cert-file={self.directory}/server.pem",
+                f"--key-file={self.directory}/server.key",
+                f"--trusted-ca-file={self.directory}/ca.pem",
+                "--client-cert-auth",
+            ],
+            f"etcd-{number}.log",
+        )
 
     def kill(self, number):
         self.processes[number].kill()
@@ -72,9 +102,21 @@ class Etcd:
         """Runs etcdctl as root, in the server's namespace. Returns the completed process."""
         address, prefix = self.hosts[server]
         return subprocess.run(
-            [*prefix, "etcdctl", f"--endpoints=https://{address}:2379", f"--cacert={self.directory}/ca.pem",
-             f"--cert={self.directory}/root.pem", f"--key={self.directory}/root.key", *arguments],
-            env={"PATH": os.environ["PATH"], "ETCDCTL_API": "3"}, capture_output=True, text=True, errors="replace", timeout=30)
+            [
+                *prefix,
+                "etcdctl",
+                f"--endpoints=https://{address}:2379",
+                f"--cacert={self.directory}/ca.pem",
+                f"--cert={self.directory}/root.pem",
+                f"--key={self.directory}/root.key",
+                *arguments,
+            ],
+            env={"PATH": os.environ["PATH"], "ETCDCTL_API": "3"},
+            capture_output=True,
+            text=True,
+            errors="replace",
+            timeout=30,
+        )
 
     def leader(self):
         """Waits for a Raft leader and returns its index."""
@@ -86,11 +128,36 @@ class Etcd:
                     fields = self.ctl("--command-timeout=1s", "endpoint", "status", server=number).stdout.split(", ")
                     found.extend([number] if fields[4:5] == ["true"] else [])
             return bool(found), "no server reports itself as leader"
+
         self.stage.wait("the etcd servers have a leader", has_leader, 30)
         return found[0]
 
     def _certify(self, name, extension=None):
         """Creates NAME.key and NAME.pem. Without an extension, the certificate is the authority's."""
-        signed = ["-CA", "ca.pem", "-CAkey", "ca.key", "-addext", "basicConstraints=CA:FALSE", "-addext", extension] if extension else []
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}",
-                        "-keyout", f"{name}.key", "-out", f"{name}.pem", *signed], cwd=self.directory, check=True, capture_output=True)
+        signed = (
+            ["-CA", "ca.pem", "-CAkey", "ca.key", "-addext", "basicConstraints=CA:FALSE", "-addext", extension]
+            if extension
+            else []
+        )
+        subprocess.run(
+            [
+                "openssl",
+                "req",
+                "-x509",
+                "-newkey",
+                "ec",
+                "-pkeyopt",
+                "ec_paramgen_curve:P-256",
+                "-nodes",
+                "-subj",
+                f"/CN={name}",
+                "-keyout",
+                f"{name}.key",
+                "-out",
+                f"{name}.pem",
+                *signed,
+            ],
+            cwd=self.directory,
+            check=True,
+            capture_output=True,
+        )

@@ -23,12 +23,16 @@ def event_ids_sent(agent):
 
 def copies_received(stage, sender, member, collector, rule, payload_bytes):
     """Returns the mean number of copies of an event that a Serf member receives. Serf reports each message's size to statsd."""
+
     def count():
         return sum(payload_bytes < size < payload_bytes + 100 for size in collector.of("serf.msgs.received"))
+
     earlier = count()
     client = rpc.Rpc(sender.rpc)
     for number in range(COUNTED_EVENTS):
-        client.ask("event", {"Name": f"copy-{number:02}", "Payload": b"x" * payload_bytes, "Coalesce": False, "Gossip": rule})
+        client.ask(
+            "event", {"Name": f"copy-{number:02}", "Payload": b"x" * payload_bytes, "Coalesce": False, "Gossip": rule}
+        )
     client.close()
     expect_equal(client.errors, [], f"RPC errors from sending events with rule {rule}")
 
@@ -36,6 +40,7 @@ def copies_received(stage, sender, member, collector, rule, payload_bytes):
         before = count()
         time.sleep(1.2)  # six rounds of gossip
         return before >= earlier + COUNTED_EVENTS and count() == before, before
+
     stage.wait(f"{member.name} has received all copies with rule {rule}", settled, 30)
     return (count() - earlier) / COUNTED_EVENTS
 
@@ -54,9 +59,12 @@ def events_are_delivered_once_with_every_rule(stage):
     stage.expect_all_alive(agents)
 
     expected = []
-    for agent, by, flags in (*((starlings[0], "starling", [f"-gossip={rule}"]) for rule in RULES),
-                             (starlings[1], "serf", []), (serfs[1], "serf", []),
-                             (serfs[2], "starling", ["-gossip=hops"])):  # a Serf agent ignores the rule
+    for agent, by, flags in (
+        *((starlings[0], "starling", [f"-gossip={rule}"]) for rule in RULES),
+        (starlings[1], "serf", []),
+        (serfs[1], "serf", []),
+        (serfs[2], "starling", ["-gossip=hops"]),
+    ):  # a Serf agent ignores the rule
         name = f"event-{len(expected)}"
         agent.do("event", "-coalesce=false", *flags, name, "v1", by=by)
         expected.append((name, "v1;"))
@@ -93,6 +101,7 @@ def starling_peers_discover_extensions_through_serf(stage):
             sender.do("event", "-coalesce=false", "-gossip=compare", "deploy")
             time.sleep(pause)
             return event_ids_sent(receiver) > before, before
+
         stage.wait(f"{receiver.name} announces event ids to {sender.name}", probe, 15)
 
 
@@ -123,5 +132,8 @@ def event_gossip_rules_reload_on_sighup(stage):
     expect_in_log(alarm_fire=False, deploy=True)
     reload(["deploy=hops"], "agent: Configuration changed: ")
     expect_in_log(alarm_fire=True, deploy=False)
-    reload(["alarm-*=nonsense"], "Failed to reload configs: event_gossip for alarm-*: Unknown gossip rule: nonsense. It must be auto,")
+    reload(
+        ["alarm-*=nonsense"],
+        "Failed to reload configs: event_gossip for alarm-*: Unknown gossip rule: nonsense. It must be auto,",
+    )
     expect_in_log(deploy=False)

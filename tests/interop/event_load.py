@@ -48,10 +48,13 @@ class Connection:
         def read(count):
             nonlocal available
             if available < count:
-                stage.wait("the stream continues", lambda: (path.stat().st_size >= file.tell() + count, file.tell()), 20)
+                stage.wait(
+                    "the stream continues", lambda: (path.stat().st_size >= file.tell() + count, file.tell()), 20
+                )
                 available = path.stat().st_size - file.tell()
             available -= count
             return file.read(count)
+
         self.value = Unpacker(types.SimpleNamespace(read=read)).value
 
     def send_events(self, payloads, name="load"):
@@ -112,7 +115,7 @@ def burst_from_many_connections_arrives_once_and_in_order(stage):
 @check(60)
 def pipelining_client_is_blocked_and_memory_stays_bounded(stage):
     """With -event-rate-limit, the agent stops reading a client that offers 256 MiB, and still answers other clients."""
-    agent, = starlings(stage, 1, args=["-event-rate-limit=100000"])
+    (agent,) = starlings(stage, 1, args=["-event-rate-limit=100000"])
     before = resident_peak_mib(agent)
     client = Connection(stage, agent)
     client.socket.settimeout(2)
@@ -139,8 +142,10 @@ def largest_event_reaches_streams_and_handlers(stage):
     token.write_text("secret")
     sender, receiver = (stage.agent("starling", handle=None, config={"http_auth_file": str(token)}) for _ in range(2))
     for agent in (sender, receiver):
-        agent.command += [f"-http-addr={agent.address}:7380",
-                          f"-event-handler=user=sha256sum >> '{digests}-{agent.name}'"]
+        agent.command += [
+            f"-http-addr={agent.address}:7380",
+            f"-event-handler=user=sha256sum >> '{digests}-{agent.name}'",
+        ]
     sender.start()
     receiver.start([sender])
     stage.expect_all_alive([sender, receiver])
@@ -148,21 +153,33 @@ def largest_event_reaches_streams_and_handlers(stage):
     def web(agent, method, url, body=None):
         connection = http.client.HTTPConnection(agent.address, 7380, timeout=60)
         stage.at_end(connection.close)
-        connection.request(method, url, body, {"Host": "localhost", "Authorization": "Bearer secret", "Content-Type": "application/json"})
+        connection.request(
+            method,
+            url,
+            body,
+            {"Host": "localhost", "Authorization": "Bearer secret", "Content-Type": "application/json"},
+        )
         response = connection.getresponse()
         expect_equal(response.status, 200, f"the status of {url}")
         return response
+
     stream = Connection(stage, receiver, "user")
     page = web(receiver, "GET", "/v1/stream?topics=events")
-    for send in (lambda: sender.do("event", f"-file={path}", "large"),
-                 lambda: web(sender, "POST", "/v1/event", json.dumps({"name": "large", "payload": payload}))):
+    for send in (
+        lambda: sender.do("event", f"-file={path}", "large"),
+        lambda: web(sender, "POST", "/v1/event", json.dumps({"name": "large", "payload": payload})),
+    ):
         send()
         expect(stream.record().get("Payload") == payload, "the RPC stream received another payload")
         data = next(line for line in page if line.startswith(b"data: "))
         expect(json.loads(data[6:]).get("payload") == payload, "the HTTP stream received another payload")
     expected = [hashlib.sha256(payload.encode() + b"\n").hexdigest(), "-"] * 2
     written = stage.directory / f"digests-{receiver.name}"
-    stage.wait("the handler has read both events", lambda: (written.exists() and written.read_text().split() == expected, None), 20)
+    stage.wait(
+        "the handler has read both events",
+        lambda: (written.exists() and written.read_text().split() == expected, None),
+        20,
+    )
 
 
 @check(60)
@@ -222,7 +239,9 @@ def sender_is_told_when_serf_members_miss_an_event(stage):
     two.do("event", "-coalesce=false", "other", "after")
     expect(BURST // 2 < warnings < BURST, f"{warnings} of {BURST} responses have a warning")
     expect_equal(counter(one, "log_events_not_for_serf"), warnings + 1, "log_events_not_for_serf")
-    expect_equal(sorted(at_serf.record()["Payload"] for _ in range(2)), ["after", "before"], "the events at the Serf member")
+    expect_equal(
+        sorted(at_serf.record()["Payload"] for _ in range(2)), ["after", "before"], "the events at the Serf member"
+    )
     one.expect_logged("Serf members will not receive")
 
 
@@ -236,6 +255,7 @@ def serf_client_accepts_response_with_warning(stage):
     def use_up_budget():
         while not stop.is_set():
             client.send_events(["x"] * 100)
+
     client.send_events(["x"] * 500)
     load = threading.Thread(target=use_up_budget, daemon=True)
     load.start()

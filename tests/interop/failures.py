@@ -10,8 +10,19 @@ import sys
 import threading
 import time
 
-from harness import (BINARIES, BOTH_WAYS, EACH_KIND, OTHER, Failure, Space, check, detection_bound, expect, expect_equal,
-                     new_key)
+from harness import (
+    BINARIES,
+    BOTH_WAYS,
+    EACH_KIND,
+    OTHER,
+    Failure,
+    Space,
+    check,
+    detection_bound,
+    expect,
+    expect_equal,
+    new_key,
+)
 
 
 def cluster(stage, kinds, **options):
@@ -51,6 +62,7 @@ def expect_written(stage, snapshot, member, peer):
         lines = snapshot.read_text().split("\nleave\n")[-1].splitlines()
         clocks = [int(line.split()[1]) for line in lines if line.startswith("event-clock: ")]
         return f"alive: {peer.name} {peer.address}:7946" in lines and max(clocks, default=0) >= seen, lines
+
     stage.wait("the snapshot is written", complete, 10)
 
 
@@ -67,7 +79,9 @@ def killed_member_fails_and_recovers(stage, victim_kind, setting):
     # The new process has no state and must refute its own death. Push/pull repairs lost gossip every 15 s.
     victim.start(join=[viewers[0]])
     stage.expect_all_alive(agents, 35)
-    stage.hold("the restarted member stays alive", lambda: (viewers[0].members()[victim.name]["status"] == "alive", None), 3)
+    stage.hold(
+        "the restarted member stays alive", lambda: (viewers[0].members()[victim.name]["status"] == "alive", None), 3
+    )
 
 
 @check(60, EACH_KIND)
@@ -75,11 +89,16 @@ def killed_member_of_a_pair_fails_quickly(stage, victim_kind):
     """A pair has no peers to confirm a suspicion, so the minimum suspicion timeout applies."""
     victim, viewer = cluster(stage, [victim_kind, OTHER[victim_kind]], profile="local")
     expect_killed(stage, [viewer], victim, detection_bound("local", 2), after=2.5)  # the suspicion timeout is 3 s
-    stage.wait("the handler reports the failure",
-               lambda: (("member-failed", victim.name) in viewer.member_events(), viewer.member_events()), 8)
+    stage.wait(
+        "the handler reports the failure",
+        lambda: (("member-failed", victim.name) in viewer.member_events(), viewer.member_events()),
+        8,
+    )
 
 
-@check(60, {f"{kind}-{how}": (kind, how) for kind in ("starling", "serf") for how in ("command", "interrupt", "terminate")})
+@check(
+    60, {f"{kind}-{how}": (kind, how) for kind in ("starling", "serf") for how in ("command", "interrupt", "terminate")}
+)
 def graceful_leave_is_not_a_failure(stage, kind, how):
     """Both kinds mark a member that leaves gracefully as left, never as failed."""
     config = {"leave_on_terminate": True} if how == "terminate" else {}
@@ -92,8 +111,11 @@ def graceful_leave_is_not_a_failure(stage, kind, how):
     leaver.expect_exit(0, 12)
     stage.expect_status(viewers, leaver.name, "left", 10)
     for viewer in viewers:
-        stage.wait(f"{viewer.name} reports the leave",
-                   lambda: (("member-leave", leaver.name) in viewer.member_events(), viewer.member_events()), 8)
+        stage.wait(
+            f"{viewer.name} reports the leave",
+            lambda: (("member-leave", leaver.name) in viewer.member_events(), viewer.member_events()),
+            8,
+        )
     stage.hold("the member stays left", lambda: (viewers[0].members()[leaver.name]["status"] == "left", None), 4)
     never_failed(stage, viewers, leaver.name)
     # A member that has left can rejoin.
@@ -136,8 +158,11 @@ def force_leave_marks_left_and_prunes(stage, requester_kind, victim_kind):
     viewers = [requester, third]
     for dead in (victim, pruned):
         stage.expect_status(viewers, dead.name, "failed", detection_bound("lan", 4))
-    for by, dead, arguments, status in ((requester, victim, [], "left"), (third, pruned, ["-prune"], None),
-                                        (requester, victim, ["-prune"], None)):
+    for by, dead, arguments, status in (
+        (requester, victim, [], "left"),
+        (third, pruned, ["-prune"], None),
+        (requester, victim, ["-prune"], None),
+    ):
         for attempts_left in (2, 1, 0):
             expect_equal(by.do("force-leave", *arguments, dead.name), "", "output of force-leave")
             try:
@@ -157,12 +182,18 @@ def long_pause_fails_and_recovers(stage, kind):
     sleeper, viewers = agents[0], agents[1:]
     sleeper.pause()
     stage.expect_status(viewers, sleeper.name, "failed", detection_bound("local", 3))
-    stage.wait("the failure is reported",  # otherwise the failure would be coalesced with the recovery
-               lambda: (("member-failed", sleeper.name) in viewers[0].member_events(), viewers[0].member_events()), 8)
+    stage.wait(
+        "the failure is reported",  # otherwise the failure would be coalesced with the recovery
+        lambda: (("member-failed", sleeper.name) in viewers[0].member_events(), viewers[0].member_events()),
+        8,
+    )
     sleeper.resume()
     stage.expect_all_alive(agents, 35)
-    stage.wait("the recovery is reported",
-               lambda: (viewers[0].member_events().count(("member-join", sleeper.name)) == 2, viewers[0].member_events()), 8)
+    stage.wait(
+        "the recovery is reported",
+        lambda: (viewers[0].member_events().count(("member-join", sleeper.name)) == 2, viewers[0].member_events()),
+        8,
+    )
 
 
 @check(60, EACH_KIND)
@@ -178,6 +209,7 @@ def short_pause_is_refuted(stage, kind):
     def alive():
         seen = [viewer.members()[sleeper.name]["status"] for viewer in viewers]
         return seen == ["alive"] * len(viewers), seen
+
     stage.hold("the paused member stays alive", alive, 6)
     never_failed(stage, viewers, sleeper.name)
 
@@ -189,8 +221,11 @@ def duplicate_name_loses_conflict_and_exits(stage, kind):
     duplicate = stage.agent(OTHER[kind], "double", args=[f"-node={agents[0].name}"])
     duplicate.start(join=[agents[1]], wait=False)
     duplicate.expect_exit(1 if duplicate.kind == "starling" else 0, 25)
-    stage.hold("the first member keeps its name", lambda: (agents[1].members()[agents[0].name]["addr"] == f"{agents[0].address}:7946",
-                                           agents[1].members()), 2)
+    stage.hold(
+        "the first member keeps its name",
+        lambda: (agents[1].members()[agents[0].name]["addr"] == f"{agents[0].address}:7946", agents[1].members()),
+        2,
+    )
     stage.expect_all_alive(agents, 20)
 
 
@@ -207,11 +242,22 @@ def snapshot_of_other_kind_rejoins(stage, kind, writer_kind):
     first.kill()
     second = stage.started(kind, "member", address=first.address, args=[f"-snapshot={snapshot}"])
     stage.expect_all_alive([peer, second], 25)
-    expect_equal(len([event for event in second.events("user") if event[1] == "once"]), 1, "handler runs for the event from before the restart")
+    expect_equal(
+        len([event for event in second.events("user") if event[1] == "once"]),
+        1,
+        "handler runs for the event from before the restart",
+    )
 
 
-@check(60, {f"{first}-then-{second}": (first, second) for first in ("starling", "serf") for second in ("starling", "serf")
-            if first != second})
+@check(
+    60,
+    {
+        f"{first}-then-{second}": (first, second)
+        for first in ("starling", "serf")
+        for second in ("starling", "serf")
+        if first != second
+    },
+)
 def snapshot_survives_switching_kinds(stage, first_kind, second_kind):
     """A member is replaced by the other kind and then by the first kind again, keeping its snapshot, name and address."""
     peer = stage.started("serf", "peer")
@@ -227,7 +273,11 @@ def snapshot_survives_switching_kinds(stage, first_kind, second_kind):
         member = stage.started(kind, "member", address=member.address, **options)
         stage.expect_all_alive([peer, member], 25)
         stage.hold("the replaced member stays alive", lambda: (peer.members()["member"]["status"] == "alive", None), 3)
-    expect_equal(len([event for event in member.events("user") if event[1] == "once"]), 1, "handler runs for the event from before the restart")
+    expect_equal(
+        len([event for event in member.events("user") if event[1] == "once"]),
+        1,
+        "handler runs for the event from before the restart",
+    )
 
 
 @check(60, EACH_KIND)
@@ -241,7 +291,9 @@ def snapshot_after_leave_needs_rejoin_flag(stage, kind):
     member.do("leave")
     member.expect_exit(0, 10)
     stage.expect_status([peer], "member", "left", 10)
-    expect("leave" in snapshot.read_text().splitlines(), f"the snapshot does not record the leave: {snapshot.read_text()}")
+    expect(
+        "leave" in snapshot.read_text().splitlines(), f"the snapshot does not record the leave: {snapshot.read_text()}"
+    )
     alone = stage.started(kind, "member", address=member.address, args=[f"-snapshot={snapshot}"])
     stage.hold("the member does not rejoin", lambda: (len(alone.members()) == 1, sorted(alone.members())), 3)
     alone.do("join", peer.address)
@@ -259,18 +311,30 @@ def rtt_works_with_both_clients(stage, kind):
     agents = cluster(stage, [kind, OTHER[kind], kind], profile="local")
     for agent in agents:
         for by in ("starling", "serf"):
+
             def probe():
                 done = agent.cli("rtt", agents[0].name, agents[1].name, by=by)
                 return done.returncode == 0, done.stdout
+
             stage.wait(f"the {by} client gets an RTT estimate from {agent.name}", probe, 20)
             text = agent.do("rtt", agents[0].name, agents[1].name, by=by)
-            expect(text.startswith(f"Estimated {agents[0].name} <-> {agents[1].name} rtt: ") and text.endswith(" ms\n"), text)
-            own = agent.do("rtt", agents[0].name, by=by) if agent is not agents[0] else agent.do("rtt", agents[1].name, by=by)
+            expect(
+                text.startswith(f"Estimated {agents[0].name} <-> {agents[1].name} rtt: ") and text.endswith(" ms\n"),
+                text,
+            )
+            own = (
+                agent.do("rtt", agents[0].name, by=by)
+                if agent is not agents[0]
+                else agent.do("rtt", agents[1].name, by=by)
+            )
             expect(f"<-> {agent.name} rtt: " in own, own)
             milliseconds = float(text.split()[-2])
             expect(0 <= milliseconds < 1000, f"implausible loopback RTT: {text}")
-            expect_equal(agent.cli("rtt", "missing", by=by).stdout, "Could not find a coordinate for node \"missing\"\n",
-                         "rtt of an unknown member")
+            expect_equal(
+                agent.cli("rtt", "missing", by=by).stdout,
+                'Could not find a coordinate for node "missing"\n',
+                "rtt of an unknown member",
+            )
 
 
 @check(110, EACH_KIND)
@@ -295,6 +359,7 @@ def wan_profile_basic_operations_work(stage, kind):
 
 # ---- partition ----------------------------------------------------------------------------------------------------
 
+
 class PartitionedNetwork:
     """Two network namespaces, connected by two bridges and a link that can be cut to partition them.
 
@@ -318,8 +383,15 @@ class PartitionedNetwork:
     def agent(self, side, number, kind, profile="local", **options):
         address = f"10.77.{'ab'.index(side) + 1}.{number}"
         self.spaces[side].ip(f"addr add {address}/16 dev eth0")
-        return self.stage.agent(kind, f"{side}-{kind}-{number}", address=address, rpc=f"127.0.0.{number}:7373",
-                                prefix=self.spaces[side].prefix, profile=profile, **options)
+        return self.stage.agent(
+            kind,
+            f"{side}-{kind}-{number}",
+            address=address,
+            rpc=f"127.0.0.{number}:7373",
+            prefix=self.spaces[side].prefix,
+            profile=profile,
+            **options,
+        )
 
     def cut(self):
         self.middle.ip(self.CUT)
@@ -334,8 +406,10 @@ def partition_heals(stage):
     healing.
     """
     network = PartitionedNetwork(stage)
-    agents = {side: [network.agent(side, number, "starling" if number % 2 else "serf") for number in range(1, 11)]
-              for side in "ab"}
+    agents = {
+        side: [network.agent(side, number, "starling" if number % 2 else "serf") for number in range(1, 11)]
+        for side in "ab"
+    }
     all_agents = agents["a"] + agents["b"]
     for agent in all_agents:
         agent.start(join=all_agents[:1] if agent is not all_agents[0] else [])
@@ -345,9 +419,11 @@ def partition_heals(stage):
     for side, other in (("a", "b"), ("b", "a")):
         lost = {agent.name for agent in agents[other]}
         for viewer in agents[side]:
+
             def probe():
                 failed = {name for name, member in viewer.members().items() if member["status"] == "failed"}
                 return failed == lost, f"{len(failed)} failed"
+
             stage.wait(f"{viewer.name} marks the other half as failed", probe, bound)
     # Both halves keep working. Their tag changes must reach all members after the partition heals.
     agents["a"][0].do("tags", "-set", "half=a")
@@ -357,12 +433,16 @@ def partition_heals(stage):
     stage.expect_all_alive(all_agents, 75)
     for name, half in ((agents["a"][0].name, "a"), (agents["b"][1].name, "b")):
         for viewer in all_agents:
-            stage.wait(f"{viewer.name} has the tag of {name}",
-                       lambda: (viewer.members()[name]["tags"] == {"half": half}, viewer.members()[name]["tags"]), 20)
+            stage.wait(
+                f"{viewer.name} has the tag of {name}",
+                lambda: (viewer.members()[name]["tags"] == {"half": half}, viewer.members()[name]["tags"]),
+                20,
+            )
 
     def one_view():
         views = {json.dumps(sorted(agent.members().items()), sort_keys=True) for agent in all_agents}
         return len(views) == 1, f"{len(views)} different views"
+
     stage.wait("all members have the same member list", one_view, 20)
 
 
@@ -383,8 +463,11 @@ def signal_during_initial_join_exits(stage):
 @check(60)
 def terminated_demo_stops_its_agents(stage):
     """Terminating the demo script stops all of its agents."""
-    demo = stage.spawn([sys.executable, pathlib.Path(__file__).parents[2] / "scripts/checks/demo.py"], "demo",
-                       env=os.environ | {"STARLING": str(pathlib.Path(BINARIES["starling"]).resolve())})
+    demo = stage.spawn(
+        [sys.executable, pathlib.Path(__file__).parents[2] / "scripts/checks/demo.py"],
+        "demo",
+        env=os.environ | {"STARLING": str(pathlib.Path(BINARIES["starling"]).resolve())},
+    )
 
     def agents():
         started = re.search(r"starts at (127\.\d+\.\d+\.)", (stage.directory / "demo").read_text())
@@ -394,6 +477,7 @@ def terminated_demo_stops_its_agents(stage):
                 if started and f"-bind={started[1]}" in entry.read_text():
                     found.append(entry.parent.name)
         return found
+
     stage.wait("the demo starts agents", lambda: (len(agents()) > 2, agents()), 30)
     demo.terminate()
     stage.wait("the demo and its agents exit", lambda: (demo.poll() is not None and not agents(), agents()), 20)

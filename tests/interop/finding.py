@@ -15,6 +15,7 @@ def alive(agent):
 
 # ---- rejoining after isolation ------------------------------------------------------------------------------------
 
+
 @check(100, EACH_KIND)
 def isolated_agent_finds_peer_at_new_address(stage, server_kind):
     """When the only peer is replaced at a new address, the isolated agent keeps resolving the peer's DNS name and rejoins."""
@@ -34,7 +35,9 @@ def isolated_agent_finds_peer_at_new_address(stage, server_kind):
 @check(90)
 def hung_dns_lookup_does_not_block_commands(stage):
     """A join by IP address completes immediately while an auto-rejoin lookup waits for an unresponsive DNS server."""
-    names = NameServer(stage, timeout=30, attempts=5)  # a join that waited for this lookup would exceed the command timeout
+    names = NameServer(
+        stage, timeout=30, attempts=5
+    )  # a join that waited for this lookup would exceed the command timeout
     where = {"prefix": names.prefix, "profile": "local"}
     names.serve({"server.test": {"A": ["127.0.0.11"]}})
     server = stage.started("starling", "server", address="127.0.0.11", **where)
@@ -44,7 +47,11 @@ def hung_dns_lookup_does_not_block_commands(stage):
     names.serve({"server.test": None})
     server.kill()
     server_log = stage.directory / "name-server"
-    stage.wait("the client tries to rejoin", lambda: ("dropped query for server.test" in server_log.read_text(), client.log_tail()), 30)
+    stage.wait(
+        "the client tries to rejoin",
+        lambda: ("dropped query for server.test" in server_log.read_text(), client.log_tail()),
+        30,
+    )
     client.do("join", other.address)
 
 
@@ -57,8 +64,10 @@ def cluster_forms_when_network_comes_up_late(stage, other_kind):
     hosts = two_spaces(stage)
     hosts[0][0].ip("link set cable down")
     seeds = [f"-retry-join={address}" for _, address in hosts]
-    agents = [stage.started(kind, name, address=address, rpc="127.0.0.1:7373", prefix=space.prefix, args=seeds)
-              for name, kind, (space, address) in (("one", "starling", hosts[0]), ("two", other_kind, hosts[1]))]
+    agents = [
+        stage.started(kind, name, address=address, rpc="127.0.0.1:7373", prefix=space.prefix, args=seeds)
+        for name, kind, (space, address) in (("one", "starling", hosts[0]), ("two", other_kind, hosts[1]))
+    ]
     time.sleep(3)
     for agent in agents:
         expect_equal(alive(agent), {agent.name}, f"members alive at {agent.name} without a network")
@@ -76,16 +85,25 @@ def hosts_merge_after_power_cut(stage):
             own = address if nth == 1 else f"10.79.0.{10 + number}"
             if nth == 2:
                 space.ip(f"addr add {own}/24 dev cable")
-            agents.append(stage.agent("starling", f"host{number}-{nth}", address=own, prefix=space.prefix,
-                                      rpc=f"127.0.0.{nth}:7373",
-                                      args=[f"-snapshot={stage.directory}/host{number}-{nth}.snap", "-profile=local"]))
+            agents.append(
+                stage.agent(
+                    "starling",
+                    f"host{number}-{nth}",
+                    address=own,
+                    prefix=space.prefix,
+                    rpc=f"127.0.0.{nth}:7373",
+                    args=[f"-snapshot={stage.directory}/host{number}-{nth}.snap", "-profile=local"],
+                )
+            )
     for agent in agents:
         agent.start(join=[agents[0]] if agent is not agents[0] else [])
     stage.expect_all_alive(agents)
     for agent in agents:
+
         def knows_all(agent=agent):
             text = (stage.directory / f"{agent.name}.snap").read_text()
             return all(f"alive: {other.name} " in text for other in agents if other is not agent), text
+
         stage.wait(f"the snapshot of {agent.name} lists all peers", knows_all, 10)
     for agent in agents:
         agent.kill()
@@ -100,6 +118,7 @@ def hosts_merge_after_power_cut(stage):
 
 
 # ---- cluster labels -----------------------------------------------------------------------------------------------
+
 
 @check(60)
 def labels_keep_clusters_apart(stage):
@@ -121,6 +140,7 @@ def labels_keep_clusters_apart(stage):
 
 # ---- addresses ----------------------------------------------------------------------------------------------------
 
+
 def lone_space(stage, *addresses):
     """Creates a namespace with an interface named wire that has these addresses."""
     space = Space(stage, "lone")
@@ -134,7 +154,9 @@ def lone_space(stage, *addresses):
 def iface_accepts_labeled_address(stage, kind):
     """-iface accepts an address that has its own interface label, such as wire:vip."""
     space = lone_space(stage, "10.77.8.1/24 dev wire", "10.77.8.100/24 dev wire label wire:vip")
-    agent = stage.started(kind, "one", address="10.77.8.100", rpc="127.0.0.1:7373", prefix=space.prefix, args=["-iface=wire"])
+    agent = stage.started(
+        kind, "one", address="10.77.8.100", rpc="127.0.0.1:7373", prefix=space.prefix, args=["-iface=wire"]
+    )
     expect_equal(agent.members()["one"]["addr"], "10.77.8.100:7946", "advertised address")
 
 
@@ -180,16 +202,32 @@ def encryption_mismatch_reports_the_cause(stage, joiner_kind, target_kind):
     """On an encryption mismatch, the join output and the peer's log give memberlist's error for the cause."""
     keys = {"theirs": new_key(), "ours": new_key()}
     for own, other, join_error, log_error in (
-            (None, "theirs", "Remote state is encrypted and encryption is not configured",
-             "Encryption is configured but remote state is not encrypted"),
-            ("ours", None, "Encryption is configured but remote state is not encrypted",
-             "Remote state is encrypted and encryption is not configured"),
-            ("ours", "theirs", *["No installed keys could decrypt the message"] * 2)):
+        (
+            None,
+            "theirs",
+            "Remote state is encrypted and encryption is not configured",
+            "Encryption is configured but remote state is not encrypted",
+        ),
+        (
+            "ours",
+            None,
+            "Encryption is configured but remote state is not encrypted",
+            "Remote state is encrypted and encryption is not configured",
+        ),
+        ("ours", "theirs", *["No installed keys could decrypt the message"] * 2),
+    ):
         joiner = stage.started(joiner_kind, key=keys.get(own))
         target = stage.started(target_kind, key=keys.get(other))
         done = joiner.cli("join", target.address)
-        expect(f"Failed to join {target.address}: {join_error}\n" in done.stdout, f"unexpected output of join: {done.stdout}")
-        stage.wait("the peer logs the cause", lambda: (f"failed to receive: {log_error} from=" in target.log(), target.log_tail()), 5)
+        expect(
+            f"Failed to join {target.address}: {join_error}\n" in done.stdout,
+            f"unexpected output of join: {done.stdout}",
+        )
+        stage.wait(
+            "the peer logs the cause",
+            lambda: (f"failed to receive: {log_error} from=" in target.log(), target.log_tail()),
+            5,
+        )
 
 
 @check(60)
@@ -197,11 +235,15 @@ def duplicate_address_is_logged(stage):
     """If two members advertise one address, the member that receives the other's pings logs that member's name."""
     one = stage.started("starling", "one")
     stage.started("starling", "two", join=[one], args=[f"-advertise={one.address}:7946"])
-    stage.wait("the log names the other member",
-               lambda: ("Got ping for unexpected node 'two'" in one.log(), one.log_tail()), 20)
+    stage.wait(
+        "the log names the other member",
+        lambda: ("Got ping for unexpected node 'two'" in one.log(), one.log_tail()),
+        20,
+    )
 
 
 # ---- cores --------------------------------------------------------------------------------------------------------
+
 
 @check(30)
 def pinned_shards_respect_cpu_affinity(stage):

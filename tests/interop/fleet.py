@@ -66,6 +66,7 @@ def record(agent, kinds):
         with contextlib.suppress(OSError, EOFError):
             while client.reader.value():
                 records.append((time.monotonic(), client.reader.value()))
+
     threading.Thread(target=read, daemon=True).start()
     return records
 
@@ -84,11 +85,18 @@ class Fleet:
     def agent(self, name, cell, *args, zone="east", **options):
         """Returns an agent with DNS and HTTP that is not started."""
         agent = self.stage.agent("starling", name, **{"key": self.key} | options)
-        agent.command += [f"-cell={cell}", f"-zone={zone}", f"-dns-addr={agent.address}:8600", f"-http-addr={agent.address}:7380", *args]
+        agent.command += [
+            f"-cell={cell}",
+            f"-zone={zone}",
+            f"-dns-addr={agent.address}:8600",
+            f"-http-addr={agent.address}:7380",
+            *args,
+        ]
         return agent
 
     def start(self, agent, join=None):
         """Starts or restarts the agent, and waits for the end of its join."""
+
         def starts():
             return agent.log().count("Log data will now stream in") if agent.process else 0
 
@@ -96,6 +104,7 @@ class Fleet:
             if agent.process.poll() is not None:
                 raise Failure(f"{agent.name} exited at startup: {agent.log_tail()}")
             return starts() > before, agent.log_tail()
+
         before = starts()
         agent.start(self.agents[:1] if join is None else join, wait=False)
         self.stage.wait(f"{agent.name} starts", started, 20)
@@ -116,6 +125,7 @@ class Fleet:
         def compare():
             seen = probe()
             return seen == expected, str(seen)[:600]
+
         self.stage.wait(what, compare, seconds)
 
     def expect_formed(self, guests=(), viewers=None):
@@ -130,8 +140,21 @@ class Fleet:
     def dig(self, agent, name, *arguments):
         """Returns the response code and the sorted data of the answer."""
         dig = consumers.program("bind9-dnsutils", "usr/bin/dig")
-        lines = self.stage.run([dig.path, f"@{agent.address}", "-p", "8600", "+noall", "+comments", "+answer", "+time=20", name, *arguments],
-                               env=dig.environment).stdout.splitlines()
+        lines = self.stage.run(
+            [
+                dig.path,
+                f"@{agent.address}",
+                "-p",
+                "8600",
+                "+noall",
+                "+comments",
+                "+answer",
+                "+time=20",
+                name,
+                *arguments,
+            ],
+            env=dig.environment,
+        ).stdout.splitlines()
         status = "".join(lines).partition("status: ")[2].partition(",")[0]
         return status, sorted(line.split()[-1] for line in lines if line and not line.startswith(";"))
 

@@ -40,8 +40,14 @@ def fields(**items):
 
 
 def alive(name, address, meta=b""):
-    return b"\x04" + fields(Addr=raw(socket.inet_aton(address)), Incarnation=pack(1), Meta=raw(meta), Node=raw(name), Port=pack(7946),
-                            Vsn=VERSIONS)
+    return b"\x04" + fields(
+        Addr=raw(socket.inet_aton(address)),
+        Incarnation=pack(1),
+        Meta=raw(meta),
+        Node=raw(name),
+        Port=pack(7946),
+        Vsn=VERSIONS,
+    )
 
 
 def user_event(name, time_, payload=b""):
@@ -49,13 +55,28 @@ def user_event(name, time_, payload=b""):
 
 
 def query(name, time_, identity, address):
-    return b"\x08\x04" + fields(Addr=raw(socket.inet_aton(address)), Filters=pack([]), Flags=pack(1), ID=pack(identity), LTime=pack(time_),
-                                Name=raw(name), Payload=pack(None), Port=pack(7946), RelayFactor=pack(0), SourceNode=raw("asker"),
-                                Timeout=pack(5_000_000_000))
+    return b"\x08\x04" + fields(
+        Addr=raw(socket.inet_aton(address)),
+        Filters=pack([]),
+        Flags=pack(1),
+        ID=pack(identity),
+        LTime=pack(time_),
+        Name=raw(name),
+        Payload=pack(None),
+        Port=pack(7946),
+        RelayFactor=pack(0),
+        SourceNode=raw("asker"),
+        Timeout=pack(5_000_000_000),
+    )
 
 
 def compound(messages):
-    return b"\x07" + bytes([len(messages)]) + b"".join(struct.pack(">H", len(message)) for message in messages) + b"".join(messages)
+    return (
+        b"\x07"
+        + bytes([len(messages)])
+        + b"".join(struct.pack(">H", len(message)) for message in messages)
+        + b"".join(messages)
+    )
 
 
 def push_pull(nodes, state_bytes=0):
@@ -63,8 +84,15 @@ def push_pull(nodes, state_bytes=0):
 
 
 def state(name, address):
-    return fields(Addr=raw(socket.inet_aton(address)), Incarnation=pack(1), Meta=raw(b""), Name=raw(name), Port=pack(7946), State=pack(0),
-                  Vsn=VERSIONS)
+    return fields(
+        Addr=raw(socket.inet_aton(address)),
+        Incarnation=pack(1),
+        Meta=raw(b""),
+        Name=raw(name),
+        Port=pack(7946),
+        State=pack(0),
+        Vsn=VERSIONS,
+    )
 
 
 class Target:
@@ -77,7 +105,9 @@ class Target:
             config["http_addr"] = f"{address}:7380"
         if dns:
             config["dns_addr"] = f"{address}:8600"
-        self.agent = stage.started("starling", "target", address=address, handle="", config=config, args=["-log-level=info"])
+        self.agent = stage.started(
+            "starling", "target", address=address, handle="", config=config, args=["-log-level=info"]
+        )
         self.stage = stage
         self.source = stage.addresses.take()
         self.rpc = Connection(self.agent)
@@ -110,7 +140,9 @@ class Target:
 
     def counters(self):
         stats = self.ask("stats")
-        return {key: int(value) for group in ("serf", "starling") for key, value in stats[group].items() if value.isdigit()}
+        return {
+            key: int(value) for group in ("serf", "starling") for key, value in stats[group].items() if value.isdigit()
+        }
 
     def rss(self):
         for line in open(f"/proc/{self.agent.process.pid}/status"):
@@ -188,12 +220,18 @@ class Target:
         lines = self.agent.log().count("\n")
         seconds = time.monotonic() - self.started
         grown = max(self.peak_rss, self.rss()) - self.rss_before
-        held = held | {"MiB of RSS growth": (round(grown / MEBIBYTE, 1), round(memory_bound / MEBIBYTE, 1)),
-                       "log lines per second": (round(lines / seconds), log_rate_max(accepted_kinds, seconds)),
-                       "s for the slowest ping": (round(self.slowest_ping, 3), 1.0),
-                       "s for the slowest RPC": (round(self.slowest_rpc, 3), RESPONSE_SECONDS_MAX)}
-        print(f"     flood of {what}: " + ", ".join(f"{seen} {name} (at most {bound})" for name, (seen, bound) in held.items()) +
-              f"; pings answered {self.pings[1]} of {self.pings[0]}, CPU {self.cpu() - self.cpu_before:.1f} s in {seconds:.1f} s", flush=True)
+        held = held | {
+            "MiB of RSS growth": (round(grown / MEBIBYTE, 1), round(memory_bound / MEBIBYTE, 1)),
+            "log lines per second": (round(lines / seconds), log_rate_max(accepted_kinds, seconds)),
+            "s for the slowest ping": (round(self.slowest_ping, 3), 1.0),
+            "s for the slowest RPC": (round(self.slowest_rpc, 3), RESPONSE_SECONDS_MAX),
+        }
+        print(
+            f"     flood of {what}: "
+            + ", ".join(f"{seen} {name} (at most {bound})" for name, (seen, bound) in held.items())
+            + f"; pings answered {self.pings[1]} of {self.pings[0]}, CPU {self.cpu() - self.cpu_before:.1f} s in {seconds:.1f} s",
+            flush=True,
+        )
         for name, (seen, bound) in sorted(held.items(), key=lambda item: item[0].startswith("s ")):
             expect(seen <= bound, f"{seen} {name}, expected at most {bound}")
         expect(self.pings[1] * 4 >= self.pings[0], f"pings answered: {self.pings[1]} of {self.pings[0]}")
@@ -222,6 +260,7 @@ def flood_until(stage, target, step, counter, minimum):
             step(sent)
             sent += 1
         return seen > minimum, f"{seen} of {sent}"
+
     stage.wait(f"{counter} grows by {minimum}", counted, 10)
 
 
@@ -232,18 +271,37 @@ def member_flood_stays_within_bounds(stage):
     rng = random.Random(1)
 
     def flood_step(number):
-        target.send([compound([alive(f"spoofed-{number:05}-{i:02}", f"127.1.{number % 250}.{i + 1}", b"\xff\x80" + rng.randbytes(60))
-                               for i in range(8)])])
+        target.send(
+            [
+                compound(
+                    [
+                        alive(
+                            f"spoofed-{number:05}-{i:02}",
+                            f"127.1.{number % 250}.{i + 1}",
+                            b"\xff\x80" + rng.randbytes(60),
+                        )
+                        for i in range(8)
+                    ]
+                )
+            ]
+        )
         time.sleep(0.001)
+
     for number in range(2500):
         flood_step(number)
     time.sleep(1)
     stage.wait("the agent rejects a member", lambda: ((seen := target.increase("members_refused")) > 0, seen), 10)
     members = len(target.ask("members")["Members"])
     # Each shard holds its share of the table plus headroom, which at this size amounts to the whole limit.
-    shards = next((int(argument[len("-shards="):]) for argument in EVERY_STARLING if argument.startswith("-shards=")), 1)
+    shards = next(
+        (int(argument[len("-shards=") :]) for argument in EVERY_STARLING if argument.startswith("-shards=")), 1
+    )
     # The memory bound covers the rows, their copies in the agent, suspicions, and the coalescing of 2000 joins.
-    target.end("names", {"members": (members, 2000 * shards), "suspicions": (target.peaks["suspicions"], 2000 * shards)}, 24 * MEBIBYTE)
+    target.end(
+        "names",
+        {"members": (members, 2000 * shards), "suspicions": (target.peaks["suspicions"], 2000 * shards)},
+        24 * MEBIBYTE,
+    )
 
 
 @check(60)
@@ -255,8 +313,13 @@ def oversized_header_flood_stays_within_bounds(stage):
     def flood_step(number):
         with target.dial() as peer:
             peer.sendall(push_pull(*counts[number % len(counts)]))
+
     sent = for_seconds(4, flood_step)
-    stage.wait("the agent rejects a quarter of the headers", lambda: ((seen := target.increase("streams_failed")) > sent // 4, seen), 10)
+    stage.wait(
+        "the agent rejects a quarter of the headers",
+        lambda: ((seen := target.increase("streams_failed")) > sent // 4, seen),
+        10,
+    )
     target.end("headers", {"concurrent streams": (target.peaks["streams"], 64)}, 24 * MEBIBYTE)
 
 
@@ -280,7 +343,9 @@ def incomplete_frame_flood_stays_within_bounds(stage):
     expect(held < 100 * MEBIBYTE, f"{held >> 20} MiB held for unauthenticated frames")
     for peer in peers:
         peer.close()
-    stage.wait("the memory is freed", lambda: ((more := target.rss() - before) < 24 * MEBIBYTE, f"{more >> 20} MiB more"), 15)
+    stage.wait(
+        "the memory is freed", lambda: ((more := target.rss() - before) < 24 * MEBIBYTE, f"{more >> 20} MiB more"), 15
+    )
     target.stopped.set()
 
 
@@ -307,6 +372,7 @@ def endless_stream_flood_times_out(stage):
         except OSError:
             pass
         ended.append(("endless", time.monotonic() - start))
+
     flooders = [threading.Thread(target=endless) for _ in range(3)]
     drips = []
     start = time.monotonic()
@@ -325,7 +391,7 @@ def endless_stream_flood_times_out(stage):
             legitimate = max(legitimate, target.push_pull())
         for peer in list(drips):
             try:
-                peer.sendall(message[number:number + 1])
+                peer.sendall(message[number : number + 1])
                 peer.settimeout(0.001)
                 if peer.recv(1) == b"":
                     drips.remove(peer)
@@ -340,10 +406,19 @@ def endless_stream_flood_times_out(stage):
     for flooder in flooders:
         flooder.join()
     expect(begun == 100, f"only {begun} streams could be opened")
-    target.end("streams", {"concurrent streams": (target.peaks["streams"], 64), "slow streams still open": (len(drips), 0),
-                           "s for a legitimate push/pull": (round(legitimate, 2), RESPONSE_SECONDS_MAX)} |
-               {f"s until the {kind} streams were closed": (round(seconds, 1), 24 if kind == "endless" else 35) for kind, seconds in ended},
-               32 * MEBIBYTE)
+    target.end(
+        "streams",
+        {
+            "concurrent streams": (target.peaks["streams"], 64),
+            "slow streams still open": (len(drips), 0),
+            "s for a legitimate push/pull": (round(legitimate, 2), RESPONSE_SECONDS_MAX),
+        }
+        | {
+            f"s until the {kind} streams were closed": (round(seconds, 1), 24 if kind == "endless" else 35)
+            for kind, seconds in ended
+        },
+        32 * MEBIBYTE,
+    )
 
 
 def flood_of_one_source(stage, what, drips, each_second=400, seconds=8):
@@ -366,10 +441,11 @@ def flood_of_one_source(stage, what, drips, each_second=400, seconds=8):
                     opened.popleft()[0].close()
             for drip in opened if drips else []:
                 try:
-                    drip[1] += drip[0].send(drops[drip[1]:drip[1] + 1])
+                    drip[1] += drip[0].send(drops[drip[1] : drip[1] + 1])
                 except OSError:
                     pass
             time.sleep(0.01)
+
     flooder = threading.Thread(target=flood)
     flooder.start()
     stage.at_end(stop.set)
@@ -383,10 +459,14 @@ def flood_of_one_source(stage, what, drips, each_second=400, seconds=8):
     for peer, _ in opened:
         peer.close()
     expect(dialed[0] > each_second * seconds // 2, f"only {dialed[0]} streams were opened")
-    target.end(f"{dialed[0]} {what} streams from one source, {len(legitimate)} push/pulls from another",
-               {"concurrent streams": (target.peaks["streams"], 64),
-                "s for the slowest push/pull": (round(max(legitimate), 3), RESPONSE_SECONDS_MAX)},
-               32 * MEBIBYTE)
+    target.end(
+        f"{dialed[0]} {what} streams from one source, {len(legitimate)} push/pulls from another",
+        {
+            "concurrent streams": (target.peaks["streams"], 64),
+            "s for the slowest push/pull": (round(max(legitimate), 3), RESPONSE_SECONDS_MAX),
+        },
+        32 * MEBIBYTE,
+    )
 
 
 @check(60)
@@ -411,6 +491,7 @@ def event_flood_stays_within_bounds(stage):
         target.send([user_event(f"event-{number}", number + 10, payload)])
         if number % 20 == 0:
             time.sleep(0.001)
+
     flood_until(stage, target, flood_step, "user_events", 1000)
     target.end("events", {"events queued": (target.peaks["event_queue"], QUEUED_MAX)}, 40 * MEBIBYTE)
 
@@ -424,6 +505,7 @@ def query_flood_stays_within_bounds(stage):
         target.send([query(f"query-{number}", number + 10, number, target.source)])
         if number % 20 == 0:
             time.sleep(0.001)
+
     flood_until(stage, target, flood_step, "queries_seen", 1000)
     target.end("queries", {"queries queued": (target.peaks["query_queue"], QUEUED_MAX)}, 40 * MEBIBYTE)
 
@@ -435,16 +517,25 @@ def garbage_flood_stays_within_bounds(stage):
     rng = random.Random(2)
 
     def flood_step(number):
-        target.send([bytes([rng.choice([0, 1, 2, 3, 4, 5, 7, 8, 9, 12, 13, rng.randrange(256)])]) +
-                     rng.randbytes(rng.randrange(200)) for _ in range(20)])
+        target.send(
+            [
+                bytes([rng.choice([0, 1, 2, 3, 4, 5, 7, 8, 9, 12, 13, rng.randrange(256)])])
+                + rng.randbytes(rng.randrange(200))
+                for _ in range(20)
+            ]
+        )
         for port in (7946, 7373):
             with socket.create_connection((target.agent.address, port), timeout=60) as peer:
                 peer.sendall(rng.randbytes(rng.randrange(1, 400)))
         time.sleep(0.002)
+
     for_seconds(4, flood_step)
     time.sleep(1.5)
-    stage.wait("the agent drops 1000 messages or packets",
-               lambda: ((seen := target.increase("messages_dropped") + target.increase("packets_dropped")) > 1000, seen), 10)
+    stage.wait(
+        "the agent drops 1000 messages or packets",
+        lambda: ((seen := target.increase("messages_dropped") + target.increase("packets_dropped")) > 1000, seen),
+        10,
+    )
     target.agent.expect_logged("log lines: kind=")
     # The limiter allows ten lines per kind and second, plus one line with the suppressed count.
     lines = target.agent.log().count("\n") / (time.monotonic() - target.started)
@@ -454,8 +545,14 @@ def garbage_flood_stays_within_bounds(stage):
 @check(60)
 def rpc_client_flood_stays_within_bounds(stage):
     """Idle, incomplete and oversized RPC requests are disconnected in time, and an existing client is still served."""
-    target = Target(stage, rpc_clients_max=40, rpc_handshake_timeout="2s", rpc_request_timeout="2s", rpc_stall_timeout="3s",
-                    rpc_request_bytes_max=65536)
+    target = Target(
+        stage,
+        rpc_clients_max=40,
+        rpc_handshake_timeout="2s",
+        rpc_request_timeout="2s",
+        rpc_stall_timeout="3s",
+        rpc_request_bytes_max=65536,
+    )
     hello = pack({"Command": "handshake", "Seq": 1}) + pack({"Version": 1})
     clients = []
 
@@ -466,19 +563,28 @@ def rpc_client_flood_stays_within_bounds(stage):
             peer.sendall(data)
         except OSError:
             pass
+
     for _ in range(10):
         dial(b"")
         dial(hello + pack({"Command": "event", "Seq": 2}))
         dial(hello + pack({"Command": "monitor", "Seq": 2}) + pack({"LogLevel": "TRACE"}))
     for _ in range(100):
         dial(b"\xdb\x7f\xff\xff\xff" + b"x" * 1000)
-    dial(hello + pack({"Command": "event", "Seq": 2}) + b"\x83" + pack("Payload") + b"\xc6\x00\x10\x00\x00" + b"x" * 70000)
+    dial(
+        hello
+        + pack({"Command": "event", "Seq": 2})
+        + b"\x83"
+        + pack("Payload")
+        + b"\xc6\x00\x10\x00\x00"
+        + b"x" * 70000
+    )
     time.sleep(1)
     held = target.counters()["rpc_clients"]
 
     def gone():
         left = target.counters()["rpc_clients"]
         return left <= 11, left  # the monitor clients are valid and stay connected
+
     stage.wait("the idle clients are disconnected", gone, 10)
     for peer in clients:
         peer.close()

@@ -33,7 +33,11 @@ def record_at(address):
 def replay_after_the_window_has_no_effect(stage):
     """An agent with the same key learns no member from a recording that was made at a recycled address."""
     window = 2
-    options = {"key": new_key(), "profile": "local", "config": {"replay_window": f"{window}s", "reconnect_interval": "1s"}}
+    options = {
+        "key": new_key(),
+        "profile": "local",
+        "config": {"replay_window": f"{window}s", "reconnect_interval": "1s"},
+    }
     one, two = stage.pair("starling", "starling", **options)
     two.kill()
     datagram, frame = record_at(two.address)

@@ -47,24 +47,44 @@ def delivery_preserves_send_order(stage, first, last):
         for number, name in enumerate(names):
             rpc.event(name, "x" * (number * 7 % 40))
         for viewer in (two, shards):
-            stage.wait(f"{viewer.name} receives all events from {sender.name}",
-                       lambda: (len(set(names) & set(event_names(viewer, "user"))) == 12, event_names(viewer, "user")), 35)
-            expect_equal([name for name in event_names(viewer, "user") if name in names], names, f"order at {viewer.name}")
+            stage.wait(
+                f"{viewer.name} receives all events from {sender.name}",
+                lambda: (len(set(names) & set(event_names(viewer, "user"))) == 12, event_names(viewer, "user")),
+                35,
+            )
+            expect_equal(
+                [name for name in event_names(viewer, "user") if name in names], names, f"order at {viewer.name}"
+            )
         stage.wait("the stream has all events", lambda: (set(names) <= set(streamed), streamed), 10)
         expect_equal([name for name in streamed if name in names], names, "order in a stream")
         coalesced = [f"{sender.name}-{letter}" for letter in "zyx"]
         for name in coalesced:
             rpc.send("event", {"Name": name, "Payload": "", "Coalesce": True})
-        stage.wait("the coalescable events arrive",
-                   lambda: (set(coalesced) <= set(event_names(two, "user")), event_names(two, "user")), 35)
-        expect_equal([name for name in event_names(two, "user") if name in coalesced], coalesced, "order of coalesced events")
+        stage.wait(
+            "the coalescable events arrive",
+            lambda: (set(coalesced) <= set(event_names(two, "user")), event_names(two, "user")),
+            35,
+        )
+        expect_equal(
+            [name for name in event_names(two, "user") if name in coalesced], coalesced, "order of coalesced events"
+        )
         # Queries are never held back, so their order holds only within a gossip round. One write keeps them together.
-        Connection(stage, sender).socket.sendall(b"".join(
-            request("query", {"Name": f"{sender.name}-query-{number}", "RequestAck": True, "Timeout": 60 * 10**9}, 2 + number)
-            for number in range(3)))
+        Connection(stage, sender).socket.sendall(
+            b"".join(
+                request(
+                    "query",
+                    {"Name": f"{sender.name}-query-{number}", "RequestAck": True, "Timeout": 60 * 10**9},
+                    2 + number,
+                )
+                for number in range(3)
+            )
+        )
         queries = [f"{sender.name}-query-{number}" for number in range(3)]
-        stage.wait("the queries arrive",
-                   lambda: (set(queries) <= set(event_names(two, "query")), event_names(two, "query")), 10)
+        stage.wait(
+            "the queries arrive",
+            lambda: (set(queries) <= set(event_names(two, "query")), event_names(two, "query")),
+            10,
+        )
         # Query handlers run concurrently, so check the order only on the stream.
         stage.wait("the stream has all queries", lambda: (set(queries) <= set(streamed), streamed), 10)
         expect_equal([name for name in streamed if name in queries], queries, "order of queries")
@@ -95,8 +115,12 @@ def handler_outlives_agent(stage, kind, signals, status, handler, event):
     marker, end = stage.directory / "marker", stage.directory / "end"
     # After a Serf agent exits, its handlers die on their first write.
     output = "seq 100000; " if kind == "starling" else ""
-    one = stage.started(kind, args=[
-        f"-event-handler={handler}=echo begun >>{marker}; {shell_wait_for(stage, end)}; {output}echo done >>{marker}"])
+    one = stage.started(
+        kind,
+        args=[
+            f"-event-handler={handler}=echo begun >>{marker}; {shell_wait_for(stage, end)}; {output}echo done >>{marker}"
+        ],
+    )
     if event:
         one.do("event", "-coalesce=false", "go")
         expect_text(stage, marker, "begun\n")
@@ -111,11 +135,19 @@ def handler_outlives_agent(stage, kind, signals, status, handler, event):
     expect_text(stage, marker, "begun\ndone\n")
 
 
-STOPS = {f"{kind}-{name}": (kind, *stop) for kind in EACH_KIND for name, stop in {
-    "interrupt": ([signal.SIGINT], 0, "user", True), "terminate": ([signal.SIGTERM], 1, "user", True),
-    "twice": ([signal.SIGINT, signal.SIGINT], 1, "user", True)}.items()}
+STOPS = {
+    f"{kind}-{name}": (kind, *stop)
+    for kind in EACH_KIND
+    for name, stop in {
+        "interrupt": ([signal.SIGINT], 0, "user", True),
+        "terminate": ([signal.SIGTERM], 1, "user", True),
+        "twice": ([signal.SIGINT, signal.SIGINT], 1, "user", True),
+    }.items()
+}
 # The own-leave case is starling only: a Serf agent may exit before it starts the handler for its own leave.
-check(60, STOPS | {"starling-own-leave": ("starling", [signal.SIGINT], 0, "member-leave", False)})(handler_outlives_agent)
+check(60, STOPS | {"starling-own-leave": ("starling", [signal.SIGINT], 0, "member-leave", False)})(
+    handler_outlives_agent
+)
 
 
 @check(60)
@@ -131,10 +163,15 @@ def query_ends_when_all_have_responded(stage):
         acks, responses = acks_and_responses(one, "-timeout=2m", "whoami", by=by)
         expect_equal((acks, sorted(responses)), (all_names, all_names), f"responses with the {by} client")
         acks, responses = acks_and_responses(one, "-timeout=2m", "-node=two", "-relay-factor=1", "whoami", by=by)
-        expect_equal((acks, sorted(responses)), (["two"], ["two"]), f"responses to a filtered query with the {by} client")
+        expect_equal(
+            (acks, sorted(responses)), (["two"], ["two"]), f"responses to a filtered query with the {by} client"
+        )
     start = time.monotonic()
     expect_equal(acks_and_responses(one, "-timeout=2s", "no-responder")[0], all_names, "acks")
-    expect(time.monotonic() - start >= 2, "the query ended before its timeout, although a handler could still have responded")
+    expect(
+        time.monotonic() - start >= 2,
+        "the query ended before its timeout, although a handler could still have responded",
+    )
     expect("non-running query" not in one.log(), "a late duplicate response was logged as unmatched")
 
 
@@ -143,7 +180,9 @@ def slow_handler_does_not_block_queries(stage):
     """A slow handler does not block responses to other queries."""
     marker = stage.directory / "marker"
     slow = f"echo begun >>{marker}; {shell_wait_for(stage, stage.directory / 'end')}"
-    one = stage.started("starling", "one", args=[f"-event-handler=query:slow={slow}; echo slow", f"-event-handler=user:slow={slow}"])
+    one = stage.started(
+        "starling", "one", args=[f"-event-handler=query:slow={slow}; echo slow", f"-event-handler=user:slow={slow}"]
+    )
     two = stage.started("serf", "two", join=[one])
     stage.expect_all_alive([one, two])
     one.do("event", "-coalesce=false", "slow")
@@ -152,6 +191,7 @@ def slow_handler_does_not_block_queries(stage):
     def both_begin():
         two.cli("query", "-timeout=1s", "slow")
         return text_of(marker).count("begun") > 1, text_of(marker)
+
     stage.wait("the query handler starts too", both_begin, 10)
     for _ in range(2):
         expect_responses(two, ["-node=one", "whoami"], ["one"], {"one": "i am one\n"}, "a query during slow handlers")
@@ -170,7 +210,11 @@ def tags_survive_reload(stage):
     one.signal(signal.SIGHUP)
     expected = {"role": "db", "dc": "west", "version": "42"}
     for viewer in (one, two):
-        stage.wait(f"{viewer.name} sees the tags", lambda: (viewer.members()["one"]["tags"] == expected, viewer.members()["one"]), 15)
+        stage.wait(
+            f"{viewer.name} sees the tags",
+            lambda: (viewer.members()["one"]["tags"] == expected, viewer.members()["one"]),
+            15,
+        )
 
     # Tags that exceed the size limit are rejected. A later reload applies them once they fit.
     one.do("tags", "-set", "filling=" + "x" * 400)
@@ -180,7 +224,9 @@ def tags_survive_reload(stage):
     one.expect_logged("Failed to update tags")
     one.do("tags", "-delete", "filling")
     one.signal(signal.SIGHUP)
-    stage.wait("the rejected tag is applied", lambda: ("rack" in one.members()["one"]["tags"], one.members()["one"]), 15)
+    stage.wait(
+        "the rejected tag is applied", lambda: ("rack" in one.members()["one"]["tags"], one.members()["one"]), 15
+    )
 
 
 def children_of(pid):
@@ -205,12 +251,17 @@ def agent_as_pid_1_reaps_orphans(stage):
     if os.geteuid() != 0:
         raise Skip("namespaces need root")
     end = stage.directory / "end"  # creating this file ends the orphans while a handler runs
-    one = stage.agent("starling", "one", args=[
-        f"-event-handler=user:go=for i in 1 2 3 4 5; do ({shell_wait_for(stage, end)}) >/dev/null 2>&1 & done",
-        f"-event-handler=query:late=touch {end}; sleep 1.5; echo late"])
+    one = stage.agent(
+        "starling",
+        "one",
+        args=[
+            f"-event-handler=user:go=for i in 1 2 3 4 5; do ({shell_wait_for(stage, end)}) >/dev/null 2>&1 & done",
+            f"-event-handler=query:late=touch {end}; sleep 1.5; echo late",
+        ],
+    )
     one.command = ["unshare", "--pid", "--fork", "--kill-child", *one.command]
     one.start()
-    (agent, _), = children_of(one.process.pid)
+    ((agent, _),) = children_of(one.process.pid)
     one.do("event", "-coalesce=false", "go")
     stage.wait("the agent adopts the orphans", lambda: (len(children_of(agent)) == 5, children_of(agent)), 10)
     expect_responses(one, ["late"], ["one"], {"one": "late\n"}, "a query while orphans exit", seconds=5)
@@ -242,16 +293,19 @@ def bind_mounted_files_are_updated(stage, kind):
             (stage.directory / directory / name).write_text(text)
         mounts.append(f"mount --bind {stage.directory}/volume/{name} {stage.directory}/agent/{name}")
     inside = stage.directory / "agent"
-    one = stage.agent(kind, "one", args=[f"-keyring-file={inside}/keys", f"-tags-file={inside}/tags",
-                                         f"-snapshot={inside}/snapshot"])
+    one = stage.agent(
+        kind, "one", args=[f"-keyring-file={inside}/keys", f"-tags-file={inside}/tags", f"-snapshot={inside}/snapshot"]
+    )
     settings = json.loads((one.directory / "config.json").read_text())
     del settings["tags"]
     (one.directory / "config.json").write_text(json.dumps(settings))
-    one.command = ["unshare", "--mount", "sh", "-c", " && ".join([*mounts, "exec \"$@\""]), "sh", *one.command]
+    one.command = ["unshare", "--mount", "sh", "-c", " && ".join([*mounts, 'exec "$@"']), "sh", *one.command]
     one.start()
     one.do("keys", "-install", fresh)
     one.do("tags", "-set", "role=web")
-    expect_equal(sorted(json.loads((stage.directory / "volume/keys").read_text())), sorted([key, fresh]), "keys in the file")
+    expect_equal(
+        sorted(json.loads((stage.directory / "volume/keys").read_text())), sorted([key, fresh]), "keys in the file"
+    )
     expect_equal(json.loads((stage.directory / "volume/tags").read_text()), {"role": "web"}, "tags in the file")
     expect_equal(sorted(os.listdir(inside)), sorted(contents), "files in the directory")
 
@@ -261,17 +315,31 @@ def low_descriptor_limit_does_not_crash(stage):
     """With a low file descriptor limit, the agent either runs or exits with an error. It never crashes."""
     address = stage.addresses.take()
     for limit in range(4, 40):
-        command = ["prlimit", f"--nofile={limit}", BINARIES["starling"], "agent", "-node=one", f"-bind={address}",
-                   f"-rpc-addr={address}:7373", "-event-handler=user=true"]
+        command = [
+            "prlimit",
+            f"--nofile={limit}",
+            BINARIES["starling"],
+            "agent",
+            "-node=one",
+            f"-bind={address}",
+            f"-rpc-addr={address}:7373",
+            "-event-handler=user=true",
+        ]
         agent = stage.spawn(command, f"limit-{limit}")
         begun = time.monotonic()
 
         def runs():
-            return time.monotonic() > begun + 0.7 and "will now stream in" in text_of(stage.directory / f"limit-{limit}")
+            return time.monotonic() > begun + 0.7 and "will now stream in" in text_of(
+                stage.directory / f"limit-{limit}"
+            )
+
         while agent.poll() is None and not runs() and stage.remaining() > 0:
             time.sleep(0.02)
         if agent.poll() is None:
             agent.terminate()
             agent.wait(timeout=60)
-        expect(agent.returncode in (1, 127), f"with {limit} descriptors the agent exited with status {agent.returncode}: "
-               f"{text_of(stage.directory / f'limit-{limit}')[-300:]}")
+        expect(
+            agent.returncode in (1, 127),
+            f"with {limit} descriptors the agent exited with status {agent.returncode}: "
+            f"{text_of(stage.directory / f'limit-{limit}')[-300:]}",
+        )

@@ -47,6 +47,7 @@ class Skip(Exception):
 @dataclasses.dataclass(frozen=True)
 class Profile:
     """The timing constants that a bound depends on (protocol/memberlist section 8)."""
+
     probe_seconds: float
     suspicion_multiplier: int
 
@@ -149,8 +150,14 @@ class Stage:
         """Starts a process with its output in the file `log_name`. The process is killed when the stage ends."""
         log = open(self.directory / log_name, "ab")
         try:
-            process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT,
-                                       start_new_session=True, **options)
+            process = subprocess.Popen(
+                command,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=subprocess.STDOUT,
+                start_new_session=True,
+                **options,
+            )
         finally:
             log.close()
         self._processes.append(process)
@@ -163,7 +170,9 @@ class Stage:
         """Runs a command to completion and returns its CompletedProcess."""
         limit = max(1.0, min(seconds + EXTRA_TIMEOUT_SECONDS, self.remaining()))
         try:
-            return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=limit, **options)
+            return subprocess.run(
+                command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=limit, **options
+            )
         except subprocess.TimeoutExpired:
             raise Failure(f"{' '.join(map(str, command))[-120:]} did not exit within {limit:.0f} s") from None
 
@@ -172,7 +181,9 @@ class Stage:
         start = time.monotonic()
         limit = min(start + seconds + self.extra_timeout, self.deadline)
         while True:
-            late = time.monotonic() > limit  # fail only on a probe that starts after the limit: this process may stall too
+            late = (
+                time.monotonic() > limit
+            )  # fail only on a probe that starts after the limit: this process may stall too
             try:
                 done, seen = probe()
             except LookupError as error:  # an agent that does not respond has an empty member list
@@ -196,10 +207,12 @@ class Stage:
         """Waits until each viewer lists `name` with this status. None means not listed."""
         start = time.monotonic()
         for viewer in viewers:
+
             def probe():
                 member = viewer.members().get(name)
                 seen = member["status"] if member else None
                 return seen == status, seen
+
             self.wait(f"{viewer.name} sees {name} as {status}", probe, start + seconds - time.monotonic())
 
     def expect_all_alive(self, agents, seconds=40, names=None):
@@ -207,9 +220,11 @@ class Stage:
         names = sorted(names or [agent.name for agent in agents])
         start = time.monotonic()
         for viewer in agents:
+
             def probe():
                 seen = {name: member["status"] for name, member in viewer.members().items()}
                 return sorted(seen) == names and set(seen.values()) == {"alive"}, seen
+
             self.wait(f"{viewer.name} sees all {len(names)} alive", probe, start + seconds - time.monotonic())
 
     def close(self):
@@ -233,8 +248,24 @@ class Agent:
     intents, whose loss is not repaired. The local profile transmits twice and loses about 0.3% of them in a small cluster.
     """
 
-    def __init__(self, stage, kind, name, *, address=None, tags=None, args=(), config=None, profile="lan", key=None,
-                 compress=True, prefix=(), rpc=None, handle="*", environment=None):
+    def __init__(
+        self,
+        stage,
+        kind,
+        name,
+        *,
+        address=None,
+        tags=None,
+        args=(),
+        config=None,
+        profile="lan",
+        key=None,
+        compress=True,
+        prefix=(),
+        rpc=None,
+        handle="*",
+        environment=None,
+    ):
         self.stage, self.kind, self.name, self.profile = stage, kind, name, profile
         self.address = address or stage.addresses.take()
         self.rpc = rpc or f"{self.address}:7373"
@@ -249,14 +280,23 @@ class Agent:
         settings = {"reconnect_interval": "2s", "tags": tags or {}} | (config or {})
         (directory / "config.json").write_text(json.dumps(settings))
         self.command = [
-            *self.prefix, BINARIES[kind], "agent", f"-node={name}", f"-bind={self.address}:7946", f"-rpc-addr={self.rpc}",
-            f"-profile={profile}", "-log-level=debug", f"-config-file={directory / 'config.json'}"]
+            *self.prefix,
+            BINARIES[kind],
+            "agent",
+            f"-node={name}",
+            f"-bind={self.address}:7946",
+            f"-rpc-addr={self.rpc}",
+            f"-profile={profile}",
+            "-log-level=debug",
+            f"-config-file={directory / 'config.json'}",
+        ]
         if handle:
             handler = directory / "handler"
             handler.write_text(
                 # Write each record with one printf, because query handlers run concurrently.
                 "#!/bin/sh\ntext=$(tr '\\n' ';')\nprintf '%s|%s|%s|%s\\n' \"$SERF_EVENT\" \"$SERF_USER_EVENT$SERF_QUERY_NAME\" "
-                "\"$SERF_USER_LTIME$SERF_QUERY_LTIME\" \"$text\" >> " + f"'{self.event_file}'\n")
+                '"$SERF_USER_LTIME$SERF_QUERY_LTIME" "$text" >> ' + f"'{self.event_file}'\n"
+            )
             handler.chmod(0o755)
             self.command += [f"-event-handler={handle}={handler}", f"-event-handler=query:whoami=echo i am {name}"]
         if key:
@@ -280,6 +320,7 @@ class Agent:
                 raise Failure(f"{self.name} exited with status {self.process.returncode} at startup: {self.log_tail()}")
             done = self.cli("members")
             return done.returncode == 0, done.stdout.strip()
+
         self.stage.wait(f"{self.name} responds to RPC", ready, 20)
 
     def cli(self, command, *arguments, by=None, seconds=15, environment=None):
@@ -287,7 +328,11 @@ class Agent:
         full = [*self.prefix, BINARIES[by or self.kind], command, f"-rpc-addr={self.rpc}", *arguments]
         done = self.stage.run(full, seconds, env=os.environ | (environment or {}))
         # A Serf agent can send empty records at the end of a query, and Serf's client then panics after printing its result.
-        if (self.kind, by or self.kind, command) == ("serf", "serf", "query") and "panic: send on closed channel" in done.stderr:
+        if (self.kind, by or self.kind, command) == (
+            "serf",
+            "serf",
+            "query",
+        ) and "panic: send on closed channel" in done.stderr:
             done.returncode = 0
         return done
 
@@ -295,8 +340,10 @@ class Agent:
         """Like cli(), but the command must succeed. Returns its standard output."""
         done = self.cli(command, *arguments, by=by, seconds=seconds)
         if done.returncode != 0:
-            raise Failure(f"{by or self.kind} {command} {' '.join(arguments)} at {self.name} exited with {done.returncode}: "
-                          f"{(done.stdout + done.stderr).strip()[:300]}")
+            raise Failure(
+                f"{by or self.kind} {command} {' '.join(arguments)} at {self.name} exited with {done.returncode}: "
+                f"{(done.stdout + done.stderr).strip()[:300]}"
+            )
         return done.stdout
 
     def members(self, *arguments, by=None):
@@ -307,7 +354,9 @@ class Agent:
         try:
             return {member["name"]: member for member in json.loads(done.stdout)["members"] or []}
         except (ValueError, KeyError, TypeError) as error:
-            raise Failure(f"malformed output of members -format=json from {self.name} ({error!r}): {done.stdout[:200]}") from None
+            raise Failure(
+                f"malformed output of members -format=json from {self.name} ({error!r}): {done.stdout[:200]}"
+            ) from None
 
     def events(self, kind=None):
         """Returns the events that the handler has recorded so far, as (kind, name, ltime, text)."""
@@ -318,8 +367,13 @@ class Agent:
 
     def member_events(self):
         """Returns (kind, member name) for each member in each member event."""
-        return [(kind, row.split("\t")[0]) for kind, _, _, text in self.events() if kind.startswith("member-")
-                for row in text.split(";") if row]
+        return [
+            (kind, row.split("\t")[0])
+            for kind, _, _, text in self.events()
+            if kind.startswith("member-")
+            for row in text.split(";")
+            if row
+        ]
 
     def kill(self):
         """Simulates a crash with SIGKILL, then waits until another agent can bind the address.
@@ -356,7 +410,9 @@ class Agent:
             code = self.process.wait(timeout=max(0.1, min(seconds + self.stage.extra_timeout, self.stage.remaining())))
         except subprocess.TimeoutExpired:
             raise Failure(f"{self.name} is still running after {seconds + self.stage.extra_timeout:.0f} s") from None
-        if code != status and not (self.kind == "serf" and code == 2 and "\ngoroutine " in self.log()):  # Serf sometimes panics on exit
+        if code != status and not (
+            self.kind == "serf" and code == 2 and "\ngoroutine " in self.log()
+        ):  # Serf sometimes panics on exit
             raise Failure(f"{self.name} exited with status {code}, expected {status}: {self.log_tail()}")
 
     def log(self):
@@ -423,6 +479,7 @@ class Space:
 
 # ---- check registry -----------------------------------------------------------------------------------------------
 
+
 @dataclasses.dataclass
 class Check:
     name: str
@@ -436,11 +493,19 @@ CHECKS = []
 
 def check(seconds, cases=None):
     """Registers a function as a check with a time limit. `cases`, as {label: arguments}, registers one check per entry."""
+
     def register(function):
         for label, arguments in (cases or {"": ()}).items():
-            CHECKS.append(Check(function.__name__ + (f"[{label}]" if label else ""),
-                                lambda stage, arguments=arguments: function(stage, *arguments), seconds, function.__module__))
+            CHECKS.append(
+                Check(
+                    function.__name__ + (f"[{label}]" if label else ""),
+                    lambda stage, arguments=arguments: function(stage, *arguments),
+                    seconds,
+                    function.__module__,
+                )
+            )
         return function
+
     return register
 
 

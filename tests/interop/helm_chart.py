@@ -26,7 +26,9 @@ DOMAIN = "cluster.test"
 def helm(stage, *arguments):
     needs(shutil.which("helm"), "helm is not installed")
     needs(yaml, "Python has no YAML (python3-yaml)")
-    return stage.run(["helm", *arguments, CHART, "--namespace=infra", "--set=image.repository=registry.example/starling"])
+    return stage.run(
+        ["helm", *arguments, CHART, "--namespace=infra", "--set=image.repository=registry.example/starling"]
+    )
 
 
 def render(stage, *arguments):
@@ -51,10 +53,22 @@ class Cluster:
         built = stage.run([ROOT / "scripts/image", "--root", BINARIES["starling"], self.root], 60)
         expect_equal(built.returncode, 0, f"scripts/image: {built.stderr}")
         (self.root / "etc/resolv.conf").write_text(
-            f"nameserver {self.address(0, 10)}\nsearch infra.svc.{DOMAIN} svc.{DOMAIN} {DOMAIN}\noptions ndots:5\n")
+            f"nameserver {self.address(0, 10)}\nsearch infra.svc.{DOMAIN} svc.{DOMAIN} {DOMAIN}\noptions ndots:5\n"
+        )
         self.hosts.touch()
-        self.dns = stage.spawn([*self.node.prefix, "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts",
-                                "--local=/#/", f"--addn-hosts={self.hosts}"], "dnsmasq")
+        self.dns = stage.spawn(
+            [
+                *self.node.prefix,
+                "dnsmasq",
+                "--no-daemon",
+                "--conf-file=/dev/null",
+                "--no-resolv",
+                "--no-hosts",
+                "--local=/#/",
+                f"--addn-hosts={self.hosts}",
+            ],
+            "dnsmasq",
+        )
         self._expect_reads(1)
 
     def address(self, link, host):
@@ -70,7 +84,11 @@ class Cluster:
         """Updates the records of the Service."""
         service = self.objects["Service"]
         name = f"{service['metadata']['name']}.{service['metadata']['namespace']}.svc.{DOMAIN}"
-        listed = [pod for pod in self.pods.values() if service["spec"].get("publishNotReadyAddresses") or pod.passes("readinessProbe")]
+        listed = [
+            pod
+            for pod in self.pods.values()
+            if service["spec"].get("publishNotReadyAddresses") or pod.passes("readinessProbe")
+        ]
         self.hosts.write_text("".join(f"{pod.address} {name}\n" for pod in listed))
         reads = self._reads()
         self.dns.send_signal(signal.SIGHUP)
@@ -88,8 +106,14 @@ class Cluster:
         for pod in self.pods.values():
             pod.expect_passes("readinessProbe")
             pod.expect_passes("livenessProbe")
-            self.stage.wait(f"{pod.name} lists {expected}", lambda: (
-                (seen := {name: (row["status"], row["addr"]) for name, row in pod.members().items()}) == expected, seen), 10)
+            self.stage.wait(
+                f"{pod.name} lists {expected}",
+                lambda: (
+                    (seen := {name: (row["status"], row["addr"]) for name, row in pod.members().items()}) == expected,
+                    seen,
+                ),
+                10,
+            )
 
 
 class Pod:
@@ -143,14 +167,23 @@ class Pod:
             target.mkdir(parents=True, exist_ok=True)
             steps.append(["mount", "--bind", self._volume(mount["name"]), target])
         steps.append(["exec", "chroot", f"--userspec={user['runAsUser']}:{user['runAsGroup']}", root])
-        return [*self.space.prefix, "sh", "-c", " && ".join(shlex.join(map(str, step)) for step in steps) + ' "$@"', "sh"]
+        return [
+            *self.space.prefix,
+            "sh",
+            "-c",
+            " && ".join(shlex.join(map(str, step)) for step in steps) + ' "$@"',
+            "sh",
+        ]
 
     def start(self):
         fields = {"metadata.name": self.name, "status.podIP": self.address}
         env = {item["name"]: fields[item["valueFrom"]["fieldRef"]["fieldPath"]] for item in self.container["env"]}
         arguments = [re.sub(r"\$\((\w+)\)", lambda match: env[match[1]], word) for word in self.container["args"]]
-        self.process = self.stage.spawn([*self.prefix, *dockerfile_settings()["Entrypoint"], *arguments], f"{self.link}.log",
-                                        env=env | {"PATH": os.environ["PATH"]})
+        self.process = self.stage.spawn(
+            [*self.prefix, *dockerfile_settings()["Entrypoint"], *arguments],
+            f"{self.link}.log",
+            env=env | {"PATH": os.environ["PATH"]},
+        )
 
     def log(self):
         return (self.stage.directory / f"{self.link}.log").read_text()
@@ -165,7 +198,9 @@ class Pod:
         request = self.container[probe]["httpGet"]
         port = next(port["containerPort"] for port in self.container["ports"] if port["name"] == request["port"])
         url = f"http://{self.host}:{port}{request['path']}"
-        return self.stage.run([*self.cluster.node.prefix, "curl", "-gs", "--noproxy", "*", "--fail", url]).returncode == 0
+        return (
+            self.stage.run([*self.cluster.node.prefix, "curl", "-gs", "--noproxy", "*", "--fail", url]).returncode == 0
+        )
 
     def expect_passes(self, probe):
         self.stage.wait(f"{self.name} passes its {probe}", lambda: (self.passes(probe), self.log()[-400:]), 15)
@@ -220,10 +255,17 @@ def chart_survives_cold_start_update_and_lost_node(stage, ipv6):
 def chart_passes_lint_and_rejects_invalid_values(stage):
     linted = helm(stage, "lint", "--strict")
     expect_equal(linted.returncode, 0, f"helm lint: {linted.stdout}")
-    for setting, text in {"replica=5": "replica", "config.packet_size=9000": "packet_size", "config.encrypt_key=x": "Secret"}.items():
+    for setting, text in {
+        "replica=5": "replica",
+        "config.packet_size=9000": "packet_size",
+        "config.encrypt_key=x": "Secret",
+    }.items():
         done = helm(stage, "template", "gossip", f"--set={setting}")
         expect(done.returncode != 0 and text in done.stderr, f"{setting} is not rejected: {done.stderr}")
     objects = render(stage)
     template = objects["StatefulSet"]["spec"]["template"]
     expect_equal(objects["Service"]["spec"]["selector"], template["metadata"]["labels"], "the Service's selector")
-    expect(render(stage, "--set=config.detect=5s")["StatefulSet"]["spec"]["template"] != template, "a new configuration restarts no pod")
+    expect(
+        render(stage, "--set=config.detect=5s")["StatefulSet"]["spec"]["template"] != template,
+        "a new configuration restarts no pod",
+    )

@@ -31,7 +31,9 @@ def hosting_cluster(stage, join_from):
 
 def expect_no_failure(stage, agents, when):
     for agent in agents:
-        bad = [line for line in agent.log().splitlines() if re.search(r"EventMemberFailed|\bhas failed\b|conflict", line)]
+        bad = [
+            line for line in agent.log().splitlines() if re.search(r"EventMemberFailed|\bhas failed\b|conflict", line)
+        ]
         expect(not bad, f"{when}: {agent.name} logged {bad[:2]}")
 
 
@@ -52,9 +54,12 @@ def hosted_members_look_like_ordinary_members(stage, join_from):
     def all_alive():
         seen = {name: member["status"] for name, member in one.members().items()}
         return set(seen.values()) == {"alive"} and len(seen) == 11, seen
+
     stage.hold("all members stay alive", all_alive, TWO_ROUNDS_SECONDS)
     expect_no_failure(stage, [one, two], "two rounds of probes")
-    expect_equal(json.loads(host.do("info", "-format=json"))["starling"]["probes_failed"], "0", "failed probes of the host")
+    expect_equal(
+        json.loads(host.do("info", "-format=json"))["starling"]["probes_failed"], "0", "failed probes of the host"
+    )
     probed = one.log().count("Failed ping") + one.log().count("Was able to connect to")
     expect_equal(probed, 0, "pings from serf-1 that were not acked")
 
@@ -74,7 +79,11 @@ def hosted_member_wins_name_conflict(stage):
     duplicate = stage.agent("serf", "double", args=[f"-node={HOSTED[0]}"])
     duplicate.start(join=[one], wait=False)
     duplicate.expect_exit(0, 30)
-    stage.hold("the hosted member keeps its name", lambda: (one.members()[HOSTED[0]]["addr"] == f"{host.address}:7946", one.members()), 2)
+    stage.hold(
+        "the hosted member keeps its name",
+        lambda: (one.members()[HOSTED[0]]["addr"] == f"{host.address}:7946", one.members()),
+        2,
+    )
     expect_equal(hosted_names(host), HOSTED[:3], "hosted members")
 
 
@@ -90,7 +99,9 @@ def hosted_member_is_removed_after_losing_name_conflict(stage):
     host.expect_logged("lost name conflict")
     for viewer in others:
         members = viewer.members()
-        expect_equal(members[HOSTED[0]]["addr"], f"{first.address}:7946", f"the address of {HOSTED[0]} at {viewer.name}")
+        expect_equal(
+            members[HOSTED[0]]["addr"], f"{first.address}:7946", f"the address of {HOSTED[0]} at {viewer.name}"
+        )
     for name in (HOSTED[0], host.name, HOSTED[1]):
         stage.expect_status(others, name, "alive", 5)
 
@@ -104,8 +115,12 @@ def hosted_members_respond_to_keys_commands(stage):
     stage.expect_all_alive([host, one], names=[host.name, one.name, *HOSTED], seconds=60)
 
     def expect_listed(agent, expected_key):
-        stage.wait(f"{agent.name} lists the key on all members",
-                   lambda: (f"{expected_key}  [10/10]" in (seen := agent.cli("keys", "-list").stdout), seen), 10)
+        stage.wait(
+            f"{agent.name} lists the key on all members",
+            lambda: (f"{expected_key}  [10/10]" in (seen := agent.cli("keys", "-list").stdout), seen),
+            10,
+        )
+
     for agent in (one, host):
         expect_listed(agent, key)
     change_keys(stage, one, "-install", fresh)
@@ -126,6 +141,7 @@ def sixty_hosted_members_leave_at_once(stage):
         seen = {name: member["status"] for name, member in one.members().items()}
         odd = {name: status for name, status in seen.items() if status != "left" and name != one.name}
         return not odd, f"{len(odd)} of {len(names)} are not marked left, such as {dict(list(odd.items())[:3])}"
+
     # The peer needs a moment to apply the leaves. It would mark a member as failed if that member's leave was lost.
     stage.wait("all members are marked left", all_left, 4)
 
@@ -139,8 +155,11 @@ def hosted_members_change_individually(stage):
     host.do("tags", "-member", HOSTED[2], "-set", "site=north", "-set", "rack=7")
     host.do("tags", "-member", HOSTED[2], "-delete", "rack")
     for viewer in viewers:
-        stage.wait(f"{viewer.name} sees the new tags",
-                   lambda: (viewer.members()[HOSTED[2]]["tags"] == {"site": "north"}, viewer.members()[HOSTED[2]]), 15)
+        stage.wait(
+            f"{viewer.name} sees the new tags",
+            lambda: (viewer.members()[HOSTED[2]]["tags"] == {"site": "north"}, viewer.members()[HOSTED[2]]),
+            15,
+        )
         members = viewer.members()
         expect_equal(members[HOSTED[3]]["tags"], {}, "tags of another hosted member")
         expect_equal(members[host.name]["tags"], {"role": "host"}, "tags of the host")
@@ -153,23 +172,30 @@ def hosted_members_change_individually(stage):
     host.do("host", "late")
     stage.expect_status(viewers, "late", "alive", 15)
 
-    for arguments, reason in ((["host", "serf-1"], "name is in use by another live member"),
-                              (["host", "late"], "member is already hosted"),
-                              (["host", "one-more"], "hosted member limit reached"),
-                              (["unhost", "missing"], 'no member "missing" is hosted here'),
-                              (["tags", "-member", "missing", "-set", "a=b"], 'no member "missing" is hosted here')):
+    for arguments, reason in (
+        (["host", "serf-1"], "name is in use by another live member"),
+        (["host", "late"], "member is already hosted"),
+        (["host", "one-more"], "hosted member limit reached"),
+        (["unhost", "missing"], 'no member "missing" is hosted here'),
+        (["tags", "-member", "missing", "-set", "a=b"], 'no member "missing" is hosted here'),
+    ):
         done = host.cli(*arguments)
         expect_equal(done.returncode, 1, f"exit status of {arguments}")
         expect(reason in done.stdout, f"{arguments}: {done.stdout.strip()}")
     refused = one.cli("hosted", by="starling")
-    expect("Unsupported command" in refused.stdout, f"unexpected output of hosted against a Serf agent: {refused.stdout.strip()}")
+    expect(
+        "Unsupported command" in refused.stdout,
+        f"unexpected output of hosted against a Serf agent: {refused.stdout.strip()}",
+    )
 
     host.do("event", "-coalesce=false", "from-host", "x")
     one.do("event", "-coalesce=false", "from-serf", "y")
     for agent in (host, one, two):
+
         def once():
             seen = sorted(name for _, name, _, _ in agent.events("user"))
             return seen == ["from-host", "from-serf"], seen
+
         stage.wait(f"{agent.name} receives both events once", once, 35)
     time.sleep(1.5)  # allow time for a duplicate delivery
     for agent in (host, one, two):
@@ -231,9 +257,15 @@ def hosted_member_moves_to_another_gateway(stage):
     stage.expect_status(viewers, "lamp", "failed", 70)
     expect_equal(second.do("host", "lamp", "-tag", "room=12"), "Hosting lamp\n", "output of host")
     for viewer in viewers:
-        stage.wait(f"{viewer.name} sees the lamp at its new address",
-                   lambda: ((seen := viewer.members().get("lamp", {})).get("status") == "alive"
-                            and seen.get("addr") == f"{second.address}:7946", seen), 120)
+        stage.wait(
+            f"{viewer.name} sees the lamp at its new address",
+            lambda: (
+                (seen := viewer.members().get("lamp", {})).get("status") == "alive"
+                and seen.get("addr") == f"{second.address}:7946",
+                seen,
+            ),
+            120,
+        )
     expect("lamp" in hosted_names(second), "the second gateway no longer hosts the lamp")
 
 

@@ -22,7 +22,14 @@ def http_client_flood_stays_within_bounds(stage):
     """Clients from several addresses request expensive resources as fast as possible, against a limit of 64 connections."""
     target = Target(stage, http=True, http_clients_max=64)
     sources = [stage.addresses.take() for _ in range(4)]
-    paths = ["/metrics", "/v1/members?format=ndjson", "/v1/summary?by=role", "/v1/members?name=(a|b)*c", "/v1/coordinates?sample=500", "/no"]
+    paths = [
+        "/metrics",
+        "/v1/members?format=ndjson",
+        "/v1/summary?by=role",
+        "/v1/members?name=(a|b)*c",
+        "/v1/coordinates?sample=500",
+        "/no",
+    ]
     served = 0
 
     def flood_step(number):
@@ -42,9 +49,12 @@ def http_client_flood_stays_within_bounds(stage):
             with contextlib.suppress(OSError):
                 served += peer.recv(100).startswith(b"HTTP/1.1")
             peer.close()
+
     for_seconds(4, flood_step)
     expect(served > 100, f"only {served} requests were served")
-    stage.wait("a legitimate client is served", lambda: (time_request(target, "/healthz") < RESPONSE_SECONDS_MAX, None), 20)
+    stage.wait(
+        "a legitimate client is served", lambda: (time_request(target, "/healthz") < RESPONSE_SECONDS_MAX, None), 20
+    )
     target.end("HTTP clients", {"clients": (target.peaks["http_clients"], 64)}, 24 * MEBIBYTE)
 
 
@@ -74,6 +84,7 @@ def slow_http_request_flood_times_out(stage):
                 pass
         left = alive
         return not left, f"{len(left)} slow requests are still open"
+
     stage.wait("all slow requests are disconnected", drip, 15)
     took = time.monotonic() - start
     for peer in peers:
@@ -93,17 +104,30 @@ def unread_http_stream_flood_stays_within_bounds(stage):
         peer.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
         peer.bind((target.source, 0))
         peer.connect(target.http)
-        peer.sendall(b"GET /v1/stream?topics=members,events,suspicions,stats,counts&list=true HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        peer.sendall(
+            b"GET /v1/stream?topics=members,events,suspicions,stats,counts&list=true HTTP/1.1\r\nHost: localhost\r\n\r\n"
+        )
         peers.append(peer)
 
     def flood_step(number):
-        target.send([compound([alive(f"spoofed-{number:05}-{i:02}", f"127.1.{number % 250}.{i + 1}", b"\xff\x80" + bytes(60))
-                               for i in range(8)]), compound([user_event(f"e{number}-{i}", number * 8 + i, bytes(300)) for i in range(3)])])
+        target.send(
+            [
+                compound(
+                    [
+                        alive(f"spoofed-{number:05}-{i:02}", f"127.1.{number % 250}.{i + 1}", b"\xff\x80" + bytes(60))
+                        for i in range(8)
+                    ]
+                ),
+                compound([user_event(f"e{number}-{i}", number * 8 + i, bytes(300)) for i in range(3)]),
+            ]
+        )
         time.sleep(0.001)
+
     for_seconds(8, flood_step)
     for peer in peers:
         peer.close()
     stage.wait("the connections are closed", lambda: ((seen := target.counters()["http_clients"]) == 0, seen), 40)
     # The memory bound covers 1 MiB for each of 16 streams, kernel and library buffers, and the members.
-    target.end("unread streams", {"clients": (target.peaks["http_clients"], 32)}, 64 * MEBIBYTE,
-               accepted_kinds=2)  # member joins and user events
+    target.end(
+        "unread streams", {"clients": (target.peaks["http_clients"], 32)}, 64 * MEBIBYTE, accepted_kinds=2
+    )  # member joins and user events

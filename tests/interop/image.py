@@ -13,7 +13,9 @@ from harness import BINARIES, ROOT, check, expect, expect_equal, needs
 def blob(archive, entry):
     """Returns the blob that a manifest entry refers to, after verifying its size and digest."""
     content = archive.extractfile(f"blobs/sha256/{entry['digest'][7:]}").read()
-    expect_equal((len(content), hashlib.sha256(content).hexdigest()), (entry["size"], entry["digest"][7:]), "size and digest")
+    expect_equal(
+        (len(content), hashlib.sha256(content).hexdigest()), (entry["size"], entry["digest"][7:]), "size and digest"
+    )
     return content
 
 
@@ -21,8 +23,14 @@ def dockerfile_settings():
     """Returns the settings of the Dockerfile's last stage, as in an image configuration."""
     stage = (ROOT / "Dockerfile").read_text().split("FROM scratch\n")[1]
     lines = dict(line.split(" ", 1) for line in stage.splitlines())
-    return {"User": lines["USER"], "WorkingDir": lines["WORKDIR"], "Env": lines["ENV"].split(), "StopSignal": lines["STOPSIGNAL"],
-            "Entrypoint": json.loads(lines["ENTRYPOINT"]), "ExposedPorts": {port: {} for port in lines["EXPOSE"].split()}}
+    return {
+        "User": lines["USER"],
+        "WorkingDir": lines["WORKDIR"],
+        "Env": lines["ENV"].split(),
+        "StopSignal": lines["STOPSIGNAL"],
+        "Entrypoint": json.loads(lines["ENTRYPOINT"]),
+        "ExposedPorts": {port: {} for port in lines["EXPOSE"].split()},
+    }
 
 
 @check(90)
@@ -42,8 +50,14 @@ def image_runs_in_an_empty_root(stage):
         settings = json.loads(blob(archive, manifest["config"]))
         layer = gzip.decompress(blob(archive, manifest["layers"][0]))
         legacy = json.load(archive.extractfile("manifest.json"))[0]  # the format of Docker before version 25
-        expect_equal(json.load(archive.extractfile(legacy["Config"])), settings, "the configuration in the legacy format")
-        expect_equal(gzip.decompress(archive.extractfile(legacy["Layers"][0]).read()) == layer, True, "the layer in the legacy format matches")
+        expect_equal(
+            json.load(archive.extractfile(legacy["Config"])), settings, "the configuration in the legacy format"
+        )
+        expect_equal(
+            gzip.decompress(archive.extractfile(legacy["Layers"][0]).read()) == layer,
+            True,
+            "the layer in the legacy format matches",
+        )
     expect_equal(settings["rootfs"]["diff_ids"], [f"sha256:{hashlib.sha256(layer).hexdigest()}"], "the layer's digest")
     with tarfile.open(fileobj=io.BytesIO(layer)) as content:
         content.extractall(root, numeric_owner=True)
@@ -53,8 +67,17 @@ def image_runs_in_an_empty_root(stage):
     run = settings["config"]
     expect_equal(dockerfile_settings() | {"Labels": run["Labels"]}, run, "the Dockerfile's settings")
     chroot = ["chroot", f"--userspec={run['User']}", root]
-    inside = stage.spawn([*chroot, *run["Entrypoint"], "-node=inside", f"-bind={address}",
-                          f"-join={other.address}", "-snapshot=/var/lib/starling/snapshot"], "inside")
+    inside = stage.spawn(
+        [
+            *chroot,
+            *run["Entrypoint"],
+            "-node=inside",
+            f"-bind={address}",
+            f"-join={other.address}",
+            "-snapshot=/var/lib/starling/snapshot",
+        ],
+        "inside",
+    )
     stage.expect_status([other], "inside", "alive", 20)
     listed = stage.run([*chroot, "/usr/bin/starling", "members"])
     expect("other" in listed.stdout, f"unexpected output of the image's client: {listed.stdout + listed.stderr}")

@@ -20,13 +20,23 @@ def send(agents, *datagrams):
 
 
 def message(prefix, **fields):
-    return prefix + bytes([0x80 | len(fields)]) + b"".join(
-        raw(key) + (pack(value) if isinstance(value, int) else raw(value)) for key, value in fields.items())
+    return (
+        prefix
+        + bytes([0x80 | len(fields)])
+        + b"".join(raw(key) + (pack(value) if isinstance(value, int) else raw(value)) for key, value in fields.items())
+    )
 
 
 def alive(name, address, incarnation):
-    return message(b"\x04", Addr=socket.inet_aton(address), Incarnation=incarnation, Meta=b"", Node=name, Port=7946,
-                   Vsn=bytes([1, 5, 2, 2, 5, 5]))
+    return message(
+        b"\x04",
+        Addr=socket.inet_aton(address),
+        Incarnation=incarnation,
+        Meta=b"",
+        Node=name,
+        Port=7946,
+        Vsn=bytes([1, 5, 2, 2, 5, 5]),
+    )
 
 
 def left(name, incarnation):
@@ -47,7 +57,8 @@ def record(stage, address):
                 except OSError:
                     continue
                 if source == address:
-                    datagrams.append(packet[(packet[0] & 15) * 4 + 8:])
+                    datagrams.append(packet[(packet[0] & 15) * 4 + 8 :])
+
     threading.Thread(target=listen, daemon=True).start()
     stage.at_end(stop.set)
     return datagrams
@@ -69,12 +80,13 @@ def replay_does_not_end_a_moved_member(stage, kind):
     old.expect_exit(0, 15)
     new = stage.started("starling", "x", peers[:1], key=key)
     stage.expect_all_alive([*peers, new])
-    send(peers, *recorded[len(arrival):], *arrival)
+    send(peers, *recorded[len(arrival) :], *arrival)
     send([new], *arrival)
 
     def unmoved():
         seen = {(row["status"], row["addr"]) for row in (peer.members()["x"] for peer in peers)}
         return new.process.poll() is None and seen == {("alive", f"{new.address}:7946")}, seen
+
     stage.hold("the member stays at its new address", unmoved, 5)
 
 
@@ -88,7 +100,9 @@ def incarnation_of_earlier_run_is_learned_at_join(stage, kind):
     stage.expect_status([peer], "x", "failed", 10)
     new = stage.started("starling", "x", [peer])
     stage.expect_all_alive([peer, new])
-    stage.wait("x exceeds its earlier run", lambda: ((seen := int(engine_info(new)["incarnation"])) > earlier, seen), 10)
+    stage.wait(
+        "x exceeds its earlier run", lambda: ((seen := int(engine_info(new)["incarnation"])) > earlier, seen), 10
+    )
 
 
 @check(40)
@@ -97,8 +111,12 @@ def incarnation_leap_changes_no_member(stage):
     agents = stage.pair("starling", "starling", tags={"role": "db"})
     before, highest = agents[0].members(), 2**32 - 1
     for victim in agents:
-        send(agents, alive(victim.name, victim.address, highest), left(victim.name, highest),
-             alive(victim.name, stage.addresses.take(), highest))
+        send(
+            agents,
+            alive(victim.name, victim.address, highest),
+            left(victim.name, highest),
+            alive(victim.name, stage.addresses.take(), highest),
+        )
     stage.hold("the members are unchanged", lambda: ((seen := agents[0].members()) == before, seen), 1)
     for agent in agents:
         stage.wait("all are counted", lambda: ((seen := engine_info(agent)["incarnations_rejected"]) == "6", seen), 10)
@@ -111,8 +129,17 @@ def query_from_before_the_join_runs_no_handler(stage, disable_streams):
     seed = stage.started("starling")
 
     def query(name, time):
-        return message(b"\x08\x04", LTime=time, ID=time, Addr=socket.inet_aton(seed.address), Port=7946, Flags=2,
-                       Timeout=10**10, Name=name)
+        return message(
+            b"\x08\x04",
+            LTime=time,
+            ID=time,
+            Addr=socket.inet_aton(seed.address),
+            Port=7946,
+            Flags=2,
+            Timeout=10**10,
+            Name=name,
+        )
+
     send([seed], query("old", 5))
     stage.wait("the seed handles the query", lambda: (seed.events("query"), None), 10)
     late = stage.started("starling", config={"disable_streams": disable_streams})

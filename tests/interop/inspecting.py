@@ -22,31 +22,48 @@ def report(stage, *arguments, prefix=(), **options):
 
 def expect_diagnosis(stage, arguments, *texts):
     done = stage.run([*INSPECT, *arguments])
-    expect(done.returncode == 1 and all(text in done.stderr for text in texts), f"{arguments}: {done.stderr!r} lacks {texts}")
+    expect(
+        done.returncode == 1 and all(text in done.stderr for text in texts),
+        f"{arguments}: {done.stderr!r} lacks {texts}",
+    )
 
 
 def gossip_log(peer):
     """Returns the lines above the debug level that concern gossip or name the inspector's address, except for RPC."""
-    return [line for line in peer.log().splitlines() if re.search(f"memberlist|serf|component=cluster|{SOURCE}", line)
-            and not re.search(r"\[DEBUG\]|agent\.ipc|gossip (not )?settled", line)]
+    return [
+        line
+        for line in peer.log().splitlines()
+        if re.search(f"memberlist|serf|component=cluster|{SOURCE}", line)
+        and not re.search(r"\[DEBUG\]|agent\.ipc|gossip (not )?settled", line)
+    ]
 
 
 def expect_passive_inspection(stage, peers, arguments, members=lambda peer: peer.members(), **options):
     """Expects the report to equal the program's own member list, and the lists and logs to stay unchanged."""
-    stage.wait("the cluster forms", lambda: (all(len(members(peer)) == len(peers) for peer in peers), members(peers[0])), 30)
+    stage.wait(
+        "the cluster forms", lambda: (all(len(members(peer)) == len(peers) for peer in peers), members(peers[0])), 30
+    )
     lists = [members(peer) for peer in peers]
     logs = [gossip_log(peer) for peer in peers]
     found = report(stage, *arguments, **options)
-    expect_equal({one["name"]: (one["status"], one["addr"], one["meta"].get("tags", {})) for one in found["members"]},
-                 {name: (one["status"], one["addr"], one["tags"]) for name, one in lists[0].items()}, "members")
+    expect_equal(
+        {one["name"]: (one["status"], one["addr"], one["meta"].get("tags", {})) for one in found["members"]},
+        {name: (one["status"], one["addr"], one["tags"]) for name, one in lists[0].items()},
+        "members",
+    )
     expect_equal((len(found["views"]), found["problems"]), (len(peers), []), "views and problems")
     expect(all(one[kind]["rtt_ms"] > 0 for one in found["members"] for kind in ("udp", "tcp")), found)
 
     def unchanged():
         # A member may log a join after it lists the new member.
-        added = [line for peer, old in zip(peers, logs) for line in gossip_log(peer)[len(old):]
-                 if not any(f"EventMemberJoin: {other.name}" in line for other in peers)]
+        added = [
+            line
+            for peer, old in zip(peers, logs)
+            for line in gossip_log(peer)[len(old) :]
+            if not any(f"EventMemberJoin: {other.name}" in line for other in peers)
+        ]
         return not added and [members(peer) for peer in peers] == lists, added
+
     stage.hold("member lists and logs are unchanged", unchanged, 1)
 
 
@@ -101,8 +118,13 @@ def inspect_reads_encrypted_agents(stage, kind):
 @check(30)
 def inspect_reads_3000_members_with_label_and_timed_encryption(stage):
     key = new_key()
-    agent = stage.started("starling", key=key, handle=None, args=["-label=prod", "-host-members=web:2999"],
-                          config={"serf_envelope": False})
+    agent = stage.started(
+        "starling",
+        key=key,
+        handle=None,
+        args=["-label=prod", "-host-members=web:2999"],
+        config={"serf_envelope": False},
+    )
     stage.wait("all members are hosted", lambda: ((seen := len(agent.members())) == 3000, seen), 30)
     found = report(stage, f"-encrypt={key}", "-label=prod", agent.address)
     expect_equal((len(found["members"]), found["problems"]), (3000, []), "members and problems")
@@ -113,10 +135,16 @@ def inspect_reads_3000_members_with_label_and_timed_encryption(stage):
 def inspect_reports_split_cluster_and_blocked_udp(stage):
     space = Space(stage, "inspect")
     one, two = (stage.started("serf", name, prefix=space.prefix) for name in ("web-1", "web-2"))
-    space.run("nft", f"table ip test {{ chain in {{ type filter hook input priority 0; ip daddr {two.address} udp dport 7946 drop; }}; }}")
+    space.run(
+        "nft",
+        f"table ip test {{ chain in {{ type filter hook input priority 0; ip daddr {two.address} udp dport 7946 drop; }}; }}",
+    )
     problems = report(stage, one.address, two.address, prefix=space.prefix)["problems"]
-    expect_equal([(problem["kind"], problem["subject"]) for problem in problems],
-                 [("disagreement", "web-1"), ("disagreement", "web-2"), ("udp", "web-2")], "problems")
+    expect_equal(
+        [(problem["kind"], problem["subject"]) for problem in problems],
+        [("disagreement", "web-1"), ("disagreement", "web-2"), ("udp", "web-2")],
+        "problems",
+    )
     expect_equal(problems[0]["detail"], f"alive at {one.address}:7946; not listed at {two.address}:7946", "detail")
 
 
@@ -126,7 +154,12 @@ def start_inspector(stage, *arguments):
     process = stage.spawn([*INSPECT, "-interval=1s", f"-http-addr={address}", *arguments], "inspect.log")
 
     def expect_printed(text):
-        stage.wait(f"inspect prints {text!r}", lambda: (text in (seen := (stage.directory / "inspect.log").read_text()), seen), 30)
+        stage.wait(
+            f"inspect prints {text!r}",
+            lambda: (text in (seen := (stage.directory / "inspect.log").read_text()), seen),
+            30,
+        )
+
     expect_printed("Problems")
     return process, f"http://{address}", expect_printed
 
@@ -162,8 +195,11 @@ def inspect_serves_the_page(stage):
     browser.expect_headline(stage, page, f"{one.name} has failed", 30)
     page.run(f"choose({{name: '{two.name}'}})")
     texts = (browser.HOSTILE, "versions 2/5", "connection refused", "read-only inspection")
-    stage.wait("the page shows details and problems",
-               lambda: (all(map((seen := page.run("document.body.innerText")).count, texts)), seen), 10)
+    stage.wait(
+        "the page shows details and problems",
+        lambda: (all(map((seen := page.run("document.body.innerText")).count, texts)), seen),
+        10,
+    )
     page.picture(stage.directory / "inspect.png")
     two.kill()
     browser.expect_headline(stage, page, "No member has responded", 20)

@@ -29,7 +29,9 @@ def write_keys(agent, *keys):
 
 def reload(agent, field, value):
     agent.signal(signal.SIGHUP)
-    agent.stage.wait(f"{field} of {agent.name} is {value}", lambda: ((seen := engine_info(agent)[field]) == value, seen), 10)
+    agent.stage.wait(
+        f"{field} of {agent.name} is {value}", lambda: ((seen := engine_info(agent)[field]) == value, seen), 10
+    )
 
 
 def inbound_connections(agent):
@@ -45,6 +47,7 @@ def repeating(action):
     def repeat():
         while not stop.wait(0.05):
             action()
+
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         running = pool.submit(repeat)
         try:
@@ -77,6 +80,7 @@ class Traffic:
             names = [row[1] for row in agent.events("user")]
             wrong = [name for name in due if names.count(name) != 1]
             return not wrong, wrong
+
         self.stage.wait(f"{agent.name} delivers each event once", delivered, 30)
 
     def expect_flow(self):
@@ -152,8 +156,16 @@ def keyring_reload_is_atomic_and_private(stage):
     agent.start()
     peers = [stage.started(kind, join=[agent], key=old) for kind in ("serf", "starling")]
     stage.expect_all_alive([agent, *peers])
-    stage.wait("Serf lists the keys", lambda: (f"{old}  [3/3]" in (seen := peers[0].cli("keys", "-list").stdout)
-                                               and fingerprints(new) in seen and new not in seen, seen), 10)
+    stage.wait(
+        "Serf lists the keys",
+        lambda: (
+            f"{old}  [3/3]" in (seen := peers[0].cli("keys", "-list").stdout)
+            and fingerprints(new) in seen
+            and new not in seen,
+            seen,
+        ),
+        10,
+    )
     write_keys(agent, new, "c2hvcnQ=")
     agent.signal(signal.SIGHUP)
     agent.expect_logged("Keyring reload failed, keys unchanged")

@@ -19,9 +19,11 @@ def keys_of(agent):
 
 def expect_entries(stage, agents, expected, seconds=15):
     for agent in agents:
+
         def probe():
             seen = keys_of(agent)
             return seen == expected, seen
+
         stage.wait(f"{agent.name} has {expected}", probe, seconds)
 
 
@@ -110,7 +112,12 @@ def kv_watch_starts_with_current_values(stage):
     def expect_watched(lines):
         for agent in (one, two):
             path = stage.directory / f"{agent.name}.watch"
-            stage.wait(f"{agent.name} shows {lines}", lambda path=path: ((seen := path.read_text().splitlines()) == lines, seen), 15)
+            stage.wait(
+                f"{agent.name} shows {lines}",
+                lambda path=path: ((seen := path.read_text().splitlines()) == lines, seen),
+                15,
+            )
+
     two.do("join", one.address)
     expect_watched(["set web/a 1", "live"])
     one.do("kv", "set", "-ttl=3s", "web/b", "2")
@@ -129,9 +136,14 @@ def kv_over_http(stage):
     put, token = ("--request", "PUT", "--data-binary", f"@{value}"), ("--header", f"Authorization: Bearer {TOKEN}")
     client.get("/v1/kv/web/a", *put, status=401)
     client.get("/v1/kv/web/a", *put, *token)
-    expect_equal([entry["value_base64"] for entry in client.json("/v1/kv?prefix=web/")["entries"]], ["/wB6"], "the list")
-    stage.wait("the peer has the value",
-               lambda: ('"value_base64":"/wB6"' in (seen := other.cli("kv", "-format=json", "get", "web/a").stdout), seen), 10)
+    expect_equal(
+        [entry["value_base64"] for entry in client.json("/v1/kv?prefix=web/")["entries"]], ["/wB6"], "the list"
+    )
+    stage.wait(
+        "the peer has the value",
+        lambda: ('"value_base64":"/wB6"' in (seen := other.cli("kv", "-format=json", "get", "web/a").stdout), seen),
+        10,
+    )
     client.get("/v1/kv/web/a", "--request", "DELETE", status=401)
     client.get("/v1/kv/web/a", "--request", "DELETE", *token)
     client.get("/v1/kv/web/a", status=404)

@@ -20,9 +20,20 @@ def announce(agent, names, incarnation):
         out.settimeout(60)
         out.connect((agent.address, 7946))
         for i, name in enumerate(names):
-            tags = {"serial": (f"{i:08x}" * 64)[:140 + (i + 120 * incarnation) % 350]}
-            out.send(b"\x04" + pack({"Incarnation": incarnation, "Node": name, "Addr": (0x7f010000 + i).to_bytes(4, "big"),
-                                     "Port": 7947, "Meta": b"\xff" + pack(tags), "Vsn": bytes([1, 5, 2, 2, 5, 4])}))
+            tags = {"serial": (f"{i:08x}" * 64)[: 140 + (i + 120 * incarnation) % 350]}
+            out.send(
+                b"\x04"
+                + pack(
+                    {
+                        "Incarnation": incarnation,
+                        "Node": name,
+                        "Addr": (0x7F010000 + i).to_bytes(4, "big"),
+                        "Port": 7947,
+                        "Meta": b"\xff" + pack(tags),
+                        "Vsn": bytes([1, 5, 2, 2, 5, 4]),
+                    }
+                )
+            )
             if i % 100 == 99:  # waiting for an ack keeps the socket buffer from overflowing
                 out.send(b"\x00" + pack({"SeqNo": i, "Node": agent.name}))
                 out.recv(2000)
@@ -47,15 +58,23 @@ def default_limits_hold_a_cluster(stage, count):
         expect_readyz(stage, agent, "ready", 120)
         sample = names[::1000]
         # No process runs these members, so a few may have failed by now.
-        stage.wait("DNS resolves the members", lambda: (
-            (seen := sum(resolve(agent, f"{name}.node")[1] for name in sample)) >= len(sample) * 9 // 10, seen), 60)
+        stage.wait(
+            "DNS resolves the members",
+            lambda: (
+                (seen := sum(resolve(agent, f"{name}.node")[1] for name in sample)) >= len(sample) * 9 // 10,
+                seen,
+            ),
+            60,
+        )
         process = pathlib.Path(f"/proc/{agent.process.pid}")
         before = cpu_ms(process)
         time.sleep(3)
         busy = (cpu_ms(process) - before) / 3
         resident = re.search(r"RssAnon:\s+(\d+)", (process / "status").read_text())[1]
         for each in (seed, agent):
-            counts = re.findall(r"^starling_(?:members_refused|metadata_rejected)_total (\S+)", get(each, "/metrics")[1], re.M)
+            counts = re.findall(
+                r"^starling_(?:members_refused|metadata_rejected)_total (\S+)", get(each, "/metrics")[1], re.M
+            )
             expect_equal(counts, ["0", "0"], f"the tags and members that {each.name} refused")
         return f"start {started - began:.2f} s, join {joined - started:.1f} s, {resident} kB anonymous, CPU {busy:.1f} ms/s"
 
@@ -69,7 +88,14 @@ def large_table_loads_over_tcp_alone(stage):
         expect_equal(stage.run(["nft", rule]).returncode, 0, "the exit status of nft")
         agent = serving(stage, "new", "-log-level=warn", f"-retry-join={seed.address}", profile="local")
         expect_readyz(stage, agent, "ready", 60)
-        listed, known = ({member["name"] for member in json.loads(each.do("members", "-format=json"))["members"]} for each in (agent, seed))
+        listed, known = (
+            {member["name"] for member in json.loads(each.do("members", "-format=json"))["members"]}
+            for each in (agent, seed)
+        )
         expect_equal(len(known), 2_002, "the members of the seed")
         # No process runs the announced members, so the seed suspects one per probe. As in Serf, a push/pull adds no suspect member.
-        expect_equal([name for name in known - listed if "suspect for" not in seed.do("explain", name)], [], "the members that the ready agent lacks")
+        expect_equal(
+            [name for name in known - listed if "suspect for" not in seed.do("explain", name)],
+            [],
+            "the members that the ready agent lacks",
+        )

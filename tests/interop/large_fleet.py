@@ -19,11 +19,21 @@ PARTITION_SECONDS = 120
 
 
 def cpu_seconds(agent):
-    return sum(int(file.read_text().split()[0]) for file in pathlib.Path(f"/proc/{agent.process.pid}/task").glob("*/schedstat")) / 1e9
+    return (
+        sum(
+            int(file.read_text().split()[0])
+            for file in pathlib.Path(f"/proc/{agent.process.pid}/task").glob("*/schedstat")
+        )
+        / 1e9
+    )
 
 
 def pss_megabytes(agent):
-    return int(re.search(r"Pss:\s+(\d+)", pathlib.Path(f"/proc/{agent.process.pid}/smaps_rollup").read_text())[1]) * 1024 / 1e6
+    return (
+        int(re.search(r"Pss:\s+(\d+)", pathlib.Path(f"/proc/{agent.process.pid}/smaps_rollup").read_text())[1])
+        * 1024
+        / 1e6
+    )
 
 
 def bytes_sent(agent):
@@ -41,7 +51,11 @@ class LargeFleet(Fleet):
         self.cells = [[self.add_member(cell, number) for number in range(CELL_SIZE)] for cell in range(CELLS)]
         self.directories, self.subscriber = [cell[0] for cell in self.cells[:ZONES]], self.cells[0][1]
         self.expect_formed(viewers=self.directories)
-        self.expect("the former bridges leave", lambda: int(info(self.directories[0])["backbone_members"]) <= 3 * CELLS + ZONES, True)
+        self.expect(
+            "the former bridges leave",
+            lambda: int(info(self.directories[0])["backbone_members"]) <= 3 * CELLS + ZONES,
+            True,
+        )
         self.client = ordinary(self.cells[0][2:])[0]
         self.events = {agent: record(agent, "user") for agent in self.agents}
         self.failures = {agent: record(agent, "member-failed") for agent in self.agents}
@@ -57,13 +71,28 @@ class LargeFleet(Fleet):
 
     def add_member(self, cell, number):
         zone, is_serf_cell = cell % ZONES, cell == CELLS - 1
-        name, address = f"worker-{cell}-{number:02}.prod.example.cloud", f"10.80.{zone}.{cell // ZONES * 100 + number + 1}"
+        name, address = (
+            f"worker-{cell}-{number:02}.prod.example.cloud",
+            f"10.80.{zone}.{cell // ZONES * 100 + number + 1}",
+        )
         self.zones[zone].ip(f"addr add {address}/24 dev eth0")
-        options = {"address": address, "prefix": self.zones[zone].prefix, "handle": None, "key": self.key, "config": {"reconnect_interval": "30s"},
-                   "tags": {"svc.web": "8080", "build": secrets.token_hex(20), "instance": secrets.token_hex(20)}}
+        options = {
+            "address": address,
+            "prefix": self.zones[zone].prefix,
+            "handle": None,
+            "key": self.key,
+            "config": {"reconnect_interval": "30s"},
+            "tags": {"svc.web": "8080", "build": secrets.token_hex(20), "instance": secrets.token_hex(20)},
+        }
         if is_serf_cell and number >= CELL_SIZE - SERF_MEMBERS:
-            return self.start(self.stage.agent("serf", name, args=["-log-level=info"], **options), join=self.agents[-1:])
-        role = {0: ["-view=all"], 1: ["-subscribe=svc.web"]}.get(number, []) if cell < ZONES else ["-cell-serf"] * is_serf_cell
+            return self.start(
+                self.stage.agent("serf", name, args=["-log-level=info"], **options), join=self.agents[-1:]
+            )
+        role = (
+            {0: ["-view=all"], 1: ["-subscribe=svc.web"]}.get(number, [])
+            if cell < ZONES
+            else ["-cell-serf"] * is_serf_cell
+        )
         return self.add(name, f"cell-{cell}", "-detect=1s", "-log-level=info", *role, zone=f"zone-{zone}", **options)
 
     def starlings(self, agents):
@@ -74,11 +103,15 @@ class LargeFleet(Fleet):
         before = {agent: (bytes_sent(agent), cpu_seconds(agent)) for agents in roles.values() for agent in agents}
         self.router.apply(["counter"])
         time.sleep(seconds)
-        crossed = re.search(r"bytes (\d+)", self.stage.run([*self.router.space.prefix, "nft", "list", "ruleset"]).stdout)[1]
+        crossed = re.search(
+            r"bytes (\d+)", self.stage.run([*self.router.space.prefix, "nft", "list", "ruleset"]).stdout
+        )[1]
         for role, agents in roles.items():
             cpu = statistics.median(cpu_seconds(agent) - before[agent][1] for agent in agents) * 1000 / seconds
             sent = statistics.median(bytes_sent(agent) - before[agent][0] for agent in agents) / seconds
-            self.results.append(f"{role}: {statistics.median(map(pss_megabytes, agents)):.1f} MB, {cpu:.1f} ms/s, {sent:.0f} B/s in its cell")
+            self.results.append(
+                f"{role}: {statistics.median(map(pss_megabytes, agents)):.1f} MB, {cpu:.1f} ms/s, {sent:.0f} B/s in its cell"
+            )
         self.results.append(f"across zones: {int(crossed) / seconds:.0f} B/s")
 
     def send_event(self, payload):
@@ -89,18 +122,33 @@ class LargeFleet(Fleet):
 
     def await_events(self, start):
         """Waits until every running agent has delivered each event once."""
-        self.expect("agents with other events", lambda: {agent.name: payloads(self.events[agent]) for agent in self.running()
-                                                         if payloads(self.events[agent]) != self.sent}, {}, 40)
-        times = [(max(self.events[agent][-1][0] for agent in agents) - start) * 1000 for agents in (self.starlings(self.agents), self.running())]
+        self.expect(
+            "agents with other events",
+            lambda: {
+                agent.name: payloads(self.events[agent])
+                for agent in self.running()
+                if payloads(self.events[agent]) != self.sent
+            },
+            {},
+            40,
+        )
+        times = [
+            (max(self.events[agent][-1][0] for agent in agents) - start) * 1000
+            for agents in (self.starlings(self.agents), self.running())
+        ]
         self.results.append(f"event, {self.sent[-1]}: {times[0]:.0f} ms, with Serf members {times[1]:.0f} ms")
 
     def measure_detection(self):
         victim = ordinary(self.cells[1][2:])[0]
         peers, start = [agent for agent in self.cells[1] if agent is not victim], time.monotonic()
         victim.pause()
-        self.expect("all report the failure", lambda: all(self.failures[agent] for agent in [*peers, self.subscriber]), True)
-        self.results.append(f"silent machine reported in its cell: {max(self.failures[agent][0][0] for agent in peers) - start:.2f} s, "
-                            f"to a subscriber: {self.failures[self.subscriber][0][0] - start:.2f} s")
+        self.expect(
+            "all report the failure", lambda: all(self.failures[agent] for agent in [*peers, self.subscriber]), True
+        )
+        self.results.append(
+            f"silent machine reported in its cell: {max(self.failures[agent][0][0] for agent in peers) - start:.2f} s, "
+            f"to a subscriber: {self.failures[self.subscriber][0][0] - start:.2f} s"
+        )
         victim.kill()
 
     def kill_bridges(self):
@@ -113,7 +161,12 @@ class LargeFleet(Fleet):
     def partition(self):
         cut = [agent for cell in self.cells[1::ZONES] for agent in cell if agent in self.running()]
         began = self.router.apply(['iifname "zone-1" drop', 'oifname "zone-1" drop'])
-        self.expect("the zone is unreachable", lambda: collections.Counter(statuses(self.client).values())["unreachable"], len(cut), 60)
+        self.expect(
+            "the zone is unreachable",
+            lambda: collections.Counter(statuses(self.client).values())["unreachable"],
+            len(cut),
+            60,
+        )
         self.results.append(f"zone shown as unreachable: {time.monotonic() - began:.1f} s")
         self.send_event("after the partition")
         time.sleep(max(0, began + PARTITION_SECONDS - time.monotonic()))
@@ -129,7 +182,11 @@ class LargeFleet(Fleet):
         for change in (f"-install={self.key}", f"-use={self.key}", f"-remove={old}"):
             self.client.do("keys", change)
         expect_equal(keys_of(self.client), {self.key: len(names)}, "the keys")
-        expect_equal(self.dig(self.client, "web.service.starling", "+tcp"), ("NOERROR", sorted(agent.address for agent in self.running())), "DNS")
+        expect_equal(
+            self.dig(self.client, "web.service.starling", "+tcp"),
+            ("NOERROR", sorted(agent.address for agent in self.running())),
+            "DNS",
+        )
 
 
 @check(300)
@@ -143,6 +200,10 @@ def fleet_of_250_survives_lost_bridges_and_a_zone_partition(stage):
         fleet.kill_bridges()
         fleet.partition()
         fleet.run_requests()
-        reported = {row["Name"] for records in fleet.failures.values() for _, event in list(records) for row in event["Members"]}
-        expect_equal(reported & {agent.name for agent in fleet.running()}, set(), "healthy members that were reported as failed")
+        reported = {
+            row["Name"] for records in fleet.failures.values() for _, event in list(records) for row in event["Members"]
+        }
+        expect_equal(
+            reported & {agent.name for agent in fleet.running()}, set(), "healthy members that were reported as failed"
+        )
     return "; ".join(fleet.results)

@@ -26,8 +26,12 @@ class Installation:
         root = self.directory / "root"
         self.run("meson", "install", "-C", BUILD, "--no-rebuild", "--destdir", root, "--tags", "devel,runtime")
         found = next(root.rglob("starling.pc"))
-        self.environment |= {"PKG_CONFIG_PATH": str(found.parent), "PKG_CONFIG_SYSROOT_DIR": str(root),
-                             "LD_LIBRARY_PATH": str(found.parents[1]), "GOCACHE": str(self.directory / "go-cache")}
+        self.environment |= {
+            "PKG_CONFIG_PATH": str(found.parent),
+            "PKG_CONFIG_SYSROOT_DIR": str(root),
+            "LD_LIBRARY_PATH": str(found.parents[1]),
+            "GOCACHE": str(self.directory / "go-cache"),
+        }
         for name in ("STARLING_LIB", "PYTHONPATH"):
             self.environment.pop(name, None)
 
@@ -37,7 +41,9 @@ class Installation:
 
     def compile(self, source):
         """Runs the guide's build command for `source`. Returns the command that starts the program."""
-        command, program = re.search(rf"^((?=.* {re.escape(source)}\s)(?:cc|c\+\+|go|rustc) .*-o (\S+).*)$", GUIDES, re.M).groups()
+        command, program = re.search(
+            rf"^((?=.* {re.escape(source)}\s)(?:cc|c\+\+|go|rustc) .*-o (\S+).*)$", GUIDES, re.M
+        ).groups()
         self.run("sh", "-c", command)
         return ["stdbuf", "-oL", (self.directory / program).rename(self.directory / f"{source}.out")]
 
@@ -65,7 +71,9 @@ def documented_examples_run_against_installation(stage):
     installation = Installation(stage)
     compilers = {"member.c": "cc", "member.cc": "c++", "member.go": "go", "member.rs": "rustc"}
     missing = [compiler for compiler in compilers.values() if not shutil.which(compiler)]
-    commands = {source: installation.compile(source) for source, compiler in compilers.items() if compiler not in missing}
+    commands = {
+        source: installation.compile(source) for source, compiler in compilers.items() if compiler not in missing
+    }
     if stage.run([PYTHON, "-c", "import setuptools, wheel, pip"]).returncode == 0:
         python = installation.python()
         commands |= {source: [python, source] for source in ("member.py", "member_asyncio.py")}
@@ -80,11 +88,20 @@ def documented_examples_run_against_installation(stage):
     for step in (("install", new), ("use", new), ("remove", old)):
         eventually(stage, f"keys -{step[0]}", lambda: serf.change_keys(*step))
     eventually(stage, "all members have only the new key", serf.list_keys, {new: len(commands) + 1})
-    eventually(stage, "all examples respond", lambda: serf.query("role", ".*")[1],
-               dict.fromkeys(commands, "pong") | {"serf": "i am serf"})
+    eventually(
+        stage,
+        "all examples respond",
+        lambda: serf.query("role", ".*")[1],
+        dict.fromkeys(commands, "pong") | {"serf": "i am serf"},
+    )
 
     web = start(stage, "serf", "web", tags={"backend": "80"})
-    output = installation.spawn("appliance", *installation.compile("appliance.c"), "lamp", f"{stage.addresses.take()}:7946",
-                                f"{web.address}:7946")
+    output = installation.spawn(
+        "appliance",
+        *installation.compile("appliance.c"),
+        "lamp",
+        f"{stage.addresses.take()}:7946",
+        f"{web.address}:7946",
+    )
     stage.wait("the appliance joins Serf by TCP", lambda: (f"web={web.address}:80" in output(), output()), 20)
     needs(not missing, f"not installed: {', '.join(missing)}; the other examples work")

@@ -24,8 +24,10 @@ def run_command(node, words):
             (node.install_key, node.use_key, node.remove_key)[int(operation) - 1](key)
         case ["query", tag, pattern]:
             result = node.query("whoami", tags={tag: pattern}, timeout=1, acks=True)
-            return [*(("ack", name) for name in result.acks),
-                    *(("response", name, payload.decode()) for name, payload in result.responses.items())]
+            return [
+                *(("ack", name) for name in result.acks),
+                *(("response", name, payload.decode()) for name, payload in result.responses.items()),
+            ]
         case ["set", key, value]:
             node.kv_set(key, value)
         case ["delete", key]:

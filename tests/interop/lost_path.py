@@ -3,8 +3,11 @@ from answers import expect_responses
 from harness import KINDS, Space, check, expect_equal
 
 # Every combination of originator, responder and relay kinds that includes starling.
-ROLES = {"-".join(kinds): kinds for kinds in ((originator, responder, relay) for originator in KINDS for responder in KINDS for relay in KINDS)
-         if "starling" in kinds}
+ROLES = {
+    "-".join(kinds): kinds
+    for kinds in ((originator, responder, relay) for originator in KINDS for responder in KINDS for relay in KINDS)
+    if "starling" in kinds
+}
 
 
 class Switch:
@@ -24,7 +27,9 @@ class Switch:
         self.middle.cable_to(space, f"port-{number}", "eth0")
         self.middle.ip(f"link set port-{number} master bridge")
         space.ip(f"addr add 10.78.0.{number}/24 dev eth0")
-        return self.stage.agent(kind, name, address=f"10.78.0.{number}", rpc="127.0.0.1:7373", prefix=space.prefix, **options)
+        return self.stage.agent(
+            kind, name, address=f"10.78.0.{number}", rpc="127.0.0.1:7373", prefix=space.prefix, **options
+        )
 
     def started(self, kind, name, join=()):
         agent = self.agent(kind, name)
@@ -52,10 +57,16 @@ def query_relayed_around_a_broken_path(stage, originator, responder, relay):
     stage.expect_all_alive([one, two, *others])
     switch.lose(two, one)
     # A relay factor of 3 selects all three other members, which makes the result deterministic.
-    expect_responses(one, ["-node=two", "-relay-factor=3", "whoami"], ["two"], {"two": "i am two\n"}, "with relays", seconds=3)
+    expect_responses(
+        one, ["-node=two", "-relay-factor=3", "whoami"], ["two"], {"two": "i am two\n"}, "with relays", seconds=3
+    )
     expect_responses(one, ["-node=two", "whoami"], [], {}, "without relays", seconds=3)
     # Indirect probes also bypass the broken path, so no member fails.
     for viewer in (one, two):
         states = {name: member["status"] for name, member in viewer.members().items()}
         expect_equal(set(states.values()), {"alive"}, f"member states at {viewer.name}")
-    stage.wait("a relay logs the relayed response", lambda: (any("Relaying response to addr" in agent.log() for agent in others), None), 5)
+    stage.wait(
+        "a relay logs the relayed response",
+        lambda: (any("Relaying response to addr" in agent.log() for agent in others), None),
+        5,
+    )

@@ -24,11 +24,23 @@ import urllib.parse
 ROOT = pathlib.Path(__file__).parents[2]
 ALIVE, LEAVING, LEFT, FAILED, SUSPECTED, UNREACHABLE = range(1, 7)
 STATUS_NAMES = ("none", "alive", "leaving", "left", "failed", "alive", "unreachable")
-ZONES = ("ap-south-1a", "ap-south-1b", "eu-central-1a", "eu-central-1b", "eu-west-1a", "eu-west-1b", "us-east-1a", "us-east-1b", "us-west-2a")
+ZONES = (
+    "ap-south-1a",
+    "ap-south-1b",
+    "eu-central-1a",
+    "eu-central-1b",
+    "eu-west-1a",
+    "eu-west-1b",
+    "us-east-1a",
+    "us-east-1b",
+    "us-west-2a",
+)
 ROLES = ("web", "db", "cache", "edge", "queue")
 HOSTILE = "<img src=x onerror=alert(1)>"
 # Zone -> (distance from the local member in milliseconds, angle in radians).
-ZONE_POSITIONS = dict(zip(ZONES, ((112, 2.5), (113, 2.6), (0.6, 0.3), (1.1, 0.4), (18, 1.4), (19, 1.5), (84, 4.0), (86, 4.1), (141, 5.1))))
+ZONE_POSITIONS = dict(
+    zip(ZONES, ((112, 2.5), (113, 2.6), (0.6, 0.3), (1.1, 0.4), (18, 1.4), (19, 1.5), (84, 4.0), (86, 4.1), (141, 5.1)))
+)
 ROWS_PER_BATCH = 49152
 
 
@@ -49,7 +61,9 @@ class Cluster:
         self.by = "zone" if members > 12 else "role"
         self.groups = ZONES if self.by == "zone" else ("",)
         weights = [3, 2, 6, 5, 4, 4, 7, 6, 3]
-        self.group = bytes(self.rng.choices(range(len(ZONES)), weights, k=members)) if self.by == "zone" else bytes(members)
+        self.group = (
+            bytes(self.rng.choices(range(len(ZONES)), weights, k=members)) if self.by == "zone" else bytes(members)
+        )
         self.states = bytearray([ALIVE]) * members
         self.log = []  # [row, byte, name]
         self.accused = {}  # row: (since, accusers)
@@ -94,7 +108,10 @@ class Cluster:
             self.lock.notify_all()
 
     def suspect(self, row):
-        self.accused[row] = (time.time(), [self.name(self.rng.randrange(self.members)) for _ in range(self.rng.randint(1, 3))])
+        self.accused[row] = (
+            time.time(),
+            [self.name(self.rng.randrange(self.members)) for _ in range(self.rng.randint(1, 3))],
+        )
         self.change(row, SUSPECTED)
 
     def simulate(self):
@@ -117,8 +134,14 @@ class Cluster:
         tags = {"role": self.name(row).split("-")[0], "release": "2026.12.3"}
         if self.by == "zone":
             tags["zone"] = zone
-        return {"name": self.name(row), "addr": f"10.{row >> 16 & 255}.{row >> 8 & 255}.{row & 255}:7946", "port": 7946, "tags": tags,
-                "status": STATUS_NAMES[self.states[row]], "protocol": {"min": 2, "max": 5, "version": 4}}
+        return {
+            "name": self.name(row),
+            "addr": f"10.{row >> 16 & 255}.{row >> 8 & 255}.{row & 255}:7946",
+            "port": 7946,
+            "tags": tags,
+            "status": STATUS_NAMES[self.states[row]],
+            "protocol": {"min": 2, "max": 5, "version": 4},
+        }
 
     def explain(self, row):
         accusers = self.accused.get(row, (0, []))[1]
@@ -127,7 +150,11 @@ class Cluster:
             details["probe"] |= {"result": "acked", "round_trip_ms": 0.41}
         happened = [[5210.0, "joined"], [5209.9, "is alive, incarnation 1"]]
         if self.states[row] >= FAILED:
-            happened += [[62.0, "probe failed: no ack"], [61.6, "suspected by db-3, incarnation 1"], [55.1, "also suspected by web-20"]]
+            happened += [
+                [62.0, "probe failed: no ack"],
+                [61.6, "suspected by db-3, incarnation 1"],
+                [55.1, "also suspected by web-20"],
+            ]
         if self.states[row] == FAILED:
             happened += [[41.2, "declared dead by db-3, incarnation 1"], [41.2, "failed"]]
         if self.states[row] == SUSPECTED:
@@ -137,13 +164,27 @@ class Cluster:
 
     def cells(self):
         def totals(some):
-            return {"cells": len(some), "cells_unreachable": sum(not cell["bridges"] for cell in some),
-                    **{key: sum(cell[key] for cell in some) for key in ("alive", "failed", "unreachable")}}
+            return {
+                "cells": len(some),
+                "cells_unreachable": sum(not cell["bridges"] for cell in some),
+                **{key: sum(cell[key] for cell in some) for key in ("alive", "failed", "unreachable")},
+            }
+
         cells = []
         for row in range(0, self.members, 1000):
-            counts = {STATUS_NAMES[state]: self.states.count(state, row, row + 1000) for state in (ALIVE, FAILED, UNREACHABLE)}
+            counts = {
+                STATUS_NAMES[state]: self.states.count(state, row, row + 1000) for state in (ALIVE, FAILED, UNREACHABLE)
+            }
             status, bridges = ("unreachable", 0) if counts["unreachable"] else ("reachable", 3)
-            cells.append({"name": f"c{row // 1000}", "zone": ZONES[self.group[row]], "status": status, "bridges": bridges, **counts})
+            cells.append(
+                {
+                    "name": f"c{row // 1000}",
+                    "zone": ZONES[self.group[row]],
+                    "status": status,
+                    "bridges": bridges,
+                    **counts,
+                }
+            )
         zones = [{"name": zone, **totals([cell for cell in cells if cell["zone"] == zone])} for zone in ZONES[:3]]
         return {"cell": "c0", "total": totals(cells), "zones": zones, "cells": cells}
 
@@ -152,7 +193,15 @@ class Cluster:
         failed, suspected = self.states.count(FAILED), self.states.count(SUSPECTED)
         for i in range(2160):
             share = i / 2160
-            value = 0 if self.scene != "trouble" else (failed * 0.2 + failed * 0.8 * (share > 0.86) + failed * 1.6 * math.exp(-((share - 0.45) / 0.02) ** 2) * (share > 0.43))
+            value = (
+                0
+                if self.scene != "trouble"
+                else (
+                    failed * 0.2
+                    + failed * 0.8 * (share > 0.86)
+                    + failed * 1.6 * math.exp(-(((share - 0.45) / 0.02) ** 2)) * (share > 0.43)
+                )
+            )
             noise = self.rng.random() < 0.06 and self.scene == "trouble"
             points.append([self.members - round(value), round(value), suspected * noise])
         return {"every_s": 10, "last_s_ago": 3, "columns": ["alive", "failed", "suspicions"], "points": points}
@@ -160,27 +209,45 @@ class Cluster:
     def suspicions(self):
         now = time.time()
         with self.lock:
-            running = [{"name": self.name(row), "row": row, "since_s": now - since, "accusers": accusers}
-                       for row, (since, accusers) in self.accused.items()]
+            running = [
+                {"name": self.name(row), "row": row, "since_s": now - since, "accusers": accusers}
+                for row, (since, accusers) in self.accused.items()
+            ]
         by = [one["accusers"][0] for one in running]
-        return {"running": len(running), "suspicions": running, "accusers_of_the_last_hour": [{"name": name, "times": 41 - 7 * i} for i, name in enumerate(dict.fromkeys(by))]}
+        return {
+            "running": len(running),
+            "suspicions": running,
+            "accusers_of_the_last_hour": [
+                {"name": name, "times": 41 - 7 * i} for i, name in enumerate(dict.fromkeys(by))
+            ],
+        }
 
     def coordinates(self, sample):
-        members = [{"name": self.name(0), "tags": {}, "vector": [0.0] * 8, "error": 0.1, "adjustment": 0.0, "height": 0.00005}]
+        members = [
+            {"name": self.name(0), "tags": {}, "vector": [0.0] * 8, "error": 0.1, "adjustment": 0.0, "height": 0.00005}
+        ]
         for row in self.rng.sample(range(1, self.members), min(sample, self.members - 1)):
-            milliseconds, angle = ZONE_POSITIONS[ZONES[self.group[row]]] if self.by == "zone" else (0.3 + 0.2 * row, 2.1 * row)
+            milliseconds, angle = (
+                ZONE_POSITIONS[ZONES[self.group[row]]] if self.by == "zone" else (0.3 + 0.2 * row, 2.1 * row)
+            )
             distance, angle = milliseconds * self.rng.lognormvariate(0, 0.12), angle + self.rng.gauss(0, 0.09)
             vector = [distance / 1000 * math.cos(angle), distance / 1000 * math.sin(angle)] + [0.0] * 6
             members.append({**members[0], "name": self.name(row), "tags": self.info(row)["tags"], "vector": vector})
         return {"coordinates": members}
 
     def stats(self):
-        return {"health_score": 0, "syncs": {"equal": 118, "converged": 2, "differing": 0, "failed": 0}, "queue_age_ms": {"membership": 104 if self.changes else 0},
-                "per_second": {"bytes_out": 4100 + self.rng.random() * 300, "bytes_in": 3900 + self.rng.random() * 300}, "packets_dropped": 0}
+        return {
+            "health_score": 0,
+            "syncs": {"equal": 118, "converged": 2, "differing": 0, "failed": 0},
+            "queue_age_ms": {"membership": 104 if self.changes else 0},
+            "per_second": {"bytes_out": 4100 + self.rng.random() * 300, "bytes_in": 3900 + self.rng.random() * 300},
+            "packets_dropped": 0,
+        }
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
     """Handles one HTTP request."""
+
     protocol_version = "HTTP/1.1"
     cluster = None
     token = None  # None disables authentication
@@ -198,7 +265,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def do_GET(self):  # the name is set by http.server
         url = urllib.parse.urlsplit(self.path)
-        parameters = {name: values[0] for name, values in urllib.parse.parse_qs(url.query, keep_blank_values=True).items()}
+        parameters = {
+            name: values[0] for name, values in urllib.parse.parse_qs(url.query, keep_blank_values=True).items()
+        }
         cluster = self.cluster
         if url.path != "/" and self.token and self.headers["Authorization"] != f"Bearer {self.token}":
             self.respond({"error": "token required"}, status=401)
@@ -219,8 +288,16 @@ class Handler(http.server.BaseHTTPRequestHandler):
         elif url.path == "/v1/services":
             self.respond({"services": []})
         elif url.path == "/v1/agent":
-            self.respond({"name": cluster.name(0), "version": "1.0.0", "io": "io_uring", "encrypted": True, "keys": 2,
-                          "cell": "c0" if cluster.scene == "cells" else ""})
+            self.respond(
+                {
+                    "name": cluster.name(0),
+                    "version": "1.0.0",
+                    "io": "io_uring",
+                    "encrypted": True,
+                    "keys": 2,
+                    "cell": "c0" if cluster.scene == "cells" else "",
+                }
+            )
         else:
             self.respond({"error": "no such page"}, status=404)
 
@@ -249,9 +326,18 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 at = len(cluster.log)
                 rows = bytes(group << 3 | state for group, state in zip(cluster.group, cluster.states))
             few = {"names": [cluster.name(row) for row in range(cluster.members)]} if cluster.members <= 256 else {}
-            self.send_event("map", {"rows": cluster.members, "by": cluster.by if cluster.by == "zone" else "", "tags": ["release", "role", "zone"], "groups": list(cluster.groups), **few})
+            self.send_event(
+                "map",
+                {
+                    "rows": cluster.members,
+                    "by": cluster.by if cluster.by == "zone" else "",
+                    "tags": ["release", "role", "zone"],
+                    "groups": list(cluster.groups),
+                    **few,
+                },
+            )
             for begin in range(0, len(rows), ROWS_PER_BATCH):
-                self.send_event("map-rows", base64.b64encode(rows[begin:begin + ROWS_PER_BATCH]).decode())
+                self.send_event("map-rows", base64.b64encode(rows[begin : begin + ROWS_PER_BATCH]).decode())
             for event, payload in (("deploy", "v42"), ("cache-flush", "")):
                 self.send_event("preview", {"kind": "event", "name": event, "bytes": len(payload), "payload": payload})
             while True:
@@ -269,6 +355,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 class Server(http.server.ThreadingHTTPServer):
     """The fake agent's HTTP server. `port` 0 picks a free port."""
+
     daemon_threads = True
 
     def __init__(self, cluster, port=0, token=None):
@@ -284,12 +371,15 @@ def take_screenshots(directory):
     """Saves screenshots of the page in the light and the dark theme."""
     import chromium  # pylint: disable=import-outside-toplevel  (nothing else here needs a browser)
     import consumers  # pylint: disable=import-outside-toplevel
+
     program = consumers.program("chromium-headless-shell", "usr/lib/chromium/chromium-headless-shell")
     for name, dark, members in (("page-light", False, 1000), ("page-dark", True, 1000)):
         cluster = Cluster(members, "trouble")
         server = Server(cluster)
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        with tempfile.TemporaryDirectory() as home, chromium.Browser(home, program.path, program.environment) as browser:
+        with tempfile.TemporaryDirectory() as home, chromium.Browser(
+            home, program.path, program.environment
+        ) as browser:
             page = browser.page(width=1280, height=800, scale=1.5, dark=dark)
             page.open(server.address)
             page.wait("typeof ready !== 'undefined' && ready && near.length && past.length")

@@ -17,8 +17,11 @@ from kv_store import keys_of
 
 BUILD = pathlib.Path(BINARIES["starling"]).resolve().parents[1]
 PROGRAM = BUILD / "tests/interop/library_member"
-COMMANDS = {"managed": [PROGRAM, "managed"], "polled": [PROGRAM, "polled"],
-            "python": [sys.executable, "-B", ROOT / "tests/interop/library_member.py"]}
+COMMANDS = {
+    "managed": [PROGRAM, "managed"],
+    "polled": [PROGRAM, "polled"],
+    "python": [sys.executable, "-B", ROOT / "tests/interop/library_member.py"],
+}
 KEY_OPERATIONS = ["list", "install", "use", "remove"]
 
 
@@ -28,8 +31,15 @@ class AgentMember(Agent):
     def __init__(self, stage, kind, name, options):
         address = stage.addresses.take()
         # The address keeps the files of two members with one name apart.
-        super().__init__(stage, kind, f"{name}-{address}", address=address, handle=None, config=options,
-                         args=[f"-node={name}", f"-event-handler=query:whoami=echo i am {name}"])
+        super().__init__(
+            stage,
+            kind,
+            f"{name}-{address}",
+            address=address,
+            handle=None,
+            config=options,
+            args=[f"-node={name}", f"-event-handler=query:whoami=echo i am {name}"],
+        )
         self.name = name
         self._user_events = []
         self.start()
@@ -68,6 +78,7 @@ class AgentMember(Agent):
             with contextlib.suppress(OSError, EOFError):
                 while True:
                     self._user_events.append(stream.record())
+
         threading.Thread(target=read, daemon=True).start()
 
     def user_events(self, name):
@@ -94,9 +105,12 @@ class LibraryMember:
         stage.at_end(self._control.close)
         with remote:
             self.process = stage.spawn(
-                [*prefix, *COMMANDS[kind], str(remote.fileno()), *arguments, *features], self._log_name,
+                [*prefix, *COMMANDS[kind], str(remote.fileno()), *arguments, *features],
+                self._log_name,
                 pass_fds=[remote.fileno()],
-                env=os.environ | {"PYTHONPATH": str(ROOT / "lib/python"), "STARLING_LIB": str(BUILD / "lib/libstarling.so")})
+                env=os.environ
+                | {"PYTHONPATH": str(ROOT / "lib/python"), "STARLING_LIB": str(BUILD / "lib/libstarling.so")},
+            )
         self.members()
 
     def _ask(self, *words):
@@ -107,7 +121,9 @@ class LibraryMember:
         except OSError as error:
             rows, status = [], repr(error)
         if status != "ok":
-            raise Failure(f"{words[0]} at {self.name}: {status or 'the process has exited'}; log: {self.log()[-200:]!r}")
+            raise Failure(
+                f"{words[0]} at {self.name}: {status or 'the process has exited'}; log: {self.log()[-200:]!r}"
+            )
         return [row.split(" ", 2) for row in rows if row]
 
     def log(self):

@@ -37,8 +37,10 @@ def pipeline(agent, command, bodies, seconds=60, response_body=True):
         connection.settimeout(seconds)
         connection.connect(agent.rpc)
         unpacker = rpc.Unpacker(connection.makefile("rb"))
-        connection.sendall(request("handshake", 0, {"Version": 1}) +
-                           b"".join(request(command, number, body) for number, body in enumerate(bodies, 1)))
+        connection.sendall(
+            request("handshake", 0, {"Version": 1})
+            + b"".join(request(command, number, body) for number, body in enumerate(bodies, 1))
+        )
         unpacker.value()
         responses = {}
         for _ in bodies:
@@ -54,7 +56,13 @@ def call(agent, command, body=None, seconds=60):
 
 def publication(topic, order, payload, seconds=30, **fields):
     """Returns the body of a publish request. `fields` may set Fallback, Optimistic, ClientId and StarlingOnly."""
-    return {"Name": "charge", "Payload": payload, "Topic": topic, "Order": order, "Timeout": int(seconds * 1e9)} | fields
+    return {
+        "Name": "charge",
+        "Payload": payload,
+        "Topic": topic,
+        "Order": order,
+        "Timeout": int(seconds * 1e9),
+    } | fields
 
 
 def publish(agent, topic, order, payload, seconds=30, **fields):
@@ -74,12 +82,14 @@ class Follower:
     def __init__(self, agent, name, *arguments):
         self.stage, self.file = agent.stage, agent.directory / name
         self.process = self.stage.spawn(
-            [BINARIES["starling"], "follow", f"-rpc-addr={agent.rpc}", "-format=json", "-progress", *arguments], f"{agent.name}/{name}")
+            [BINARIES["starling"], "follow", f"-rpc-addr={agent.rpc}", "-format=json", "-progress", *arguments],
+            f"{agent.name}/{name}",
+        )
 
     def records(self, *kinds):
         """Returns the records that have been printed so far, by default of all kinds."""
         text = self.file.read_text()
-        lines = map(json.loads, text[:text.rfind("\n") + 1].splitlines())
+        lines = map(json.loads, text[: text.rfind("\n") + 1].splitlines())
         # The last line from a killed agent is an error, without "event".
         return [line for line in lines if "event" in line and (not kinds or line["event"] in kinds)]
 
@@ -96,7 +106,11 @@ class Follower:
 
     def expect(self, payloads, seconds=20):
         """Waits for the last of `payloads`, then expects exactly these events and no gap."""
-        self.stage.wait(f"{self.file.name} receives {payloads[-1]}", lambda: (payloads[-1] in self.payloads(), self.records()[-3:]), seconds)
+        self.stage.wait(
+            f"{self.file.name} receives {payloads[-1]}",
+            lambda: (payloads[-1] in self.payloads(), self.records()[-3:]),
+            seconds,
+        )
         expect_equal((self.payloads(), self.records("gap")), (payloads, []), f"the events and gaps of {self.file.name}")
 
 
@@ -108,7 +122,9 @@ class Members:
         self.sockets = socket_directory(stage)
 
     def agent(self, name, handle=None, **options):
-        return self.stage.agent("starling", name, handle=handle, rpc=str(self.sockets / name), **{"key": self.key} | options)
+        return self.stage.agent(
+            "starling", name, handle=handle, rpc=str(self.sockets / name), **{"key": self.key} | options
+        )
 
     def in_partition(self, partitions, side, number, make, *arguments):
         """Creates an agent with `make` (self.agent or self.sequencer) on one side of a link that can be cut."""
@@ -118,7 +134,11 @@ class Members:
 
     def sequencer(self, name, journal=None, topics="all", config=None, **options):
         """Creates a sequencer. `journal` is an Etcd or a directory, by default one in the stage's directory."""
-        ordering = journal.config if isinstance(journal, Etcd) else {"journal": journal or str(self.stage.directory / "journal")}
+        ordering = (
+            journal.config
+            if isinstance(journal, Etcd)
+            else {"journal": journal or str(self.stage.directory / "journal")}
+        )
         ordering |= {"sequencer": topics}
         return self.agent(name, config=ordering | (config or {}), **options)
 
@@ -135,12 +155,14 @@ class Members:
     def expect_alive(self, agents, seconds=40):
         """Waits until each agent counts exactly this many members, none of them failed."""
         for agent in agents:
+
             def complete(agent=agent):
                 try:
                     counts = call(agent, "stats")[1]["serf"]
                 except (OSError, EOFError) as error:
                     return False, f"{error!r}; {agent.log_tail()}"
                 return (counts["members"], counts["failed"]) == (str(len(agents)), "0"), counts
+
             self.stage.wait(f"{agent.name} sees {len(agents)} alive", complete, seconds)
 
     def wait_serving(self, candidates, seconds=30):
@@ -151,6 +173,7 @@ class Members:
             states = {agent.name: call(agent, "stats")[1]["starling"].get("sequencer") for agent in candidates}
             found[:] = [agent for agent in candidates if states[agent.name] == "serving"]
             return len(found) == 1, states
+
         self.stage.wait("exactly one sequencer is serving", one_is_serving, seconds)
         return found[0]
 
@@ -171,7 +194,9 @@ class Record:
             if agent in self.subscribers:
                 self.subscribers[agent].process.wait(timeout=60)
                 cursor = self.subscribers[agent].cursor()
-            self.subscribers[agent] = Follower(agent, f"delivered-{self.topic}", f"-after={cursor or 'oldest'}", *options, self.topic)
+            self.subscribers[agent] = Follower(
+                agent, f"delivered-{self.topic}", f"-after={cursor or 'oldest'}", *options, self.topic
+            )
 
     def delivered(self, agent):
         return self.subscribers[agent].records()
@@ -214,6 +239,7 @@ class Record:
                     number += 1
             except Exception as error:  # re-raised in the check's thread
                 errors.append(error)
+
         threads = [threading.Thread(target=keep_publishing, args=(agent,)) for agent in agents]
         for thread in threads:
             thread.start()
@@ -229,7 +255,9 @@ class Record:
     def expect_progress(self, what, seconds=30):
         """Waits until an event published after this call is acknowledged."""
         now = microseconds()
-        self.stage.wait(what, lambda: (any(line["begin"] > now for line in self.acknowledged()[-9:]), self.published[-1:]), seconds)
+        self.stage.wait(
+            what, lambda: (any(line["begin"] > now for line in self.acknowledged()[-9:]), self.published[-1:]), seconds
+        )
 
     def longest_pause(self):
         """Returns the longest interval between two acknowledgments, in seconds."""
@@ -240,9 +268,16 @@ class Record:
         """Publishes an event. The agent cannot know whether it has missed the end of the old journal, so it must report one gap."""
         follower, before = self.subscribers[agent], self.payloads(agent)
         self.must_publish(agent, "new journal")
-        self.stage.wait("the new journal's event arrives", lambda: ("new journal" in follower.payloads(), follower.records()[-3:]), 20)
-        expect_equal([line.get("payload", "gap") for line in follower.records("ordered", "gap")], [*before, "gap", "new journal"],
-                     f"the records at {agent.name}")
+        self.stage.wait(
+            "the new journal's event arrives",
+            lambda: ("new journal" in follower.payloads(), follower.records()[-3:]),
+            20,
+        )
+        expect_equal(
+            [line.get("payload", "gap") for line in follower.records("ordered", "gap")],
+            [*before, "gap", "new journal"],
+            f"the records at {agent.name}",
+        )
 
     def verify(self, seconds=40):
         """Waits until each subscriber has all acknowledged events, then checks the guarantees of total order."""
@@ -250,21 +285,34 @@ class Record:
         accepted = {line["payload"] for line in self.published if line["outcome"] != "refused"}
         sequences = {}
         for agent, follower in self.subscribers.items():
+
             def complete():
                 missing = acknowledged.keys() - follower.payloads()
-                return not missing or follower.records("gap"), f"{len(missing)} of {len(acknowledged)} are missing: {sorted(missing)[:5]}"
+                return (
+                    not missing or follower.records("gap"),
+                    f"{len(missing)} of {len(acknowledged)} are missing: {sorted(missing)[:5]}",
+                )
+
             self.stage.wait(f"{agent.name} delivers all acknowledged events", complete, seconds)
             expect_equal(follower.records("gap"), [], f"gaps at {agent.name}")
-            events = [(event["payload"], event["id"]) for event in follower.records("ordered") if event["order"] == "total"]
+            events = [
+                (event["payload"], event["id"]) for event in follower.records("ordered") if event["order"] == "total"
+            ]
             ids = dict(events)
             expect_equal(len(events) - len(ids), 0, f"repeated events at {agent.name}")
             expect_equal(ids.keys() - accepted, set(), f"events at {agent.name} that were refused or never published")
-            expect_equal(acknowledged.items() - ids.items(), set(), f"events that lack their acknowledged id at {agent.name}")
+            expect_equal(
+                acknowledged.items() - ids.items(), set(), f"events that lack their acknowledged id at {agent.name}"
+            )
             for (_, earlier), (_, later) in itertools.pairwise(events):
                 expect(position(earlier) < position(later), f"{agent.name} delivers {earlier} before {later}")
             sequences[agent.name] = events
         for (one, first), (other, second) in itertools.combinations(sequences.items(), 2):
-            expect_equal([pair for pair in zip(first, second) if pair[0] != pair[1]][:1], [], f"differences between {one} and {other}")
+            expect_equal(
+                [pair for pair in zip(first, second) if pair[0] != pair[1]][:1],
+                [],
+                f"differences between {one} and {other}",
+            )
         latest_begin = 0
         for line in sorted(self.acknowledged(), key=lambda line: position(line["id"])):
             expect(line["end"] >= latest_begin, f"{line} follows an event that was published after its acknowledgment")
@@ -337,6 +385,7 @@ def order_pauses_without_etcd_quorum(stage):
         line = record.publish(publisher, f"meanwhile-{len(record.published)}", seconds=1)
         expect(line["outcome"] != "acknowledged", f"an event was acknowledged without an etcd quorum: {line}")
         return "journal is unavailable" in line["error"], line["error"]
+
     stage.wait("the publisher reports that the journal is unavailable", reports_unavailable, 30)
     for number in (0, 1):
         etcd.start(number)
@@ -371,8 +420,15 @@ def order_continues_in_majority_partition(stage):
     partitions.cut()
     fallbacks = [f"fallback-{number}" for number in range(3)]
     for payload in fallbacks:
-        expect_equal(record.publish(small, payload, seconds=1, Fallback=True).get("fallback_order"), "fifo", "the order in the minority")
-        expect(record.publish(small, f"not {payload}", seconds=1)["outcome"] != "acknowledged", "the minority sequenced an event")
+        expect_equal(
+            record.publish(small, payload, seconds=1, Fallback=True).get("fallback_order"),
+            "fifo",
+            "the order in the minority",
+        )
+        expect(
+            record.publish(small, f"not {payload}", seconds=1)["outcome"] != "acknowledged",
+            "the minority sequenced an event",
+        )
     for number in range(5):
         record.must_publish(large, f"{large.name} {number}")
     partitions.heal()
@@ -380,9 +436,11 @@ def order_continues_in_majority_partition(stage):
         record.must_publish(publisher, f"{publisher.name} after")
     record.verify()
     for agent in all_agents:
+
         def fallbacks_delivered(agent=agent):
             seen = [payload for payload in record.payloads(agent) if payload in fallbacks]
             return seen == fallbacks, seen
+
         stage.wait(f"{agent.name} delivers the fallback events in order", fallbacks_delivered, 30)
 
 
@@ -390,12 +448,17 @@ def order_continues_in_majority_partition(stage):
 def handler_runs_only_for_its_topic(stage):
     """A handler runs only for its topic, and receives each event's order, sender and id."""
     script, seen = stage.directory / "ordered.sh", stage.directory / "seen"
-    script.write_text("#!/bin/sh\nread -r payload\n"
-                      "echo \"$SERF_EVENT|$SERF_USER_EVENT|$STARLING_TOPIC|$STARLING_ORDER|$STARLING_SENDER|$STARLING_ID|$payload\""
-                      f" >> '{seen}'\n")
+    script.write_text(
+        "#!/bin/sh\nread -r payload\n"
+        'echo "$SERF_EVENT|$SERF_USER_EVENT|$STARLING_TOPIC|$STARLING_ORDER|$STARLING_SENDER|$STARLING_ID|$payload"'
+        f" >> '{seen}'\n"
+    )
     script.chmod(0o755)
     members = Members(stage)
-    sender, receiver = agents = [members.sequencer("sender"), members.agent("receiver", args=[f"-event-handler=ordered:web={script}"])]
+    sender, receiver = agents = [
+        members.sequencer("sender"),
+        members.agent("receiver", args=[f"-event-handler=ordered:web={script}"]),
+    ]
     members.start(agents)
     members.wait_serving([sender])
     expected = []
@@ -408,6 +471,7 @@ def handler_runs_only_for_its_topic(stage):
     def ran():
         lines = seen.read_text().splitlines() if seen.exists() else []
         return sorted(lines) == sorted(expected), lines  # each run is a separate process
+
     stage.wait("the handler has run for each event of its topic", ran, 20)
 
 
@@ -422,7 +486,10 @@ def late_member_gets_history_only_with_replay(stage):
     payloads = {age: [f"{age}-{order}-{number}" for order in orders for number in range(3)] for age in ("old", "new")}
 
     def publish_events(age):
-        publish_all(old, [publication(payload.split("-")[1], payload.split("-")[1], payload) for payload in payloads[age]])
+        publish_all(
+            old, [publication(payload.split("-")[1], payload.split("-")[1], payload) for payload in payloads[age]]
+        )
+
     publish_events("old")
     time.sleep(3)  # a joiner also accepts events that may still be in flight; wait for that window
     plain, replay = late = [members.agent("plain", handle="*"), members.agent("replay", handle="*", args=["-replay"])]
@@ -430,9 +497,11 @@ def late_member_gets_history_only_with_replay(stage):
     followers = {(agent, order): Follower(agent, order, order).wait_started() for agent in late for order in orders}
     publish_events("new")
     for agent, expected in ((plain, payloads["new"]), (replay, payloads["old"] + payloads["new"])):
+
         def handled():
             seen = [text.rstrip(";") for _, _, _, text in agent.events("user")]
             return sorted(seen) == sorted(expected), seen
+
         stage.wait(f"the handler of {agent.name} gets {len(expected)} events", handled, 20)
         for order in orders:
             followers[agent, order].expect([payload for payload in payloads["new"] if order in payload])
@@ -456,11 +525,19 @@ def optimistic_events_are_confirmed_or_voided(stage):
 
     def shown(record, expected):
         def probe():
-            seen = [[event["event"] for event in record.delivered(reader) if event.get("payload") == payload] for payload in payloads]
+            seen = [
+                [event["event"] for event in record.delivered(reader) if event.get("payload") == payload]
+                for payload in payloads
+            ]
             return seen == [expected] * len(payloads), seen
+
         stage.wait(f"an optimistic event is reported as {expected[-1]}", probe, 20)
+
     sequencer.pause()
-    clients = [threading.Thread(target=record.publish, args=(publisher, payload, 40), kwargs={"Optimistic": True}) for payload in payloads]
+    clients = [
+        threading.Thread(target=record.publish, args=(publisher, payload, 40), kwargs={"Optimistic": True})
+        for payload in payloads
+    ]
     for client in clients:
         client.start()
     try:
@@ -474,6 +551,9 @@ def optimistic_events_are_confirmed_or_voided(stage):
 
     for payload in payloads:
         line = unsequenced.publish(publisher, payload, 1, Optimistic=True)
-        expect(line["outcome"] == "refused" and "no sequencer" in line["error"], f"expected a refusal for lack of a sequencer: {line}")
+        expect(
+            line["outcome"] == "refused" and "no sequencer" in line["error"],
+            f"expected a refusal for lack of a sequencer: {line}",
+        )
     shown(unsequenced, ["tentative", "void"])
     unsequenced.verify()

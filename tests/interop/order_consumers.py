@@ -46,7 +46,9 @@ def handler_resumes_after_last_finished_event(stage, stop_signal, repeats_max):
     member.start(join=[sequencer])
     stage.wait("the handler has the last event", lambda: (expected[-1] in lines_of(seen), lines_of(seen)[-1:]), 30)
     handled = lines_of(seen)
-    expect(list(dict.fromkeys(handled)) == expected, f"missing or unexpected: {sorted(set(handled) ^ set(expected))[:5]}")
+    expect(
+        list(dict.fromkeys(handled)) == expected, f"missing or unexpected: {sorted(set(handled) ^ set(expected))[:5]}"
+    )
     repeats = len(handled) - len(expected)
     expect(repeats <= repeats_max, f"{repeats} events were repeated")
     return f"{repeats} repeated"
@@ -64,7 +66,9 @@ def cursor_resumes_exactly_at_any_agent(stage):
     partitions.cut()
     ids = publish_numbers(sequencer, range(1, 6))
     ahead = Follower(behind, "ahead", f"-after={ids[-1]}", "bill")
-    stage.hold("the partitioned agent reports nothing", lambda: (not ahead.records("ordered", "gap"), ahead.records()), 1)
+    stage.hold(
+        "the partitioned agent reports nothing", lambda: (not ahead.records("ordered", "gap"), ahead.records()), 1
+    )
     partitions.heal()
     publish_numbers(sequencer, [6])
     ahead.expect(["6"])
@@ -81,10 +85,16 @@ def cursor_resumes_exactly_at_any_agent(stage):
 def named_consumer_and_client_id_work_across_agents(stage):
     """A committed position and an idempotency key apply at another agent, also after the sequencer has been killed."""
     members = Members(stage)
-    sequencer, first, second = agents = [members.sequencer("sequencer"), members.agent("first"), members.agent("second")]
+    sequencer, first, second = agents = [
+        members.sequencer("sequencer"),
+        members.agent("first"),
+        members.agent("second"),
+    ]
     members.start(agents)
     members.wait_serving([sequencer])
-    ids = publish_all(first, [publication("bill", "total", str(number), ClientId=f"key-{number}") for number in range(5)])
+    ids = publish_all(
+        first, [publication("bill", "total", str(number), ClientId=f"key-{number}") for number in range(5)]
+    )
     Follower(first, "before", "-consumer=invoices", "-after=oldest", "-count=3", "bill").expect(list("012"))
     commit = {"Consumer": "invoices", "Cursor": ids[2]}
     expect_equal(pipeline(first, "commit", [commit], response_body=False)[0][0], "", "the error of the commit")
@@ -154,16 +164,32 @@ def http_publishes_follows_and_commits(stage):
 
     payload = b"\xff" + os.urandom(2**20 - 2) + b"\n"
     large = writing.write("POST", path + "&starling_only=true&client_id=large", payload)
-    expect_equal(reading.write("POST", path + "&starling_only=true&client_id=large", payload), large | {"duplicate": True}, "the retry")
+    expect_equal(
+        reading.write("POST", path + "&starling_only=true&client_id=large", payload),
+        large | {"duplicate": True},
+        "the retry",
+    )
     small = writing.write("POST", path, b"small\n")
-    for event in (reading.first_event("/v1/follow?topic=bill&after=oldest"),
-                  json.loads(reader.do("follow", "-after=oldest", "-count=1", "-format=json", "bill"))):
-        expect(event["id"] == large["id"] and base64.b64decode(event["payload_base64"]) == payload, "the large event has changed")
+    for event in (
+        reading.first_event("/v1/follow?topic=bill&after=oldest"),
+        json.loads(reader.do("follow", "-after=oldest", "-count=1", "-format=json", "bill")),
+    ):
+        expect(
+            event["id"] == large["id"] and base64.b64decode(event["payload_base64"]) == payload,
+            "the large event has changed",
+        )
     sums = [f"{hashlib.sha256(each).hexdigest()}  -" for each in (payload, b"small\n")]
     stage.wait("the handler reads both payloads", lambda: (lines_of(seen) == sums, lines_of(seen)), 20)
-    expect_equal(reading.first_event("/v1/follow?after=oldest", {"Last-Event-ID": large["id"]})["id"], small["id"], "the resumed stream")
+    expect_equal(
+        reading.first_event("/v1/follow?after=oldest", {"Last-Event-ID": large["id"]})["id"],
+        small["id"],
+        "the resumed stream",
+    )
 
-    named, lag = "/v1/follow?topic=bill&after=oldest&consumer=invoices", 'named_consumer_lag_events{consumer="invoices"}'
+    named, lag = (
+        "/v1/follow?topic=bill&after=oldest&consumer=invoices",
+        'named_consumer_lag_events{consumer="invoices"}',
+    )
     reading.write("PUT", "/v1/consumers/invoices", large["id"].encode())
     token = {"Authorization": f"Bearer {TOKEN}"}
     expect_equal(writing.first_event(named, token)["id"], small["id"], "the named consumer's next event")
@@ -175,4 +201,6 @@ def http_publishes_follows_and_commits(stage):
     with writing.open(fresh, headers=token) as response:
         expect(b"event: progress\n" in response, "the new consumer received no progress record")
     missed = writing.write("POST", path, b"while disconnected")
-    expect_equal(reading.first_event(fresh + "&after=oldest", token)["id"], missed["id"], "the first event without a commit")
+    expect_equal(
+        reading.first_event(fresh + "&after=oldest", token)["id"], missed["id"], "the first event without a commit"
+    )

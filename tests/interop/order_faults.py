@@ -13,11 +13,17 @@ from order_consumers import Http
 @check(60)
 def order_survives_wrong_clock_and_replaced_journal(stage):
     """A sequencer runs once with its clock two days ahead, then with the right one, then with an empty journal."""
-    library = next((consumers.program("faketime", "usr/bin/faketime").root / "usr/lib").glob("*/faketime/libfaketimeMT.so.1"))
+    library = next(
+        (consumers.program("faketime", "usr/bin/faketime").root / "usr/lib").glob("*/faketime/libfaketimeMT.so.1")
+    )
     members = Members(stage)
     sequencer, reader = members.sequencer("sequencer"), members.agent("reader")
     right_clock = sequencer.environment
-    sequencer.environment = right_clock | {"LD_PRELOAD": str(library), "FAKETIME": "+2d", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
+    sequencer.environment = right_clock | {
+        "LD_PRELOAD": str(library),
+        "FAKETIME": "+2d",
+        "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+    }
     members.start([sequencer, reader])
     record = Record(stage)
     record.follow([reader])
@@ -41,8 +47,14 @@ def order_survives_wrong_clock_and_replaced_journal(stage):
     members.start([sequencer], others=[reader])
     record.expect_new_journal(reader)
     stale = Follower(sequencer, "stale", f"-after={record.published[0]['id']}", "bill")
-    stage.wait("an old cursor reaches the new journal", lambda: (stale.payloads() == ["new journal"], stale.records()), 20)
-    expect_equal([line["event"] for line in stale.records("gap", "ordered")], ["gap", "ordered"], "the records after an old cursor")
+    stage.wait(
+        "an old cursor reaches the new journal", lambda: (stale.payloads() == ["new journal"], stale.records()), 20
+    )
+    expect_equal(
+        [line["event"] for line in stale.records("gap", "ordered")],
+        ["gap", "ordered"],
+        "the records after an old cursor",
+    )
 
 
 @check(90)
@@ -64,12 +76,18 @@ def partitioned_member_gets_each_event_or_a_gap(stage):
     publish_all(sender, [publication(order, order, "last") for order in orders])
     publish_all(sender, [publication(f"topic-{number}", "total", "") for number in range(4200)])
     ordinary = [{"Name": "noise", "Payload": str(number), "Coalesce": False} for number in range(600)]
-    expect_equal({error for error, _ in pipeline(sender, "event", ordinary, response_body=False)}, {""}, "the errors of sending")
+    expect_equal(
+        {error for error, _ in pipeline(sender, "event", ordinary, response_body=False)}, {""}, "the errors of sending"
+    )
     stage.expect_status([sequencer, sender], far.name, "failed", 40)
     partitions.heal()
     followers["total"].expect(["first", "last"], 40)
     for order, follower in followers.items():
-        stage.wait(f"the last {order} event or a gap", lambda: ("last" in follower.payloads() or follower.records("gap"), follower.records()), 40)
+        stage.wait(
+            f"the last {order} event or a gap",
+            lambda: ("last" in follower.payloads() or follower.records("gap"), follower.records()),
+            40,
+        )
 
 
 def replace_leader_after_cut(stage, from_etcd):
@@ -127,6 +145,7 @@ def dead_journal_shows_in_health_and_metrics(stage):
     def not_ready():
         status, text = http.get("/readyz")
         return status == 503 and text.startswith("journal is failing") and str(obstacle) in text, text
+
     stage.wait("/readyz reports the journal's error", not_ready, 20)
     status, text = http.get("/healthz")
     expect(status == 200 and "journal is failing" in text, f"/healthz returns {status} {text!r}")

@@ -30,9 +30,11 @@ def causal_events_keep_sender_order(stage):
         sender.do("event", "-order=causal", "-topic=web", f"step-{number:02}", str(number))
         expected.append((f"step-{number:02}", f"{number};"))
     for agent in (*serfs, *starlings):
+
         def probe(agent=agent):
             seen = user_events(agent)
             return sorted(seen) == expected, f"{len(seen)} events"
+
         stage.wait(f"{agent.name} gets each event once", probe, 35)
     for agent in starlings:
         events = delivered(agent)
@@ -43,14 +45,18 @@ def causal_events_keep_sender_order(stage):
 
 def total_order(agent, count):
     """Returns the payloads of the first `count` total order events of the topic "bill"."""
-    lines = agent.do("follow", "-after=oldest", "-total-only", f"-count={count}", "-format=json", "bill", seconds=40).splitlines()
+    lines = agent.do(
+        "follow", "-after=oldest", "-total-only", f"-count={count}", "-format=json", "bill", seconds=40
+    ).splitlines()
     return [event.get("payload") for event in map(json.loads, lines)]
 
 
 @check(90)
 def new_member_discovers_idle_sequencer(stage):
     """A new member discovers an idle sequencer from the leader's heartbeats, and does not deliver past events."""
-    first = stage.started("starling", "starling-1", config={"sequencer": "all", "journal": str(stage.directory / "journal")})
+    first = stage.started(
+        "starling", "starling-1", config={"sequencer": "all", "journal": str(stage.directory / "journal")}
+    )
     first.do("event", "-order=total", "-topic=bill", "-timeout=20s", "charge", "past")
     time.sleep(3)  # an event sent just before a member joins may be delivered to it
     newcomer = stage.started("starling", "starling-2", join=[first])
@@ -58,9 +64,14 @@ def new_member_discovers_idle_sequencer(stage):
     def knows_leader():
         groups = json.loads(newcomer.do("topics", "-format=json"))["groups"]
         return [group["leader"] for group in groups] == [first.name], groups
+
     stage.wait("the newcomer knows the leader", knows_leader, 10)
     first.do("event", "-order=total", "-topic=bill", "-timeout=20s", "charge", "present")
-    stage.wait("the newcomer delivers the next event", lambda: (("charge", "present;") in user_events(newcomer), user_events(newcomer)), 10)
+    stage.wait(
+        "the newcomer delivers the next event",
+        lambda: (("charge", "present;") in user_events(newcomer), user_events(newcomer)),
+        10,
+    )
     expect_equal(user_events(newcomer), [("charge", "present;")], "events delivered by the newcomer")
 
 
@@ -80,6 +91,7 @@ def order_survives_sequencer_restart(stage):
     def is_serving():
         state = json.loads(first.do("info", "-format=json"))["starling"].get("sequencer")
         return state == "serving", state
+
     stage.wait("the sequencer is serving", is_serving, 20)
     acknowledged = [f"a{number}" for number in range(10) if publish(others[number % 2], f"a{number}")]
     expect_equal(len(acknowledged), 10, "events acknowledged by the sequencer")
@@ -87,7 +99,11 @@ def order_survives_sequencer_restart(stage):
     expect(not publish(others[0], "lost", "2s"), "an event was ordered without a sequencer")
     output = others[0].do("event", "-order=total", "-topic=bill", "-timeout=1s", "-fallback", "charge", "late")
     expect("Order: fifo" in output, f"the output does not report the fallback: {output!r}")
-    stage.wait("the fallback event reaches a peer before its sender is killed", lambda: (("charge", "late;") in user_events(others[1]), user_events(others[1])), 35)
+    stage.wait(
+        "the fallback event reaches a peer before its sender is killed",
+        lambda: (("charge", "late;") in user_events(others[1]), user_events(others[1])),
+        35,
+    )
     others[0].kill()
     first.start(join=[serf])
     stage.wait("the restarted sequencer is serving", is_serving, 20)
@@ -103,5 +119,6 @@ def order_survives_sequencer_restart(stage):
     def serf_has_all():
         seen = sorted(payload for _, payload in user_events(serf))
         return seen == expected, seen
+
     stage.wait("the Serf member receives each event", serf_has_all, 35)
     stage.hold("the Serf member receives no duplicate", serf_has_all, 3)

@@ -25,7 +25,9 @@ def without_ids(text):
 def ordering_guide_prints_documented_output(stage):
     """The guide's commands print the output that the guide shows, including across a sequencer failover."""
     needs(shutil.which("etcd"), "etcd is not installed")
-    _, setup, publish, published, kill, killed, end = blocks("docs/guides/ordered-events.md", "Three sequencers, step by step")
+    _, setup, publish, published, kill, killed, end = blocks(
+        "docs/guides/ordered-events.md", "Three sequencers, step by step"
+    )
     # Avoid 127.0.0.0/24, which the guide uses, and the networks of other checks, which start at 127.16.
     rng = random.SystemRandom()
     network = f"127.{rng.randint(2, 15)}.{rng.randint(0, 255)}."
@@ -43,6 +45,7 @@ def ordering_guide_prints_documented_output(stage):
             os.killpg(shell.pid, signal.SIGKILL)
         for data in stage.directory.glob("tmp.*/etcd-?"):
             shutil.rmtree(data, ignore_errors=True)
+
     stage.at_end(clean_up)
     log = stage.directory / "page.log"
     stage.wait("the guide's commands finish", lambda: (shell.poll() is not None, log.read_text()[-300:]), 400)

@@ -18,20 +18,25 @@ def pack(value):
     if isinstance(value, int):
         if -32 <= value <= 127:
             return struct.pack("b", value)
-        for code, form, low, high in ((0xcc, ">B", 0, 255), (0xcd, ">H", 0, 65535), (0xce, ">I", 0, 2**32 - 1),
-                                      (0xcf, ">Q", 0, 2**64 - 1), (0xd3, ">q", -2**63, -1)):
+        for code, form, low, high in (
+            (0xCC, ">B", 0, 255),
+            (0xCD, ">H", 0, 65535),
+            (0xCE, ">I", 0, 2**32 - 1),
+            (0xCF, ">Q", 0, 2**64 - 1),
+            (0xD3, ">q", -(2**63), -1),
+        ):
             if low <= value <= high:
                 return bytes([code]) + struct.pack(form, value)
     if isinstance(value, float):
         return b"\xcb" + struct.pack(">d", value)
     if isinstance(value, str):
-        return _sized(value.encode("utf-8", "surrogateescape"), 0xa0, 31, 0xd9, 0xda, 0xdb)
+        return _sized(value.encode("utf-8", "surrogateescape"), 0xA0, 31, 0xD9, 0xDA, 0xDB)
     if isinstance(value, bytes):
-        return _sized(value, None, -1, 0xc4, 0xc5, 0xc6)
+        return _sized(value, None, -1, 0xC4, 0xC5, 0xC6)
     if isinstance(value, (list, tuple)):
-        return _counted(len(value), 0x90, 0xdc) + b"".join(map(pack, value))
+        return _counted(len(value), 0x90, 0xDC) + b"".join(map(pack, value))
     if isinstance(value, dict):
-        return _counted(len(value), 0x80, 0xde) + b"".join(pack(key) + pack(item) for key, item in value.items())
+        return _counted(len(value), 0x80, 0xDE) + b"".join(pack(key) + pack(item) for key, item in value.items())
     raise TypeError(type(value))
 
 
@@ -39,7 +44,7 @@ def raw(value):
     """Encodes bytes or text in the old raw family, which gossip messages use."""
     data = value.encode() if isinstance(value, str) else value
     if len(data) < 32:
-        return bytes([0xa0 | len(data)]) + data
+        return bytes([0xA0 | len(data)]) + data
     return b"\xda" + struct.pack(">H", len(data)) + data
 
 
@@ -57,18 +62,41 @@ def _counted(count, fix, code16):
     return bytes([fix | count]) if count < 16 else bytes([code16]) + struct.pack(">H", count)
 
 
-_FIXED = {0xca: ">f", 0xcb: ">d", 0xcc: ">B", 0xcd: ">H", 0xce: ">I", 0xcf: ">Q", 0xd0: ">b", 0xd1: ">h", 0xd2: ">i", 0xd3: ">q"}
-_LENGTHS = {0xc4: ">B", 0xc5: ">H", 0xc6: ">I", 0xd9: ">B", 0xda: ">H", 0xdb: ">I", 0xdc: ">H", 0xdd: ">I", 0xde: ">H", 0xdf: ">I"}
+_FIXED = {
+    0xCA: ">f",
+    0xCB: ">d",
+    0xCC: ">B",
+    0xCD: ">H",
+    0xCE: ">I",
+    0xCF: ">Q",
+    0xD0: ">b",
+    0xD1: ">h",
+    0xD2: ">i",
+    0xD3: ">q",
+}
+_LENGTHS = {
+    0xC4: ">B",
+    0xC5: ">H",
+    0xC6: ">I",
+    0xD9: ">B",
+    0xDA: ">H",
+    0xDB: ">I",
+    0xDC: ">H",
+    0xDD: ">I",
+    0xDE: ">H",
+    0xDF: ">I",
+}
 
 
 def unpack(data, at=0):
     """Decodes the value at offset `at`. Returns (value, end offset)."""
+
     def take(count):
         nonlocal at
         if at + count > len(data):
             raise Truncated
         at += count
-        return data[at - count:at]
+        return data[at - count : at]
 
     def text(length):
         return bytes(take(length)).decode("utf-8", "surrogateescape")
@@ -88,24 +116,24 @@ def unpack(data, at=0):
     code = take(1)[0]
     if code < 0x80:
         return code, at
-    if code >= 0xe0:
+    if code >= 0xE0:
         return code - 256, at
     if code < 0x90:
         return mapping(code & 15), at
-    if code < 0xa0:
+    if code < 0xA0:
         return array(code & 15), at
-    if code < 0xc0:
+    if code < 0xC0:
         return text(code & 31), at
-    if code in (0xc0, 0xc2, 0xc3):
-        return {0xc0: None, 0xc2: False, 0xc3: True}[code], at
+    if code in (0xC0, 0xC2, 0xC3):
+        return {0xC0: None, 0xC2: False, 0xC3: True}[code], at
     if code in _FIXED:
         form = _FIXED[code]
         return struct.unpack(form, take(struct.calcsize(form)))[0], at
     form = _LENGTHS[code]
     length = struct.unpack(form, take(struct.calcsize(form)))[0]
-    if code in (0xc4, 0xc5, 0xc6):
+    if code in (0xC4, 0xC5, 0xC6):
         return bytes(take(length)), at
-    return (text if code < 0xdc else array if code < 0xde else mapping)(length), at
+    return (text if code < 0xDC else array if code < 0xDE else mapping)(length), at
 
 
 def unpack_all(data):

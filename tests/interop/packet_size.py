@@ -20,8 +20,15 @@ def narrow_cluster(stage, router, key, arguments):
     agents = []
     for number in range(3):
         sequencer = [] if agents else ["-sequencer=all", f"-journal={stage.directory}/journal"]
-        agent = router.agent("starling", f"ip-10-79-{number}-2.eu-west-1.compute.internal", key=key, handle="user", tags={"build": noise(300)},
-                             args=[*arguments, *sequencer], config={"user_event_size_limit": 9216, "label": "production"})
+        agent = router.agent(
+            "starling",
+            f"ip-10-79-{number}-2.eu-west-1.compute.internal",
+            key=key,
+            handle="user",
+            tags={"build": noise(300)},
+            args=[*arguments, *sequencer],
+            config={"user_event_size_limit": 9216, "label": "production"},
+        )
         # The router must see each datagram, not a batch that the kernel segments later.
         done = stage.run([*agent.prefix, "ip", "link", "set", "eth0", "mtu", "1280", "gso_max_segs", "1"])
         expect_equal(done.stderr, "", "ip link set")
@@ -31,7 +38,9 @@ def narrow_cluster(stage, router, key, arguments):
     return agents
 
 
-@check(60, {"plain": (None, []), "encrypted": (new_key(), []), "explicit": (new_key(), [f"-packet-size={PACKET_SIZE}"])})
+@check(
+    60, {"plain": (None, []), "encrypted": (new_key(), []), "explicit": (new_key(), [f"-packet-size={PACKET_SIZE}"])}
+)
 def packet_size_bounds_every_datagram(stage, key, arguments):
     """Large events, bursts, tags, the KV store, total order and queries all work, and the router drops nothing."""
     router = Router(stage)
@@ -50,8 +59,14 @@ def packet_size_bounds_every_datagram(stage, key, arguments):
     stage.wait("the entry arrives", lambda: (value in (seen := receiver.cli("kv", "get", "k" * 128).stdout), seen), 10)
     payload = noise(9000)
     sender.do("event", "-order=total", "-topic=orders", "-timeout=40s", "order", payload)
-    expect(payload in receiver.do("follow", "-after=oldest", "-count=1", "-format=json", "orders"), "the ordered event is missing")
-    expect(f"Ack from '{receiver.name}'" in sender.do("query", "-relay-factor=1", "whoami", noise(800)), "the query is not acked")
+    expect(
+        payload in receiver.do("follow", "-after=oldest", "-count=1", "-format=json", "orders"),
+        "the ordered event is missing",
+    )
+    expect(
+        f"Ack from '{receiver.name}'" in sender.do("query", "-relay-factor=1", "whoami", noise(800)),
+        "the query is not acked",
+    )
     rules = stage.run([*router.space.prefix, "nft", "list", "ruleset"]).stdout
     expect_equal(re.findall(r"packets (\d+)", rules), ["0", "0"], "dropped fragments and oversized datagrams")
     return f"all events arrived {seconds:.1f} s after the last was sent"

@@ -49,19 +49,29 @@ def data_center_example_detects_crash(stage):
         (state / "keyring.json").write_text(json.dumps([key]))
         (directory / "agent.json").write_text(json.dumps(settings("debian/agent.json", {"/var/lib/starling": state})))
         (directory / "local.json").write_text((EXAMPLES / "data-center/local.json").read_text())
-        server = stage.agent("starling", name, address=f"127.0.0.{number}", prefix=names.prefix,
-                             args=[f"-config-dir={directory}", f"-http-addr=127.0.0.{number}:7380"])
+        server = stage.agent(
+            "starling",
+            name,
+            address=f"127.0.0.{number}",
+            prefix=names.prefix,
+            args=[f"-config-dir={directory}", f"-http-addr=127.0.0.{number}:7380"],
+        )
         server.start()
         servers.append(server)
     stage.expect_all_alive(servers)
     expect_equal(servers[0].members()["two"]["tags"], {"detect": "1s", "role": "web", "zone": "east"}, "tags")
     page = stage.run([*names.prefix, "curl", "-s", "--fail", "http://127.0.0.12:7380/v1/members"])
-    expect_equal(sorted(member["name"] for member in json.loads(page.stdout)["members"]), ["one", "three", "two"], "members by HTTP")
+    expect_equal(
+        sorted(member["name"] for member in json.loads(page.stdout)["members"]),
+        ["one", "three", "two"],
+        "members by HTTP",
+    )
 
     def observers_have_acks():  # the detection time applies from the first heartbeat ack
         member = stage.run([*names.prefix, "curl", "-s", "--fail", "http://127.0.0.11:7380/v1/members/three"])
         paths = json.loads(member.stdout)["explain"].get("paths", [])
         return len(paths) == 2 and all(path.get("round_trip_ms", 0) > 0 for path in paths), paths
+
     stage.wait("both observers of three have measured a round trip", observers_have_acks, 10)
     servers[2].kill()
     stage.expect_status(servers[:2], "three", "failed", 3)
@@ -81,14 +91,19 @@ def edge_example_tracks_devices(stage):
     pid_files = {device["name"]: device["pid_file"] for device in json.loads(devices.read_text())}
     runtime = stage.directory / "run/starling"  # the unit's runtime directory, removed when the agent stops
     runtime.mkdir(parents=True)
-    config = settings("docs/examples/edge/gateway.json", {"hub.example.com": hub.address, "/var/lib/starling/devices.json": devices})
+    config = settings(
+        "docs/examples/edge/gateway.json", {"hub.example.com": hub.address, "/var/lib/starling/devices.json": devices}
+    )
     del config["profile"]  # set by the harness
     gateway = stage.started("starling", "gateway", config=config, profile="wan")
     names = ["crane-1", "gate-1"]
     for name in names:  # a device responds while its file exists
         (stage.directory / name).touch()
-        presence = stage.spawn([EXAMPLES / "edge/presence", pid_files[name], "test", "-e", stage.directory / name], f"{name}.log",
-                               env=os.environ | {"PAUSE": "0.2"})
+        presence = stage.spawn(
+            [EXAMPLES / "edge/presence", pid_files[name], "test", "-e", stage.directory / name],
+            f"{name}.log",
+            env=os.environ | {"PAUSE": "0.2"},
+        )
         stage.at_end((stage.directory / name).unlink)
     stage.expect_all_alive([hub, gateway], names=["hub", "gateway", *names])
     expect_equal(list(runtime.iterdir()), [], "files that a restart of the agent would remove")
@@ -105,16 +120,29 @@ def edge_example_tracks_devices(stage):
 @check(30)
 def stale_pid_file_ignores_reused_pid(stage):
     """A stale pid file does not keep a member alive when its pid is reused. A pid namespace controls the next pid."""
-    needs(stage.run(["unshare", "--pid", "--fork", "sh", "-c", "echo 9 >/proc/sys/kernel/ns_last_pid"]).returncode == 0,
-          "ns_last_pid cannot be set here")
+    needs(
+        stage.run(["unshare", "--pid", "--fork", "sh", "-c", "echo 9 >/proc/sys/kernel/ns_last_pid"]).returncode == 0,
+        "ns_last_pid cannot be set here",
+    )
     directory = stage.directory
     (directory / "old.pid").write_text("5000")
     (directory / "first.pid").write_text("1")
-    (directory / "devices.json").write_text(json.dumps([{"name": name, "pid_file": f"{directory}/{name}.pid"} for name in ("old", "first", "recent")]))
+    (directory / "devices.json").write_text(
+        json.dumps([{"name": name, "pid_file": f"{directory}/{name}.pid"} for name in ("old", "first", "recent")])
+    )
     gateway = stage.agent("starling", args=[f"-host-members={directory}/devices.json"], handle="")
-    gateway.command[:0] = ["unshare", "--pid", "--kill-child", "--mount-proc", "sh", "-c", f'''"$@" &
+    gateway.command[:0] = [
+        "unshare",
+        "--pid",
+        "--kill-child",
+        "--mount-proc",
+        "sh",
+        "-c",
+        f""""$@" &
         until [ -e {directory}/go ]; do sleep 0.1; done
-        echo 4999 >/proc/sys/kernel/ns_last_pid; sleep 300 & echo $! >{directory}/recent.pid; wait''', "sh"]
+        echo 4999 >/proc/sys/kernel/ns_last_pid; sleep 300 & echo $! >{directory}/recent.pid; wait""",
+        "sh",
+    ]
     gateway.start()
     stage.expect_status([gateway], "first", "alive", 10)
     (directory / "go").touch()
@@ -133,15 +161,17 @@ class Provider:
         self.instances = {}
         for word in ("start", "stop"):
             command = stage.directory / f"{word}-instance"
-            command.write_text(f"#!/bin/sh\necho {word} \"$@\" >>{self.requests}\n")
+            command.write_text(f'#!/bin/sh\necho {word} "$@" >>{self.requests}\n')
             command.chmod(0o755)
 
     def work(self):
-        for request in text_of(self.requests).splitlines()[self.done:]:
+        for request in text_of(self.requests).splitlines()[self.done :]:
             self.done += 1
             if request == "start":
                 name = f"web-{len(self.instances) + 1}"
-                config = settings("docs/examples/autoscaling/instance.json", {"keeper.example.com": self.keeper.address})
+                config = settings(
+                    "docs/examples/autoscaling/instance.json", {"keeper.example.com": self.keeper.address}
+                )
                 self.instances[name] = self.stage.agent("starling", name, config=config)
                 self.instances[name].start(wait=False)
             else:
@@ -149,11 +179,16 @@ class Provider:
 
     def expect_backend(self, file, names, seconds):
         """Processes requests until the load balancer's file lists exactly these instances."""
+
         def follows():
             self.work()
             expected = sorted(self.instances[name].address for name in names if name in self.instances)
             seen = [line.split()[1] for line in text_of(file).splitlines() if line.startswith("  server ")]
-            return len(expected) == len(names) and sorted(seen) == expected, f"{seen}, not {expected}; {text_of(self.requests)!r}"
+            return (
+                len(expected) == len(names) and sorted(seen) == expected,
+                f"{seen}, not {expected}; {text_of(self.requests)!r}",
+            )
+
         self.stage.wait(f"the balancer has {names}", follows, seconds)
 
 
@@ -163,8 +198,15 @@ def autoscaling_example_replaces_failed_instance(stage):
     file = stage.directory / "web.cfg"
     keeper = stage.agent("starling", "keeper", handle="", environment=with_programs(stage))
     provider = Provider(stage, keeper)
-    config = settings("docs/examples/autoscaling/keeper.json", {
-        "/usr/share/doc/starling/examples": EXAMPLES, "/run/starling/web.cfg": file, "/usr/local/bin": stage.directory, "+30s": "+3s"})
+    config = settings(
+        "docs/examples/autoscaling/keeper.json",
+        {
+            "/usr/share/doc/starling/examples": EXAMPLES,
+            "/run/starling/web.cfg": file,
+            "/usr/local/bin": stage.directory,
+            "+30s": "+3s",
+        },
+    )
     (keeper.directory / "config.json").write_text(json.dumps(config))
     keeper.environment["SERF_RPC_ADDR"] = keeper.rpc
     keeper.start()
@@ -182,7 +224,11 @@ def autoscaling_example_replaces_failed_instance(stage):
     for value in (f"names[$(touch {stage.directory}/ran)0]", "", "1-1"):
         keeper.do("kv", "set", "web/instances", value)
         done = stage.run([EXAMPLES / "autoscaling/keep-instances", "web", "echo", "echo"], 30, env=keeper.environment)
-        expect_equal((done.returncode, done.stdout, (stage.directory / "ran").exists()), (1, "", False), f"the effect of {value!r}")
+        expect_equal(
+            (done.returncode, done.stdout, (stage.directory / "ran").exists()),
+            (1, "", False),
+            f"the effect of {value!r}",
+        )
 
     keeper.do("kv", "set", "web/instances", "1")
     keeper.do("event", "instances")
@@ -194,8 +240,14 @@ def autoscaling_example_replaces_failed_instance(stage):
         keeper.do("host", "-tag", "role=odd", "--", name)
     keeper.do("kv", "set", "odd/instances", "0")
     stage.wait("all four are members", lambda: ((seen := keeper.do("members")).count("role=odd") == 4, seen), 10)
-    stage.run([EXAMPLES / "autoscaling/write-backend", "odd", "80", stage.directory / "odd.cfg"], 30, env=keeper.environment)
-    expect_equal(text_of(stage.directory / "odd.cfg"), f"backend odd\n  server {keeper.address} {keeper.address}:80 check\n", "the file")
+    stage.run(
+        [EXAMPLES / "autoscaling/write-backend", "odd", "80", stage.directory / "odd.cfg"], 30, env=keeper.environment
+    )
+    expect_equal(
+        text_of(stage.directory / "odd.cfg"),
+        f"backend odd\n  server {keeper.address} {keeper.address}:80 check\n",
+        "the file",
+    )
     done = stage.run([EXAMPLES / "autoscaling/keep-instances", "odd", "echo", "echo"], 30, env=keeper.environment)
     expect_equal(done.stdout, "plain\n", "the stopped instances")
     return f"a killed instance was removed from the load balancer's file after {gone:.1f} s"
@@ -210,13 +262,17 @@ def demo_serves_page_until_stopped(stage):
         """Terminates the demo before the stage kills it, so that the demo stops its agents."""
         demo.terminate()
         demo.wait(30)
+
     stage.at_end(end)
 
     def page():
         output = text_of(stage.directory / "demo")
         expect(demo.poll() is None, f"the demo exited: {output[-300:]}")
         return re.search(r"Web page: +http://(\S+):7380/", output)
-    stage.wait("the demo prints the page's address", lambda: (page() is not None, text_of(stage.directory / "demo")[-300:]), 80)
+
+    stage.wait(
+        "the demo prints the page's address", lambda: (page() is not None, text_of(stage.directory / "demo")[-300:]), 80
+    )
     address = (page()[1], 7380)
     with socket.create_connection(address, 10) as browser:
         browser.sendall(f"GET / HTTP/1.0\r\nHost: {address[0]}:7380\r\n\r\n".encode())

@@ -23,8 +23,14 @@ STALE_ANSWER = struct.pack(">HHH", 15, 2, 3)  # the EDNS option of RFC 8914
 def serving(stage, name, *args, address=None, **options):
     """Starts an agent with DNS and HTTP."""
     address = address or stage.addresses.take()
-    return stage.started("starling", name, address=address, handle="",
-                         args=[f"-dns-addr={address}:8600", f"-http-addr={address}:7380", *args], **options)
+    return stage.started(
+        "starling",
+        name,
+        address=address,
+        handle="",
+        args=[f"-dns-addr={address}:8600", f"-http-addr={address}:7380", *args],
+        **options,
+    )
 
 
 def get(agent, path):
@@ -40,21 +46,30 @@ def resolve(agent, name):
     labels = b"".join(bytes([len(part)]) + part.encode() for part in f"{name}.starling.".split("."))
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as out:
         out.settimeout(60)
-        out.sendto(struct.pack(">6H", 1, 0, 1, 0, 0, 1) + labels + struct.pack(">HHBHHIH", 1, 1, 0, 41, 1232, 0, 0), (agent.address, 8600))
+        out.sendto(
+            struct.pack(">6H", 1, 0, 1, 0, 0, 1) + labels + struct.pack(">HHBHHIH", 1, 1, 0, 41, 1232, 0, 0),
+            (agent.address, 8600),
+        )
         answer = out.recv(2000)
     return answer[3] & 15, answer[7], answer.endswith(STALE_ANSWER)
 
 
 def expect_readyz(stage, agent, text, seconds=20):
-    stage.wait(f"/readyz of {agent.name} returns {text!r}", lambda: ((seen := get(agent, "/readyz")[1]).startswith(text), seen), seconds)
+    stage.wait(
+        f"/readyz of {agent.name} returns {text!r}",
+        lambda: ((seen := get(agent, "/readyz")[1]).startswith(text), seen),
+        seconds,
+    )
 
 
 @contextlib.contextmanager
 def private_network(stage):
     """Moves this thread, and the threads and processes that it starts, into a new network namespace."""
+
     def enter(file):
         if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), 0) != 0:
             raise OSError(os.strerror(ctypes.get_errno()))
+
     space = Space(stage, "ready")
     with open("/proc/thread-self/ns/net") as before, open(f"/run/netns/{space.name}") as private:
         enter(private)
@@ -77,8 +92,14 @@ def readiness_waits_for_the_first_join(stage, kind):
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
         systemd.bind(f"\0starling-{seed.address}")
         systemd.settimeout(60)
-        agent = serving(stage, "new", f"-retry-join={seed.address}", "-retry-interval=1s", "-service=web:80",
-                        environment={"NOTIFY_SOCKET": f"@starling-{seed.address}"})
+        agent = serving(
+            stage,
+            "new",
+            f"-retry-join={seed.address}",
+            "-retry-interval=1s",
+            "-service=web:80",
+            environment={"NOTIFY_SOCKET": f"@starling-{seed.address}"},
+        )
         while b"READY=1" not in systemd.recv(1000):
             pass
     for path in ("/readyz", "/v1/services", "/v1/sd/prometheus?port=9100"):
@@ -88,7 +109,9 @@ def readiness_waits_for_the_first_join(stage, kind):
     expect_equal(agent.cli("render", *render_arguments(stage), "-once").returncode, 1, "the exit status of render")
     seed.start()
     expect_readyz(stage, agent, "ready")
-    expect_equal([resolve(agent, "web.service"), resolve(agent, "db.service")], [(0, 2, False), (NXDOMAIN, 0, False)], "answers")
+    expect_equal(
+        [resolve(agent, "web.service"), resolve(agent, "db.service")], [(0, 2, False), (NXDOMAIN, 0, False)], "answers"
+    )
 
 
 @check(30)
@@ -110,7 +133,9 @@ def reload_starts_moves_and_stops_dns(stage):
         reloads = agent.log().count("Reloading configuration")
         (agent.directory / "config.json").write_text(json.dumps(settings))
         agent.signal(signal.SIGHUP)
-        stage.wait("the agent reloads", lambda: (agent.log().count("Reloading configuration") > reloads, agent.log_tail()), 10)
+        stage.wait(
+            "the agent reloads", lambda: (agent.log().count("Reloading configuration") > reloads, agent.log_tail()), 10
+        )
         agent.do("members")  # the control thread responds after the reload
 
     def listens(port):
@@ -132,8 +157,13 @@ def reload_starts_moves_and_stops_dns(stage):
 
 
 # Each shard has spare rows, so only a table with one shard is full at exactly members_max.
-@check(60, {"name-at-serf": ("serf", "holder", [], "another address"),
-            "full-table": ("starling", "new", ["-members-max=2", "-shards=1"], "no peer lists")})
+@check(
+    60,
+    {
+        "name-at-serf": ("serf", "holder", [], "another address"),
+        "full-table": ("starling", "new", ["-members-max=2", "-shards=1"], "no peer lists"),
+    },
+)
 def readiness_reports_a_refused_join(stage, kind, name, seed_args, cause):
     """The seed responds to the push/pull, but does not add the new member."""
     quiet = {"disable_name_resolution": True}
@@ -154,8 +184,14 @@ def readiness_waits_for_a_large_table(stage):
     with private_network(stage), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as out:
         seed = serving(stage, "seed", "-log-level=warn", profile="wan")
         for i, name in enumerate(names):
-            alive = {"Incarnation": 1, "Node": name, "Addr": bytes([127, 1, i >> 8, i & 255]), "Port": 7946,
-                     "Meta": b"\xff" + pack({"serial": f"{i:016x}" * 8}), "Vsn": bytes([1, 5, 2, 2, 5, 4])}
+            alive = {
+                "Incarnation": 1,
+                "Node": name,
+                "Addr": bytes([127, 1, i >> 8, i & 255]),
+                "Port": 7946,
+                "Meta": b"\xff" + pack({"serial": f"{i:016x}" * 8}),
+                "Vsn": bytes([1, 5, 2, 2, 5, 4]),
+            }
             out.sendto(b"\x04" + pack(alive), (seed.address, 7946))
             while i % 100 == 99 and json.loads(get(seed, "/v1/stats")[1])["members"]["total"] < i + 2:
                 expect(stage.remaining() > 0, "the seed did not add all members")
@@ -164,7 +200,9 @@ def readiness_waits_for_a_large_table(stage):
             expect(stage.remaining() > 0, "the agent did not become ready")
             expect(resolve(agent, f"{names[-1]}.node")[0] != NXDOMAIN, "NXDOMAIN for a live member")
             time.sleep(0.005)
-        expect_equal({resolve(agent, f"{name}.node")[0] for name in names[::100]}, {0}, "response codes of a ready agent")
+        expect_equal(
+            {resolve(agent, f"{name}.node")[0] for name in names[::100]}, {0}, "response codes of a ready agent"
+        )
 
 
 @check(120)
@@ -175,36 +213,67 @@ def balancers_keep_serving_while_their_agent_is_cut_off(stage):
     consumers.program("haproxy", "usr/sbin/haproxy")  # a download would fail in the namespace
     with private_network(stage) as space:
         agent = serving(stage, "balancer", "-detect=1s")
-        servers = [stage.started("starling", f"web-{i}", join=[agent], args=["-service=web:8080", "-detect=1s"], handle="") for i in range(3)]
+        servers = [
+            stage.started("starling", f"web-{i}", join=[agent], args=["-service=web:8080", "-detect=1s"], handle="")
+            for i in range(3)
+        ]
         names = {WebServer(stage, server.name, server.address, 8080).name for server in servers}
         stage.expect_all_alive([agent, *servers])
         start_haproxy(stage, agent.address)
-        start_nginx(stage, nginx, relocated((EXAMPLES / "nginx/nginx.conf").read_text(), agent.address, stage.directory).replace(":8000", ":8001"))
-        stage.spawn([BINARIES["starling"], "render", f"-rpc-addr={agent.rpc}", *render_arguments(stage), "-wait=100ms:1s"], "render.log")
+        start_nginx(
+            stage,
+            nginx,
+            relocated((EXAMPLES / "nginx/nginx.conf").read_text(), agent.address, stage.directory).replace(
+                ":8000", ":8001"
+            ),
+        )
+        stage.spawn(
+            [BINARIES["starling"], "render", f"-rpc-addr={agent.rpc}", *render_arguments(stage), "-wait=100ms:1s"],
+            "render.log",
+        )
         loads = [Load(stage, agent.address, port, clients=1) for port in (8000, 8001)]
 
         def wait(what, condition, seconds):
             def probe():
-                expect_equal(resolve(agent, "web.service")[:2], (0, 3), "the response code and the number of servers in DNS")
+                expect_equal(
+                    resolve(agent, "web.service")[:2], (0, 3), "the response code and the number of servers in DNS"
+                )
                 return condition(), agent.log_tail()
+
             stage.wait(what, probe, seconds)
 
         def expect_serving(stale):
             rendered = stage.directory / "rendered"
-            wait("render writes the file", lambda: rendered.exists() and rendered.read_text() == ("3 stale" if stale else "3"), 60)
+            wait(
+                "render writes the file",
+                lambda: rendered.exists() and rendered.read_text() == ("3 stale" if stale else "3"),
+                60,
+            )
             settled = time.monotonic() + 2  # the balancers have resolved the name again
             wait("every server receives requests", lambda: all(load.since(settled) == names for load in loads), 20)
             _, body, headers = get(agent, "/v1/services")
             expect_equal(json.loads(body)["services"][0]["up"], 3, "instances that are up")
-            marks = [resolve(agent, "web.service")[2], "Starling-Stale" in headers, "\nstarling_discovery_stale 1" in get(agent, "/metrics")[1]]
+            marks = [
+                resolve(agent, "web.service")[2],
+                "Starling-Stale" in headers,
+                "\nstarling_discovery_stale 1" in get(agent, "/metrics")[1],
+            ]
             expect_equal(marks, [stale] * 3, "stale marks in DNS, HTTP and metrics")
             expect_equal(get(agent, "/readyz")[0], 200, "the status of /readyz")
+
         expect_serving(stale=False)
         began = time.monotonic()
         # The streams that agents dial come from 127.0.0.1.
-        space.run("nft", "table inet cut { chain in { type filter hook input priority 0; "
-                  f"ip saddr {{ 127.0.0.1, {agent.address} }} th dport 7946 drop; ip daddr {agent.address} th dport 7946 drop; }}; }}")
-        wait("all servers are marked failed", lambda: json.loads(get(agent, "/v1/stats")[1])["members"]["failed"] == 3, 90)
+        space.run(
+            "nft",
+            "table inet cut { chain in { type filter hook input priority 0; "
+            f"ip saddr {{ 127.0.0.1, {agent.address} }} th dport 7946 drop; ip daddr {agent.address} th dport 7946 drop; }}; }}",
+        )
+        wait(
+            "all servers are marked failed",
+            lambda: json.loads(get(agent, "/v1/stats")[1])["members"]["failed"] == 3,
+            90,
+        )
         expect_serving(stale=True)
         space.run("nft", "delete table inet cut")
         expect_serving(stale=False)
@@ -219,17 +288,25 @@ def balancers_keep_serving_while_their_agent_is_cut_off(stage):
 def process_exits_do_not_make_discovery_stale(stage):
     """Killed agents disappear from DNS, down to the last peer."""
     agent = serving(stage, "balancer", "-detect=1s")
-    servers = [stage.started("starling", join=[agent], args=["-service=web:8080", "-detect=1s"], handle="") for _ in range(2)]
+    servers = [
+        stage.started("starling", join=[agent], args=["-service=web:8080", "-detect=1s"], handle="") for _ in range(2)
+    ]
     stage.expect_all_alive([agent, *servers])
     for server in servers:
+
         def observed():  # a push/pull is also a connection, but a brief one
             before = inbound_connections(server)
             time.sleep(1)
             return len(lasting := before & inbound_connections(server)) == 2, lasting
+
         stage.wait(f"both peers hold a liveness connection to {server.name}", observed, 10)
     while servers:
         servers.pop().kill()
-        stage.wait("DNS omits the server", lambda: ((seen := resolve(agent, "web.service")) == (0, len(servers), False), seen), 5)
+        stage.wait(
+            "DNS omits the server",
+            lambda: ((seen := resolve(agent, "web.service")) == (0, len(servers), False), seen),
+            5,
+        )
 
 
 @check(40)

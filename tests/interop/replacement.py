@@ -12,8 +12,13 @@ class Site:
 
     def __init__(self, stage, third="starling", args=("-detect=1s",), **options):
         self.stage, self.router, self.args = stage, Router(stage), [f"-node={NAME}", "-http-addr=127.0.0.1:7380", *args]
-        self.peers = [self.router.agent(kind, f"web-{i}", handle="", **options) for i, kind in enumerate(("starling", "starling", third), 1)]
-        self.original, self.new = (self.router.agent("starling", name, args=self.args, handle="") for name in ("original", "new"))
+        self.peers = [
+            self.router.agent(kind, f"web-{i}", handle="", **options)
+            for i, kind in enumerate(("starling", "starling", third), 1)
+        ]
+        self.original, self.new = (
+            self.router.agent("starling", name, args=self.args, handle="") for name in ("original", "new")
+        )
         self.original.start()
         for peer in self.peers:
             peer.start([self.original])
@@ -24,7 +29,9 @@ class Site:
         self.router.apply([f"ip {field} {self.original.address} drop" for field in ("saddr", "daddr")])
 
     def is_ready(self):
-        return self.stage.run([*self.new.prefix, "curl", "-s", "--fail", "http://127.0.0.1:7380/readyz"]).returncode == 0
+        return (
+            self.stage.run([*self.new.prefix, "curl", "-s", "--fail", "http://127.0.0.1:7380/readyz"]).returncode == 0
+        )
 
     def moved(self, viewers):
         expect(self.new.process.poll() is None, f"the replacement exited: {self.new.log_tail()}")
@@ -34,7 +41,11 @@ class Site:
     def expect_prompt_move(self):
         began, starlings = time.monotonic(), [peer for peer in self.peers if peer.kind == "starling"]
         joined = f"EventMemberJoin: {NAME} {self.new.address}"
-        self.stage.wait("peers log the new address", lambda: (all(joined in peer.log() for peer in starlings), self.new.log_tail()), 2)
+        self.stage.wait(
+            "peers log the new address",
+            lambda: (all(joined in peer.log() for peer in starlings), self.new.log_tail()),
+            2,
+        )
         seconds = time.monotonic() - began
         expect(*self.moved(starlings))
         expect(seconds < 2 + SLACK_SECONDS, f"the move took {seconds:.1f} s")
@@ -64,6 +75,7 @@ def replacement_before_the_verdict_becomes_alive(stage, third):
 
     def failed():
         return f"EventMemberFailed: {NAME}" in site.peers[0].log(), site.peers[0].log_tail()
+
     expect(not site.is_ready() or failed()[0], "the replacement is ready before the verdict")
     stage.wait("the original is declared dead", failed, 30)
     result = site.expect_prompt_move()
@@ -77,7 +89,11 @@ def replacement_is_not_ready_while_reclaim_is_disabled(stage):
     site.cut_off_original()
     stage.expect_status(site.peers, NAME, "failed", 30)
     site.new.start(site.peers[:1])
-    stage.hold("the name stays reserved", lambda: (not site.moved(site.peers[:1])[0] and not site.is_ready(), site.new.log_tail()), 3)
+    stage.hold(
+        "the name stays reserved",
+        lambda: (not site.moved(site.peers[:1])[0] and not site.is_ready(), site.new.log_tail()),
+        3,
+    )
 
 
 @check(40)

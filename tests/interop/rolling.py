@@ -56,7 +56,7 @@ class Traffic(threading.Thread):
     def __init__(self, steady):
         super().__init__(daemon=True)
         self.steady = steady  # agents whose tags may be changed
-        self.lock = threading.Lock()     # held while tags are being set
+        self.lock = threading.Lock()  # held while tags are being set
         self.sent = []  # send time of each event, by number
         self.senders = []  # sender of each event, by number
         self.queries = {}  # number: (send time, originator, names that acked, (name, payload) responses)
@@ -112,6 +112,7 @@ class Traffic(threading.Thread):
                     acks.append(body["From"])
                 elif body["Type"] == "response":
                     answers.append((body["From"], body["Payload"]))
+
             rpc.query("count", str(number), QUERY_SECONDS, record)
 
     def _change_tags(self):
@@ -156,11 +157,20 @@ class Rolling:
         address = self.agents[name].address if name in self.agents else None
         # Use shell builtins only, because about sixty handlers run per second.
         append = f"read -r number; echo $number >> '{directory}/%s'"
-        args = [f"-keyring-file={directory}/keyring", f"-snapshot={directory}/snapshot", f"-tags-file={directory}/tags",
-                f"-event-handler=user:handled={append % 'handled'}",
-                f"-event-handler=query:count={append % 'count'}; echo {name} has $number"]
-        agent = self.stage.agent(kind, name, address=address, args=args + (["-rejoin"] if rejoin else []),
-                                 handle="member-join,member-leave,member-failed,member-update")
+        args = [
+            f"-keyring-file={directory}/keyring",
+            f"-snapshot={directory}/snapshot",
+            f"-tags-file={directory}/tags",
+            f"-event-handler=user:handled={append % 'handled'}",
+            f"-event-handler=query:count={append % 'count'}; echo {name} has $number",
+        ]
+        agent = self.stage.agent(
+            kind,
+            name,
+            address=address,
+            args=args + (["-rejoin"] if rejoin else []),
+            handle="member-join,member-leave,member-failed,member-update",
+        )
         # The tags come from the tags file, so remove them from the configuration.
         config = json.loads((directory / "config.json").read_text())
         del config["tags"]
@@ -211,9 +221,11 @@ class Rolling:
 
     def expect_gone(self, viewer, leaver):
         """Waits until `viewer` lists `leaver` as left. Serf does not repair a lost leave, so a Serf leaver may appear failed."""
+
         def probe():
             seen = viewer.members()[leaver.name]["status"]
             return seen == "left" or (seen == "failed" and leaver.kind == "serf"), seen
+
         self.stage.wait(f"{viewer.name} sees that {leaver.name} has left", probe, 12)
         if viewer.members()[leaver.name]["status"] == "failed":
             self.leaves_missed[viewer.name, leaver.name] += 1
@@ -222,8 +234,11 @@ class Rolling:
 
     def expected_events(self, name):
         """Returns the events sent while the member was up, if it stayed up long enough for gossip to arrive."""
-        return [number for number, sent in enumerate(self.traffic.sent)
-                if any(uptime.covers(sent, sent + GOSSIP_SECONDS) for uptime in self.uptimes[name])]
+        return [
+            number
+            for number, sent in enumerate(self.traffic.sent)
+            if any(uptime.covers(sent, sent + GOSSIP_SECONDS) for uptime in self.uptimes[name])
+        ]
 
     def missing_events(self, name):
         received = set(self.received[name])
@@ -232,49 +247,89 @@ class Rolling:
     def repairable(self, name, number):
         """Whether the member ran starling and stayed up long enough to request the missed event."""
         sent = self.traffic.sent[number]
-        return any(uptime.kind == "starling" and uptime.covers(sent, sent + REPAIR_SECONDS) for uptime in self.uptimes[name])
+        return any(
+            uptime.kind == "starling" and uptime.covers(sent, sent + REPAIR_SECONDS) for uptime in self.uptimes[name]
+        )
 
     def unhandled_events(self, name):
         """Returns the events that the member streamed over RPC but did not pass to its handler, despite having time."""
         handled = set(self.numbers(name, "handled"))
-        return [number for number in set(self.received[name]) - handled if number % EVENTS_PER_HANDLER_RUN == 0 and any(
-            uptime.covers(self.traffic.sent[number], self.traffic.sent[number] + HANDLER_SECONDS) for uptime in self.uptimes[name])]
+        return [
+            number
+            for number in set(self.received[name]) - handled
+            if number % EVENTS_PER_HANDLER_RUN == 0
+            and any(
+                uptime.covers(self.traffic.sent[number], self.traffic.sent[number] + HANDLER_SECONDS)
+                for uptime in self.uptimes[name]
+            )
+        ]
 
     def diagnostics(self, name, number):
         """Returns diagnostics for a missed event: seconds since the member's start and until its stop, and nearby replacements."""
         sent = self.traffic.sent[number]
         uptime = next(uptime for uptime in self.uptimes[name] if uptime.covers(sent, sent))
         kinds = {each: uptime.kind for each in NAMES for uptime in self.uptimes[each] if uptime.covers(sent, sent)}
-        changes = sorted((round(at - sent, 1), each, what) for each in NAMES for uptime in self.uptimes[each]
-                         for at, what in ((uptime.begin, "started"), (uptime.end, uptime.how)) if at and abs(at - sent) < 8)
-        return {"number": number, "member": name, "kind": uptime.kind, "since": round(sent - uptime.begin, 1),
-                "until": uptime.end and round(uptime.end - sent, 1), "from": self.traffic.senders[number], "kinds": kinds,
-                "around": changes}
+        changes = sorted(
+            (round(at - sent, 1), each, what)
+            for each in NAMES
+            for uptime in self.uptimes[each]
+            for at, what in ((uptime.begin, "started"), (uptime.end, uptime.how))
+            if at and abs(at - sent) < 8
+        )
+        return {
+            "number": number,
+            "member": name,
+            "kind": uptime.kind,
+            "since": round(sent - uptime.begin, 1),
+            "until": uptime.end and round(uptime.end - sent, 1),
+            "from": self.traffic.senders[number],
+            "kinds": kinds,
+            "around": changes,
+        }
 
     def replayed(self, name, number):
         """Whether a duplicate of the event is allowed: the member was killed before its snapshot recorded the event."""
-        return any(uptime.how == "kill" and uptime.end - FLUSH_SECONDS <= self.traffic.sent[number] <= uptime.end + FLUSH_SECONDS
-                   for uptime in self.uptimes[name])
+        return any(
+            uptime.how == "kill"
+            and uptime.end - FLUSH_SECONDS <= self.traffic.sent[number] <= uptime.end + FLUSH_SECONDS
+            for uptime in self.uptimes[name]
+        )
 
     def verify_events(self):
         stats = {}
         for name in NAMES:
-            received, handled = (collections.Counter(numbers) for numbers in (self.received[name], self.numbers(name, "handled")))
-            stats[name] = {"expected": len(self.expected_events(name)), "missed": self.missing_events(name),
-                           "doubled": [number for counts in (received, handled) for number, count in counts.items() if count > 1],
-                           "unhandled": self.unhandled_events(name)}
+            received, handled = (
+                collections.Counter(numbers) for numbers in (self.received[name], self.numbers(name, "handled"))
+            )
+            stats[name] = {
+                "expected": len(self.expected_events(name)),
+                "missed": self.missing_events(name),
+                "doubled": [number for counts in (received, handled) for number, count in counts.items() if count > 1],
+                "unhandled": self.unhandled_events(name),
+            }
         expected = sum(result["expected"] for result in stats.values())
         missed = sum(len(result["missed"]) for result in stats.values())
-        self.save_stats("events", stats | {"share missed": missed / expected,
-                                           "how": [self.diagnostics(name, number) for name in NAMES for number in stats[name]["missed"]]})
+        self.save_stats(
+            "events",
+            stats
+            | {
+                "share missed": missed / expected,
+                "how": [self.diagnostics(name, number) for name in NAMES for number in stats[name]["missed"]],
+            },
+        )
         for name, result in stats.items():
             wrong = [number for number in result["doubled"] if not self.replayed(name, number)]
             expect(not wrong, f"{name} received the events {wrong[:10]} more than once")
         for name, result in stats.items():
             unrepaired = [number for number in result["missed"] if self.repairable(name, number)]
-            expect(not unrepaired, f"{name} never received the events {unrepaired[:10]}, although it was up long enough for a repair")
-            expect(len(result["missed"]) <= MISSED_MAX_PER_MEMBER * result["expected"],
-                   f"{name} missed {len(result['missed'])} events: {result['missed'][:10]}")
+            expect(
+                not unrepaired,
+                f"{name} never received the events {unrepaired[:10]}, although it was up long enough for a repair",
+            )
+            expect(
+                len(result["missed"]) <= MISSED_MAX_PER_MEMBER * result["expected"],
+                f"{name} missed {len(result['missed'])} events: {result['missed'][:10]}",
+            )
             expect(not result["unhandled"], f"{name} has not run its handler for the events {result['unhandled'][:10]}")
         expect(missed <= MISSED_MAX * expected, f"{missed} of {expected} events were missed")
 
@@ -298,27 +353,45 @@ class Rolling:
                 if acked == 0:
                     unacked.append((number, name))
         doubled = [(name, number) for name in NAMES for number, count in received[name].items() if count > 1]
-        self.save_stats("queries", {"expected": expected, "missed": not_received, "share missed": not_received / expected, "unanswered": unanswered,
-                                    "unacked": unacked, "twice": twice, "doubled": doubled})
+        self.save_stats(
+            "queries",
+            {
+                "expected": expected,
+                "missed": not_received,
+                "share missed": not_received / expected,
+                "unanswered": unanswered,
+                "unacked": unacked,
+                "twice": twice,
+                "doubled": doubled,
+            },
+        )
         expect(not twice, f"acked or answered twice: {twice[:10]}")
         wrong = [(name, number) for name, number in doubled if not self.replayed(name, number)]
         expect(not wrong, f"queries handled twice: {wrong[:10]}")
         expect(not unanswered, f"queries received but not answered: {unanswered[:10]}")
         expect(not unacked, f"queries received but not acked: {unacked[:10]}")
-        expect(not_received <= MISSED_MAX_PER_MEMBER * expected, f"{not_received} of {expected} query deliveries were missed")
+        expect(
+            not_received <= MISSED_MAX_PER_MEMBER * expected,
+            f"{not_received} of {expected} query deliveries were missed",
+        )
 
     def verify_failures(self):
         """A member may be reported failed once per downtime longer than the detection time, and once per missed Serf leave."""
-        seen = {viewer: collections.Counter(name for kind, name in agent.member_events() if kind == "member-failed")
-                for viewer, agent in self.agents.items()}
+        seen = {
+            viewer: collections.Counter(name for kind, name in agent.member_events() if kind == "member-failed")
+            for viewer, agent in self.agents.items()
+        }
         missed = [[viewer, name, count] for (viewer, name), count in self.leaves_missed.items()]
         self.save_stats("failures", {"seen": seen, "downtimes": self.downtimes, "leaves missed": missed})
         for viewer, failed in seen.items():
             for name, count in failed.items():
                 long_enough = sum(seconds > DETECTION_SECONDS for seconds in self.downtimes[name])
                 long_enough += self.leaves_missed[viewer, name]
-                expect(count <= long_enough, f"{viewer} reported {name} as failed {count} times, limit {long_enough}; "
-                       f"downtimes: {self.downtimes[name]}")
+                expect(
+                    count <= long_enough,
+                    f"{viewer} reported {name} as failed {count} times, limit {long_enough}; "
+                    f"downtimes: {self.downtimes[name]}",
+                )
 
     def save_stats(self, what, stats):
         path = self.stage.directory / "stats.json"
@@ -331,8 +404,14 @@ class Rolling:
 
 
 # How each member is stopped in the first and in the second pass.
-STOP_METHODS = {"two": ("leave", "terminate"), "three": ("terminate", "leave"), "four": ("kill", "leave"), "five": ("leave", "kill"),
-                "six": ("terminate", "terminate"), "one": ("leave", "leave")}
+STOP_METHODS = {
+    "two": ("leave", "terminate"),
+    "three": ("terminate", "leave"),
+    "four": ("kill", "leave"),
+    "five": ("leave", "kill"),
+    "six": ("terminate", "terminate"),
+    "one": ("leave", "leave"),
+}
 
 
 def roll(stage, kinds):
@@ -355,7 +434,9 @@ def roll(stage, kinds):
     finally:
         traffic.end()
     expect(not traffic.errors, f"traffic: {traffic.errors[:3]}")
-    rolling.save_stats("traffic", {"events": len(traffic.sent), "queries": len(traffic.queries), "tags": traffic.tag_changes})
+    rolling.save_stats(
+        "traffic", {"events": len(traffic.sent), "queries": len(traffic.queries), "tags": traffic.tag_changes}
+    )
     try:
         with stage.exact_timeouts():  # Serf always misses some events, and waiting longer does not help
             stage.wait("every event arrives", rolling.everything_arrived, PUSH_PULL_SECONDS)
@@ -368,10 +449,19 @@ def roll(stage, kinds):
 
     def differing():
         """Returns the tag and status mismatches. Push/pull repairs missed tag updates, one member at a time."""
-        return [f"{name} at {viewer.name}: {members[name]['tags']}, {members[name]['status']}, not {traffic.tags[name]}"
-                for viewer in rolling.agents.values() for members in [viewer.members()] for name in NAMES
-                if members[name]["tags"] != traffic.tags[name] or members[name]["status"] != "alive"]
-    stage.wait("all members see each other alive with the latest tags", lambda: ((seen := differing()) == [], seen), 2 * PUSH_PULL_SECONDS)
+        return [
+            f"{name} at {viewer.name}: {members[name]['tags']}, {members[name]['status']}, not {traffic.tags[name]}"
+            for viewer in rolling.agents.values()
+            for members in [viewer.members()]
+            for name in NAMES
+            if members[name]["tags"] != traffic.tags[name] or members[name]["status"] != "alive"
+        ]
+
+    stage.wait(
+        "all members see each other alive with the latest tags",
+        lambda: ((seen := differing()) == [], seen),
+        2 * PUSH_PULL_SECONDS,
+    )
     for name in NAMES:
         keyring = json.loads((stage.directory / name / "keyring").read_text())
         expect_equal(keyring, [rolling.key], f"keyring file of {name}")
@@ -388,6 +478,7 @@ def rolling_replacement(stage):
 
 
 if os.environ.get("INTEROP_CONTROLS"):
+
     @check(240)
     def rolling_control(stage):
         """Control run that replaces Serf with Serf. Its losses are the baseline for rolling_replacement."""

@@ -35,16 +35,21 @@ class Router:
         self.space.ip(f"addr add {network}.1/24 dev {port}")
         space.ip(f"addr add {network}.2/24 dev eth0")
         space.ip(f"route add default via {network}.1")
-        return self.stage.agent(kind, name, address=f"{network}.2", rpc="127.0.0.1:7373", prefix=space.prefix, **options)
+        return self.stage.agent(
+            kind, name, address=f"{network}.2", rpc="127.0.0.1:7373", prefix=space.prefix, **options
+        )
 
     def _connect_by_delay_line(self, space, port, seconds):
         needs(os.path.exists("/dev/net/tun"), "the kernel has no tun device")
         script = pathlib.Path(__file__).with_name("delay_line.py")
-        process = self.stage.spawn([*self.space.prefix, sys.executable, "-B", script, port, "eth0", str(seconds)], f"{port}.log")
+        process = self.stage.spawn(
+            [*self.space.prefix, sys.executable, "-B", script, port, "eth0", str(seconds)], f"{port}.log"
+        )
 
         def created():
             done = self.stage.run([*self.space.prefix, "ip", "link", "show", "eth0"])
             return done.returncode == 0, done.stderr
+
         self.stage.wait("the delay line creates its devices", created, 5)
         self.space.ip(f"link set eth0 netns {space.name}")
         self.space.ip(f"link set {port} up")
@@ -58,8 +63,20 @@ class Router:
     def apply(self, rules):
         """Replaces all rules atomically, and returns the time.monotonic() at which they applied. An empty list ends all faults."""
         file = self.stage.directory / "rules.nft"
-        file.write_text("\n".join(["flush ruleset", "table ip faults {", "chain forward {", "type filter hook forward priority 0;",
-                                   *rules, "}", "}", ""]))
+        file.write_text(
+            "\n".join(
+                [
+                    "flush ruleset",
+                    "table ip faults {",
+                    "chain forward {",
+                    "type filter hook forward priority 0;",
+                    *rules,
+                    "}",
+                    "}",
+                    "",
+                ]
+            )
+        )
         self.space.run("nft", "-f", str(file))
         return time.monotonic()
 

@@ -12,22 +12,45 @@ def packed(value):
     if isinstance(value, bool):
         return b"\xc3" if value else b"\xc2"
     if isinstance(value, int):
-        return struct.pack(">BQ", 0xcf, value)
+        return struct.pack(">BQ", 0xCF, value)
     if isinstance(value, str):
         value = value.encode()
     if isinstance(value, bytes):
-        if len(value) > 0xffff:
+        if len(value) > 0xFFFF:
             return b"\xdb" + struct.pack(">I", len(value)) + value
-        return struct.pack(">BH", 0xda, len(value)) + value
+        return struct.pack(">BH", 0xDA, len(value)) + value
     if isinstance(value, list):
-        return struct.pack(">BH", 0xdc, len(value)) + b"".join(map(packed, value))
-    return struct.pack(">BH", 0xde, len(value)) + b"".join(packed(key) + packed(each) for key, each in value.items())
+        return struct.pack(">BH", 0xDC, len(value)) + b"".join(map(packed, value))
+    return struct.pack(">BH", 0xDE, len(value)) + b"".join(packed(key) + packed(each) for key, each in value.items())
 
 
 class Unpacker:
     """Decodes values from a binary file. Raises EOFError at the end of the file."""
-    LENGTHS = {0xc4: ">B", 0xc5: ">H", 0xc6: ">I", 0xd9: ">B", 0xda: ">H", 0xdb: ">I", 0xdc: ">H", 0xdd: ">I", 0xde: ">H", 0xdf: ">I"}
-    NUMBERS = {0xca: ">f", 0xcb: ">d", 0xcc: ">B", 0xcd: ">H", 0xce: ">I", 0xcf: ">Q", 0xd0: ">b", 0xd1: ">h", 0xd2: ">i", 0xd3: ">q"}
+
+    LENGTHS = {
+        0xC4: ">B",
+        0xC5: ">H",
+        0xC6: ">I",
+        0xD9: ">B",
+        0xDA: ">H",
+        0xDB: ">I",
+        0xDC: ">H",
+        0xDD: ">I",
+        0xDE: ">H",
+        0xDF: ">I",
+    }
+    NUMBERS = {
+        0xCA: ">f",
+        0xCB: ">d",
+        0xCC: ">B",
+        0xCD: ">H",
+        0xCE: ">I",
+        0xCF: ">Q",
+        0xD0: ">b",
+        0xD1: ">h",
+        0xD2: ">i",
+        0xD3: ">q",
+    }
 
     def __init__(self, file):
         self._file = file
@@ -43,18 +66,18 @@ class Unpacker:
 
     def value(self):
         kind = self._take(1)[0]
-        if kind <= 0x7f:
+        if kind <= 0x7F:
             return kind
-        if kind >= 0xe0:
+        if kind >= 0xE0:
             return kind - 0x100
-        if kind in (0xc0, 0xc2, 0xc3):
-            return {0xc0: None, 0xc2: False, 0xc3: True}[kind]
+        if kind in (0xC0, 0xC2, 0xC3):
+            return {0xC0: None, 0xC2: False, 0xC3: True}[kind]
         if kind in self.NUMBERS:
             return self._number(self.NUMBERS[kind])
-        length = self._number(self.LENGTHS[kind]) if kind in self.LENGTHS else kind & (0x1f if kind >= 0xa0 else 0x0f)
-        if kind <= 0x8f or kind in (0xde, 0xdf):
+        length = self._number(self.LENGTHS[kind]) if kind in self.LENGTHS else kind & (0x1F if kind >= 0xA0 else 0x0F)
+        if kind <= 0x8F or kind in (0xDE, 0xDF):
             return {self.value(): self.value() for _ in range(length)}
-        if kind <= 0x9f or kind in (0xdc, 0xdd):
+        if kind <= 0x9F or kind in (0xDC, 0xDD):
             return [self.value() for _ in range(length)]
         text = self._take(length)
         return text.decode(errors="replace")
@@ -102,8 +125,18 @@ class Rpc:
         self.send("event", {"Name": name, "Payload": payload, "Coalesce": False})
 
     def query(self, name, payload, timeout_seconds, on_record):
-        self.send("query", {"FilterNodes": [], "FilterTags": {}, "RequestAck": True, "Timeout": int(timeout_seconds * 1e9),
-                            "Name": name, "Payload": payload}, on_record)
+        self.send(
+            "query",
+            {
+                "FilterNodes": [],
+                "FilterTags": {},
+                "RequestAck": True,
+                "Timeout": int(timeout_seconds * 1e9),
+                "Name": name,
+                "Payload": payload,
+            },
+            on_record,
+        )
 
     def _read(self):
         unpacker = Unpacker(self._socket.makefile("rb"))

@@ -16,7 +16,11 @@ from packed import pack, unpack_all
 TIMING_DEPENDENT = "depends on the gossip in flight; starling peers do not queue user events"
 # (exchange regex, path regex, reason). A path is SEQ.NUMBER.header|body followed by keys, separated by dots.
 DIFFERENCES = [
-    (r".*", r"body\.runtime\.(version|goroutines|max_procs|cpu_count|arch)$", "a different program on a different machine"),
+    (
+        r".*",
+        r"body\.runtime\.(version|goroutines|max_procs|cpu_count|arch)$",
+        "a different program on a different machine",
+    ),
     (r".*", r"body\.starling$", "a section that only starling has"),
     (r".*", r"body\.serf\.(member|event|query)_time$", "Lamport times depend on earlier activity"),
     (r".*", r"body\.serf\.(intent|query)_queue$", TIMING_DEPENDENT),
@@ -169,8 +173,14 @@ def compare(exchange, expected, seen):
             for part, a, b in (("header", one[0], two[0]), ("body", one[1], two[1])):
                 found += differences(f"{sequence}.{i}.{part}", in_order(a), in_order(b))
         for path, one, two in found:
-            rule = next((i for i, (which, where, _) in enumerate(DIFFERENCES)
-                         if re.search(which, name) and re.search(where, path)), None)
+            rule = next(
+                (
+                    i
+                    for i, (which, where, _) in enumerate(DIFFERENCES)
+                    if re.search(which, name) and re.search(where, path)
+                ),
+                None,
+            )
             expect(rule is not None, f"{name}, {path}: got {two!r}, recorded {one!r}")
             USED.add(rule)
 
@@ -181,8 +191,13 @@ def recorded_bytes(part):
 
     def value_of(decoded):
         if isinstance(decoded, dict):
-            return bytes.fromhex(decoded["_bin_hex"]) if "_bin_hex" in decoded else {key: value_of(item) for key, item in decoded.items()}
+            return (
+                bytes.fromhex(decoded["_bin_hex"])
+                if "_bin_hex" in decoded
+                else {key: value_of(item) for key, item in decoded.items()}
+            )
         return [value_of(item) for item in decoded] if isinstance(decoded, list) else decoded
+
     return pack(value_of(part["decoded"]))
 
 
@@ -194,7 +209,9 @@ def replay_cli(exchange, agent, address_map, during=None):
         if "Command" in part["decoded"]:
             requests.append([part["decoded"]["Seq"], b""])
         requests[-1][1] += recorded_bytes(part)
-    expected = [address_map.translated(value) for part in exchange["response"] for value in unpack_all(recorded_bytes(part))[0]]
+    expected = [
+        address_map.translated(value) for part in exchange["response"] for value in unpack_all(recorded_bytes(part))[0]
+    ]
     counts = {sequence: len(rows) for sequence, rows in responses(expected).items()}
     has_body = [bool(rows[-1][1]) for rows in responses(expected).values()]
     for sequence, request in requests:
@@ -204,12 +221,15 @@ def replay_cli(exchange, agent, address_map, during=None):
 
         def enough(values, sequence=sequence):
             return len(responses(values).get(sequence, [])) >= min(1, counts.get(sequence, 0)) and sequence in counts
+
         connection.read(enough, 60 if sequence in counts else 8)
 
     def all_received(values):
         rows = responses(values)
         return all(len(rows.get(sequence, [])) >= count for sequence, count in counts.items()) and (
-            not any(has_body) or not is_header(values[-1]) or is_header(expected[-1]))
+            not any(has_body) or not is_header(values[-1]) or is_header(expected[-1])
+        )
+
     connection.read(all_received, 8 if "monitor(" in exchange["name"] else 60)  # a monitor may have fewer lines
     connection.read(lambda values: False, 0.15)  # catch unexpected extra responses
     compare(exchange, expected, connection.take())
@@ -236,10 +256,17 @@ def replay_raw(exchange, agent, address_map, before=None):
             expect(connection.ended, f"{label(exchange)}: the connection was not closed")
         expected += values
         seen += connection.take()
-        expect_equal(len(seen), len(expected), f"{label(exchange)}: objects after step {number}; seen {seen[-3:]}, recorded {expected[-3:]}")
+        expect_equal(
+            len(seen),
+            len(expected),
+            f"{label(exchange)}: objects after step {number}; seen {seen[-3:]}, recorded {expected[-3:]}",
+        )
     if not connection.ended:
         connection.read(lambda received: False, 0.15)
-        expect(not connection.data and not connection.ended, f"{label(exchange)}: unexpected data or close after the last step")
+        expect(
+            not connection.data and not connection.ended,
+            f"{label(exchange)}: unexpected data or close after the last step",
+        )
     compare(exchange, expected, seen)
     connection.close()
 
@@ -256,7 +283,9 @@ def cluster(stage, addresses, members, **options):
     for name, tags in members.items():
         agents.append(stage.started("starling", name, tags=tags, join=agents[:1], handle="", **options))
     stage.expect_all_alive(agents)
-    return agents, AddressMap({old: agent.address for old, agent in zip(addresses, agents)} | {"127.77.9.99": stage.addresses.take()})
+    return agents, AddressMap(
+        {old: agent.address for old, agent in zip(addresses, agents)} | {"127.77.9.99": stage.addresses.take()}
+    )
 
 
 def replay_streams(prefix, suffix, agent, address_map):
@@ -266,18 +295,26 @@ def replay_streams(prefix, suffix, agent, address_map):
     def drive():
         try:
             # In the recording, the query follows the coalesced event, which was emitted a second after the other event.
-            replay(f"{prefix}__driver_connection{suffix}", agent, address_map, before={6: lambda: events_streamed.wait(60)})
+            replay(
+                f"{prefix}__driver_connection{suffix}", agent, address_map, before={6: lambda: events_streamed.wait(60)}
+            )
         except Exception as error:  # re-raised in the check's thread
             driver["error"] = error
+
     thread = threading.Thread(target=drive)
 
     def finish():
         thread.join(timeout=120)
+
     steps = named(prefix + suffix)["steps"]
     request_steps = [i for i, step in enumerate(steps) if step["dir"] == "client->server"]
     events_step = request_steps[1] + 2
-    replay(prefix + suffix, agent, address_map,
-           before={events_step: thread.start, events_step + 1: events_streamed.set, request_steps[-1]: finish})
+    replay(
+        prefix + suffix,
+        agent,
+        address_map,
+        before={events_step: thread.start, events_step + 1: events_streamed.set, request_steps[-1]: finish},
+    )
     if "error" in driver:
         raise driver["error"]
     return [prefix + suffix, f"{prefix}__driver_connection{suffix}"]
@@ -288,9 +325,11 @@ def replay_plain(stage):
     agents, address_map = cluster(stage, ["127.77.0.11", "127.77.0.12", "127.77.0.13"], members)
     done = []
     for other in agents[1:]:
+
         def known(other=other):
             result = agents[0].cli("rtt", agents[0].name, other.name)
             return result.returncode == 0, result.stdout
+
         stage.wait(f"the coordinate of {other.name} is known", known, 15)
     for exchange in EXCHANGES:
         name = label(exchange)
@@ -308,7 +347,9 @@ def replay_plain(stage):
 def replay_head(stage):
     listed = unpack_all(bytes.fromhex(named("cli:members@head")["response_stream_hex"]))[0][2]["Members"]
     tags = {member["Name"]: member["Tags"] for member in listed}
-    agents, address_map = cluster(stage, ["127.77.1.11", "127.77.1.12", "127.77.1.13"], {name: tags[name] for name in ("ha", "hb", "hc")})
+    agents, address_map = cluster(
+        stage, ["127.77.1.11", "127.77.1.12", "127.77.1.13"], {name: tags[name] for name in ("ha", "hb", "hc")}
+    )
     done = []
     for exchange in EXCHANGES:
         name = label(exchange)
@@ -317,8 +358,10 @@ def replay_head(stage):
         if name == "raw:stream_all@head":
             done += replay_streams("raw:stream_all", "@head", agents[0], address_map)
         elif name == "raw:stream_member_update@head":
+
             def change():
                 agents[0].do("tags", "-set", "k=v", "-set", "role=api", "-delete", "dc")
+
             done.append(replay(name, agents[0], address_map, before={4: change}))
         elif name == "raw:get_coordinate@head":
             done.append(replay(name, agents[0], address_map))
@@ -331,8 +374,12 @@ def replay_members(stage):
     """One stream receives joins, a leave, a prune and further leaves, the last of which is the agent's own."""
     addresses = {f"127.77.14.{i}": stage.addresses.take() for i in (1, 2, 3)}
     address_map = AddressMap(addresses)
-    one, two, three = (stage.agent("starling", name, tags=tags, address=address, handle="") for (name, tags), address in zip(
-        (("ra", {"role": "web"}), ("rb", {"role": "db"}), ("rd", {})), addresses.values()))
+    one, two, three = (
+        stage.agent("starling", name, tags=tags, address=address, handle="")
+        for (name, tags), address in zip(
+            (("ra", {"role": "web"}), ("rb", {"role": "db"}), ("rd", {})), addresses.values()
+        )
+    )
     one.start()
     one.expect_logged("Received event: member-join")  # the agent's own join, which is not in the recording
     done = []
@@ -355,7 +402,15 @@ def replay_members(stage):
     def leave_one():
         done.append(replay("raw:header_fields_persist", one, address_map))
         done.append(replay("raw:leave", one, address_map))
-    done.append(replay("raw:stream_member_events", one, address_map, before={4: join, 5: leave_two, 6: prune, 7: leave_three, 8: leave_one}))
+
+    done.append(
+        replay(
+            "raw:stream_member_events",
+            one,
+            address_map,
+            before={4: join, 5: leave_two, 6: prune, 7: leave_three, 8: leave_one},
+        )
+    )
     one.expect_exit(0, 10)
     return done
 
@@ -372,7 +427,14 @@ def replay_keys(stage):
 
 
 def replay_auth(stage):
-    agent = stage.agent("starling", "auth1", tags={"role": "x"}, config={"rpc_auth": "sekret"}, handle="", args=["-event-handler=query:who=echo hi"])
+    agent = stage.agent(
+        "starling",
+        "auth1",
+        tags={"role": "x"},
+        config={"rpc_auth": "sekret"},
+        handle="",
+        args=["-event-handler=query:who=echo hi"],
+    )
     agent.start(wait=False)
     stage.wait("the agent responds", lambda: (agent.cli("members", "-rpc-auth=sekret").returncode == 0, None), 20)
     address_map = AddressMap({"127.77.4.1": agent.address})
@@ -381,6 +443,7 @@ def replay_auth(stage):
     def send_query(connection):
         agent.do("query", "-rpc-auth=sekret", "-timeout=500ms", "who", "pay")
         connection.read(lambda values: any("ID" in value for value in values), 60)
+
     done = []
     for name in AUTH:
         done.append(replay(name, agent, address_map, **({"during": (5, send_query)} if "monitor(" in name else {})))
@@ -388,9 +451,23 @@ def replay_auth(stage):
     return done
 
 
-KEYS = ["cli:keys_list_ok", "cli:keys_install_ok", "cli:keys_use_ok", "cli:keys_use_missing", "cli:keys_remove_ok", "cli:keys_remove_absent",
-        "cli:info_enc"]
-AUTH = ["cli:auth_wrong", "cli:auth_ok", "cli:auth_none_leave", "cli:monitor_bad", "cli:monitor(shortened)", "cli:leave_auth"]
+KEYS = [
+    "cli:keys_list_ok",
+    "cli:keys_install_ok",
+    "cli:keys_use_ok",
+    "cli:keys_use_missing",
+    "cli:keys_remove_ok",
+    "cli:keys_remove_absent",
+    "cli:info_enc",
+]
+AUTH = [
+    "cli:auth_wrong",
+    "cli:auth_ok",
+    "cli:auth_none_leave",
+    "cli:monitor_bad",
+    "cli:monitor(shortened)",
+    "cli:leave_auth",
+]
 MEMBERS = ["raw:header_fields_persist", "raw:leave", "raw:stream_member_events"]
 DONE_ELSEWHERE = {*KEYS, *AUTH, *MEMBERS}
 
@@ -402,5 +479,7 @@ def rpc_replay(stage):
     for part in (replay_plain, replay_head, replay_members, replay_keys, replay_auth):
         done += part(stage)
     expect_equal(sorted(done), sorted(map(label, EXCHANGES)), "exchanges replayed")
-    unused = [DIFFERENCES[i][1] for i in range(len(DIFFERENCES)) if i not in USED and DIFFERENCES[i][2] != TIMING_DEPENDENT]
+    unused = [
+        DIFFERENCES[i][1] for i in range(len(DIFFERENCES)) if i not in USED and DIFFERENCES[i][2] != TIMING_DEPENDENT
+    ]
     expect(not unused, f"unused entries in DIFFERENCES: {unused}")

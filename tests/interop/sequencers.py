@@ -30,8 +30,13 @@ def directory_sequencer_hands_over_but_never_fails_over(stage):
     reader = members.agent("reader")
     members.start([reader])
     records = {topic: Record(stage, topic) for topic in "abc"}
-    pairs = {topic: [members.sequencer(f"{topic}-{number}", str(directory_of(stage, f"{topic}-{number}")), topics=topic)
-                     for number in (1, 2)] for topic in records}
+    pairs = {
+        topic: [
+            members.sequencer(f"{topic}-{number}", str(directory_of(stage, f"{topic}-{number}")), topics=topic)
+            for number in (1, 2)
+        ]
+        for topic in records
+    }
     with contextlib.ExitStack() as publishing:
         for record in records.values():
             record.follow([reader])
@@ -45,14 +50,24 @@ def directory_sequencer_hands_over_but_never_fails_over(stage):
     for topic, pair in pairs.items():
         serving[topic] = members.wait_serving(pair)
         idle[topic] = next(agent for agent in pair if agent is not serving[topic])
-        expect(not list(directory_of(stage, idle[topic].name).glob("*.journal")), f"both agents have ordered events of {topic}")
+        expect(
+            not list(directory_of(stage, idle[topic].name).glob("*.journal")),
+            f"both agents have ordered events of {topic}",
+        )
 
     records["a"].verify()
     serving["a"].do("leave")
     serving["b"].kill()
     stage.expect_status([idle["b"]], serving["b"].name, "failed", 40)
-    stage.hold("no standby replaces the failed sequencer", lambda: (state(idle["b"]) == "standby", state(idle["b"])), RETURN_SECONDS)
-    expect(records["b"].publish(reader, "unsequenced", seconds=1)["outcome"] != "acknowledged", "an event was ordered without a sequencer")
+    stage.hold(
+        "no standby replaces the failed sequencer",
+        lambda: (state(idle["b"]) == "standby", state(idle["b"])),
+        RETURN_SECONDS,
+    )
+    expect(
+        records["b"].publish(reader, "unsequenced", seconds=1)["outcome"] != "acknowledged",
+        "an event was ordered without a sequencer",
+    )
     members.wait_serving([idle["a"]])
     serving["b"].start(join=[reader], wait=False)
     records.pop("a").expect_new_journal(reader)
@@ -66,7 +81,9 @@ def isolated_directory_sequencer_is_not_replaced(stage):
     """A partitioned sequencer keeps serving its side. A standby with its own directory must not serve the other side."""
     partitions = PartitionedNetwork(stage)
     members = Members(stage)
-    first, second = (members.in_partition(partitions, side, 1, members.sequencer, str(directory_of(stage, side))) for side in "ab")
+    first, second = (
+        members.in_partition(partitions, side, 1, members.sequencer, str(directory_of(stage, side))) for side in "ab"
+    )
     near, far = (members.in_partition(partitions, side, 2, members.agent) for side in "ab")
     members.start([first, near, far])
     members.wait_serving([first])
@@ -87,6 +104,7 @@ def isolated_directory_sequencer_is_not_replaced(stage):
     def orders_nothing():
         line = record.publish(far, f"cut off {len(record.published)}", seconds=1)
         return line["outcome"] != "acknowledged", line
+
     stage.hold("no event is ordered on the other side", orders_nothing, RETURN_SECONDS)
     for number in range(5):
         record.must_publish(near, f"{near.name} {number}")
@@ -121,12 +139,17 @@ def new_sequencer_waits_for_failed_predecessor(stage):
 @check(60)
 def order_requires_trusted_signature(stage):
     """A member with a sequencer's public key delivers only events signed by it, not events ordered with the gossip key alone."""
-    pair, other = (json.loads(stage.run([BINARIES["starling"], "keygen", "-sign", "-format=json"]).stdout) for _ in range(2))
+    pair, other = (
+        json.loads(stage.run([BINARIES["starling"], "keygen", "-sign", "-format=json"]).stdout) for _ in range(2)
+    )
 
     def trusting(name, keys):
         file = stage.directory / name
-        file.write_text(f"key s {keys['public_key']}\nallow s sequencer *\nallow unsigned topic *\nallow unsigned event *\n")
+        file.write_text(
+            f"key s {keys['public_key']}\nallow s sequencer *\nallow unsigned topic *\nallow unsigned event *\n"
+        )
         return {"policy_file": str(file)}
+
     known = trusting("known.policy", pair)
     key = new_key()
     members = Members(stage)
@@ -141,14 +164,21 @@ def order_requires_trusted_signature(stage):
     record.follow([signer, reader])
     forged.follow([reader])
     unknown.follow([outsider])
-    expect_equal(publish(forger, "web", "total", "forged")[0], "", "publishing through a sequencer that has only the gossip key")
+    expect_equal(
+        publish(forger, "web", "total", "forged")[0], "", "publishing through a sequencer that has only the gossip key"
+    )
     for number in range(5):
         record.must_publish(reader, f"signed-{number}")
     record.verify()
-    expect(all(event["verified"] for event in record.delivered(reader) if event["event"] == "ordered"), "a signed event is not marked verified")
+    expect(
+        all(event["verified"] for event in record.delivered(reader) if event["event"] == "ordered"),
+        "a signed event is not marked verified",
+    )
     for agent in (reader, outsider):
         agent.expect_logged("reason=invalid token", 20)
-    expect_equal((forged.payloads(reader), unknown.payloads(outsider)), ([], []), "events delivered without a trusted signature")
+    expect_equal(
+        (forged.payloads(reader), unknown.payloads(outsider)), ([], []), "events delivered without a trusted signature"
+    )
 
 
 @check(90)
@@ -173,6 +203,10 @@ def order_continues_while_keys_rotate(stage):
     expect_equal([line for line in record.published if line["outcome"] != "acknowledged"], [], "unacknowledged events")
     record.must_publish(publishers[0], "last")
     record.verify()
-    stage.wait("the Serf member receives events under the new key", lambda: (("charge", "last;") in user_events(serf), user_events(serf)[-3:]), 35)
+    stage.wait(
+        "the Serf member receives events under the new key",
+        lambda: (("charge", "last;") in user_events(serf), user_events(serf)[-3:]),
+        35,
+    )
     seen = user_events(serf)
     expect_equal(len(seen), len(set(seen)), "events at the Serf member, compared with the distinct ones")

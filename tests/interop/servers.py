@@ -16,7 +16,14 @@ from harness import BINARIES, EACH_KIND, check, expect, expect_equal
 # More lines than the pipe and the agent's log buffer hold together.
 FLOOD_LINES = 20_000
 # Commands that print member names as text.
-TEXT_COMMANDS = [("members",), ("members", "-detailed"), ("hosted",), ("info",), ("reachability", "-verbose"), ("top", "-count=1")]
+TEXT_COMMANDS = [
+    ("members",),
+    ("members", "-detailed"),
+    ("hosted",),
+    ("info",),
+    ("reachability", "-verbose"),
+    ("top", "-count=1"),
+]
 CONTROL = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e]")
 HOSTILE = "evil\x1b]0;owned\x07\r\nforged  127.0.0.1:1  alive\x9b2J\u202e"
 
@@ -52,9 +59,16 @@ def half_closed_client_gets_all_responses(stage, kind):
     """A client that half-closes after sending, as `nc -N` does, receives every response."""
     agent = stage.started(kind)
     nowhere = {"Existing": [f"{agent.address}:1"], "Replay": False}
-    responses = exchange(agent, [
-        request("handshake", 1, {"Version": 1}), request("join", 2, nowhere), request("join", 3, nowhere),
-        request("event", 4, {"Name": "x", "Payload": b"", "Coalesce": False}), request("stats", 5)])
+    responses = exchange(
+        agent,
+        [
+            request("handshake", 1, {"Version": 1}),
+            request("join", 2, nowhere),
+            request("join", 3, nowhere),
+            request("event", 4, {"Name": "x", "Payload": b"", "Coalesce": False}),
+            request("stats", 5),
+        ],
+    )
     sequences = [response["Seq"] for response in responses if isinstance(response, dict) and "Seq" in response]
     expect_equal(sequences, [1, 2, 3, 4, 5], f"responses from {kind}")
     expect("agent" in responses[-1], f"no statistics at the end: {responses[-1]}")
@@ -85,7 +99,10 @@ def rpc_works_over_unix_socket(stage):
     agent.do("leave")
     agent.expect_exit(0, 20)
     expect(not path.exists(), "the socket still exists after the agent exited")
-    expect(f"dial unix {path}: connect: no such file or directory" in agent.cli("members").stdout, "the error does not name the socket")
+    expect(
+        f"dial unix {path}: connect: no such file or directory" in agent.cli("members").stdout,
+        "the error does not name the socket",
+    )
 
 
 @check(90)
@@ -104,6 +121,7 @@ def blocked_output_does_not_block_agent(stage):
         client = rpc.Rpc(agent.rpc)
         for number in range(FLOOD_LINES):
             client.event(f"event-{number % 100}", b"x" * 200)
+
     flooding = threading.Thread(target=flood, daemon=True)  # may block forever
     flooding.start()
     flooding.join(timeout=180)
@@ -131,7 +149,9 @@ def sigint_ends_client_of_hung_agent(stage, *command):
     agent = stage.started("starling", handle="")
     watching = stage.spawn([BINARIES["starling"], command[0], f"-rpc-addr={agent.rpc}", *command[1:]], "watching")
     output = stage.directory / "watching"
-    stage.wait("the command prints output", lambda: (output.stat().st_size > 0 or command[0] == "monitor", "nothing"), 20)
+    stage.wait(
+        "the command prints output", lambda: (output.stat().st_size > 0 or command[0] == "monitor", "nothing"), 20
+    )
     time.sleep(1)
     agent.pause()
     time.sleep(1.5)  # the next request is now in flight
@@ -155,7 +175,9 @@ def hostile_names_are_escaped(stage):
     shown["query"] = agent.cli("query", "-timeout=2s", HOSTILE).stdout
     shown["members -format=json"] = agent.cli("members", "-format=json").stdout
     shown["query -format=json"] = agent.cli("query", "-timeout=2s", "-format=json", "x").stdout
-    stage.wait("the monitor shows the event", lambda: ("user-event" in (stage.directory / "monitor").read_text(), ""), 20)
+    stage.wait(
+        "the monitor shows the event", lambda: ("user-event" in (stage.directory / "monitor").read_text(), ""), 20
+    )
     monitor.send_signal(signal.SIGINT)
     shown["monitor"] = (stage.directory / "monitor").read_text()
     shown["the log"] = agent.log()
@@ -172,7 +194,19 @@ def slow_regex_does_not_block_rpc(stage):
     agent = stage.started("starling", args=["-host-members=device:500"], handle="")
     querying, waiting = rpc.Rpc(agent.rpc), rpc.Rpc(agent.rpc)
     for expression in (r"\pL{30}\pN{30}\pL{30}", r"(\pL{99}\pL{99})?", r"\C{1000}"):
-        querying.send("query", {"FilterNodes": [], "FilterTags": {f"tag{number}": expression for number in range(20)},
-                                "RequestAck": True, "Timeout": int(5e9), "Name": "x", "Payload": b""}, lambda record: None)
+        querying.send(
+            "query",
+            {
+                "FilterNodes": [],
+                "FilterTags": {f"tag{number}": expression for number in range(20)},
+                "RequestAck": True,
+                "Timeout": int(5e9),
+                "Name": "x",
+                "Payload": b"",
+            },
+            lambda record: None,
+        )
     time.sleep(0.5)
-    waiting.ask("event", {"Name": "x", "Payload": b"", "Coalesce": False}, seconds=30)  # half the time that the filters would take
+    waiting.ask(
+        "event", {"Name": "x", "Payload": b"", "Coalesce": False}, seconds=30
+    )  # half the time that the filters would take

@@ -31,8 +31,14 @@ def reload_services(agent, services):
 
 def start_with_servers(stage, name, join=(), **config):
     address = stage.addresses.take()
-    return stage.started("starling", name, join=join, address=address, handle="",
-                         config={"dns_addr": f"{address}:8600", "http_addr": f"{address}:8500"} | config)
+    return stage.started(
+        "starling",
+        name,
+        join=join,
+        address=address,
+        handle="",
+        config={"dns_addr": f"{address}:8600", "http_addr": f"{address}:8500"} | config,
+    )
 
 
 def call(agent, path, body=None, token=None):
@@ -82,9 +88,24 @@ def serve(stage, context=None, address=None, port=8443):
 def service_instances_appear_in_dns_http_and_files(stage):
     """Instances with their own ports and addresses, also from a Serf member, are served by another agent."""
     dig = consumers.program("bind9-dnsutils", "usr/bin/dig")
-    host = stage.started("starling", "host", handle="", args=["-service=web:8080", "-service=web:8081"], config={"services": [
-        {"name": "web", "id": "six", "address": "fd00::7", "port": 80},
-        {"name": "web", "id": "broken", "address": "10.0.3.8", "port": 81, "check": {"args": ["sh", "-c", "exit '2'"], "timeout": "30s"}}]})
+    host = stage.started(
+        "starling",
+        "host",
+        handle="",
+        args=["-service=web:8080", "-service=web:8081"],
+        config={
+            "services": [
+                {"name": "web", "id": "six", "address": "fd00::7", "port": 80},
+                {
+                    "name": "web",
+                    "id": "broken",
+                    "address": "10.0.3.8",
+                    "port": 81,
+                    "check": {"args": ["sh", "-c", "exit '2'"], "timeout": "30s"},
+                },
+            ]
+        },
+    )
     stage.started("serf", "old", join=[host], tags={"svc.web.legacy": "10.0.3.7:82"}, handle="")
     viewer = start_with_servers(stage, "viewer", [host])
     expected = {"web": "up", "web-8081": "up", "six": "up", "legacy": "up", "broken": "down exit 2"}
@@ -94,20 +115,38 @@ def service_instances_appear_in_dns_http_and_files(stage):
     def ask(*question):
         command = [dig.path, f"@{viewer.address}", "-p", "8600", "+time=10", "+short", *question]
         return sorted(stage.run(command, env=dig.environment).stdout.splitlines())
+
     expect_equal(ask("web.service.starling"), ["10.0.3.7", host.address], "A records")
     expect_equal(ask("web.service.starling", "AAAA"), ["fd00::7"], "AAAA records")
     records = [line.split()[2:] for line in ask("web.service.starling", "SRV")]
-    expect_equal({port: ask(target, "A", target, "AAAA") for port, target in records},
-                 {"8080": [host.address], "8081": [host.address], "80": ["fd00::7"], "82": ["10.0.3.7"]}, "SRV targets")
-    for address, names in {host.address: ["host.node.starling."], "fd00::7": ["web.service.starling."], "10.9.9.9": []}.items():
+    expect_equal(
+        {port: ask(target, "A", target, "AAAA") for port, target in records},
+        {"8080": [host.address], "8081": [host.address], "80": ["fd00::7"], "82": ["10.0.3.7"]},
+        "SRV targets",
+    )
+    for address, names in {
+        host.address: ["host.node.starling."],
+        "fd00::7": ["web.service.starling."],
+        "10.9.9.9": [],
+    }.items():
         expect_equal(ask("-x", address), names, f"PTR records of {address}")
 
-    up = {"web": f"{host.address}:8080", "web-8081": f"{host.address}:8081", "six": "[fd00::7]:80", "legacy": "10.0.3.7:82"}
+    up = {
+        "web": f"{host.address}:8080",
+        "web-8081": f"{host.address}:8081",
+        "six": "[fd00::7]:80",
+        "legacy": "10.0.3.7:82",
+    }
     expect_equal(call(viewer, "/v1/services")[1]["services"], [{"name": "web", "instances": 5, "up": 4}], "counts")
-    expect_equal({one["id"]: one["state"] for one in call(viewer, "/v1/services/web")[1]["instances"]}, expected, "states")
+    expect_equal(
+        {one["id"]: one["state"] for one in call(viewer, "/v1/services/web")[1]["instances"]}, expected, "states"
+    )
     targets = call(viewer, "/v1/sd/prometheus?service=web")[1]
-    expect_equal({one["labels"]["__meta_starling_service_id"]: one["targets"][0] for one in targets},
-                 up | {"broken": "10.0.3.8:81"}, "Prometheus targets")
+    expect_equal(
+        {one["labels"]["__meta_starling_service_id"]: one["targets"][0] for one in targets},
+        up | {"broken": "10.0.3.8:81"},
+        "Prometheus targets",
+    )
     template, out = stage.directory / "template", stage.directory / "out"
     template.write_text("{{#instances}}{{id}}={{address}}:{{port}} {{/instances}}")
     viewer.do("render", "-service=web", f"-template={template}", f"-out={out}", "-once")
@@ -119,8 +158,26 @@ def service_http_checks_use_options_and_report_reasons(stage):
     """Each HTTP and TLS option decides a check's result, a peer sees the reason, and headers stay secret."""
     openssl = consumers.program("openssl", "usr/bin/openssl")
     cert, key = str(stage.directory / "cert.pem"), str(stage.directory / "key.pem")
-    stage.run([openssl.path, "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=api.test", "-addext",
-               "subjectAltName=DNS:api.test", "-out", cert, "-keyout", key], env=openssl.environment, check=True)
+    stage.run(
+        [
+            openssl.path,
+            "req",
+            "-x509",
+            "-newkey",
+            "ed25519",
+            "-nodes",
+            "-subj",
+            "/CN=api.test",
+            "-addext",
+            "subjectAltName=DNS:api.test",
+            "-out",
+            cert,
+            "-keyout",
+            key,
+        ],
+        env=openssl.environment,
+        check=True,
+    )
     contexts = [ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=cert) for _ in range(2)]
     for context in contexts:
         context.load_cert_chain(cert, key)
@@ -144,7 +201,10 @@ def service_http_checks_use_options_and_report_reasons(stage):
         "skip": (f"{tls}/200", {"tls_skip_verify": True}, "up"),
         "mutual": (f"{mutual}/200", trust | {"cert_file": cert, "key_file": key}, "up"),
     }
-    services = [{"name": name, "port": 443, "check": {"http": url, "timeout": "30s"} | options} for name, (url, options, _) in cases.items()]
+    services = [
+        {"name": name, "port": 443, "check": {"http": url, "timeout": "30s"} | options}
+        for name, (url, options, _) in cases.items()
+    ]
     host, viewer = stage.pair("starling", "starling", handle="")
     reload_services(host, services)
     host.expect_logged("Configuration changed: services")
@@ -161,8 +221,15 @@ def service_ttl_checks_follow_reports_and_expire(stage):
     token_file = stage.directory / "token"
     token_file.write_text(TOKEN)
     token_file.chmod(0o600)
-    host = start_with_servers(stage, "host", http_auth_file=str(token_file), services=[
-        {"name": "jobs", "id": name, "port": 9000, "check": {"ttl": ttl}} for name, ttl in {"a": "1h", "b": "1h", "c": "1s"}.items()])
+    host = start_with_servers(
+        stage,
+        "host",
+        http_auth_file=str(token_file),
+        services=[
+            {"name": "jobs", "id": name, "port": 9000, "check": {"ttl": ttl}}
+            for name, ttl in {"a": "1h", "b": "1h", "c": "1s"}.items()
+        ],
+    )
     viewer = stage.started("starling", "viewer", join=[host], handle="", config={"read_only": True})
     report = {"id": "b", "status": "passing"}
     expect_equal(call(host, "/v1/check", report)[0], 401, "status without a token")
@@ -180,8 +247,12 @@ def service_ttl_checks_follow_reports_and_expire(stage):
 @check(40)
 def service_metadata_limit_is_explained_and_leaves_space_for_failure(stage):
     """Every way to exceed 512 bytes reports a remedy. With exactly 512 bytes, a check still marks its instance down."""
+
     def instances(name, count):
-        return [{"name": name, "id": f"{name}-{10 + i}", "port": 8000 + i, "check": {"ttl": "1h"}} for i in range(count)]
+        return [
+            {"name": name, "id": f"{name}-{10 + i}", "port": 8000 + i, "check": {"ttl": "1h"}} for i in range(count)
+        ]
+
     remedy = "move services to a second agent"
     large = stage.agent("starling", "large", config={"services": instances("web", 21)}, handle="")
     for command in ([BINARIES["starling"], "config", "check", large.directory / "config.json"], large.command):
@@ -206,13 +277,20 @@ def service_metadata_limit_is_explained_and_leaves_space_for_failure(stage):
 @check(40)
 def service_instances_and_reasons_appear_on_the_page(stage):
     """The web page counts a service's instances and shows why one is down."""
-    host = start_with_servers(stage, "host", services=["web:8080", {"name": "web", "id": "green", "port": 8081, "check": {"ttl": "1s"}}])
+    host = start_with_servers(
+        stage, "host", services=["web:8080", {"name": "web", "id": "green", "port": 8081, "check": {"ttl": "1s"}}]
+    )
     expect_states(stage, host, {"web": "up", "green": "down ttl"})
     page, address = chromium.Page(browser.browser_for(stage)), f"http://{host.address}:8500/"
     page.open(address)
 
     def expect_text(element, text):
-        stage.wait(f"the page shows {text}", lambda: (text in (seen := page.run(f"document.getElementById('{element}').innerText")), seen), 20)
+        stage.wait(
+            f"the page shows {text}",
+            lambda: (text in (seen := page.run(f"document.getElementById('{element}').innerText")), seen),
+            20,
+        )
+
     expect_text("services", "1 of 2 up")
     page.run("document.querySelector('#services button').click()")
     expect_text("chosen", "down ttl")

@@ -24,12 +24,21 @@ def expect_denial(agent, text, action):
     def logged():  # the log is rate limited, so the action may need a repetition
         action()
         return agent.log().count(line) > before, agent.log_tail()
+
     agent.stage.wait(f"{agent.name} denies {text}", logged, 10)
 
 
 def kv_datagram(key, writer, timestamp, value):
-    return (bytes([84, 7]) + bytes(8) + bytes([18, 0, len(key)]) + key + bytes([len(writer)]) + writer
-            + struct.pack(">QH", timestamp, len(value)) + value)
+    return (
+        bytes([84, 7])
+        + bytes(8)
+        + bytes([18, 0, len(key)])
+        + key
+        + bytes([len(writer)])
+        + writer
+        + struct.pack(">QH", timestamp, len(value))
+        + value
+    )
 
 
 def openssl_event(stage, secret, public, name, payload):
@@ -53,12 +62,23 @@ def policy_admits_only_signed_commands(stage):
     handled.touch()
     policy.write_text(f"domain prod\nkey ci {public}\nallow ci event deploy\nallow ci query ask\nallow ci keys *\n")
     sign, key = (f"-sign-key={key_file}", "-sign-domain=prod"), new_key()
-    agent = stage.started("starling", "a", key=key, config={"policy_file": str(policy)},
-                          args=[f'-event-handler=user,query=echo "$STARLING_SIGNER:$(cat)" >>{handled}'])
+    agent = stage.started(
+        "starling",
+        "a",
+        key=key,
+        config={"policy_file": str(policy)},
+        args=[f'-event-handler=user,query=echo "$STARLING_SIGNER:$(cat)" >>{handled}'],
+    )
     address, token = stage.addresses.take(), stage.directory / "token"
     token.write_text("token")
-    thief = stage.started("starling", "thief", key=key, join=[agent], address=address,
-                          config={"http_addr": f"{address}:7380", "http_auth_file": str(token)})
+    thief = stage.started(
+        "starling",
+        "thief",
+        key=key,
+        join=[agent],
+        address=address,
+        config={"http_addr": f"{address}:7380", "http_auth_file": str(token)},
+    )
     stage.expect_all_alive([agent, thief])
     expected = []
 
@@ -68,7 +88,9 @@ def policy_admits_only_signed_commands(stage):
         else:
             urllib.request.build_opener(urllib.request.ProxyHandler({})).open(*command, timeout=30).close()
         expected.append("ci:" + payload)
-        stage.wait(f"the handler receives {payload}", lambda: ((seen := handled.read_text().split()) == expected, seen), 10)
+        stage.wait(
+            f"the handler receives {payload}", lambda: ((seen := handled.read_text().split()) == expected, seen), 10
+        )
 
     def denied(via, *command):
         before = int(engine_info(agent)["commands_denied"])
@@ -79,8 +101,15 @@ def policy_admits_only_signed_commands(stage):
     event, query = ("event", "-coalesce=false"), ("query", "-timeout=1s")
     file = openssl_event(stage, secret, public, b"deploy", b"openssl")
     recorded, body = f"-file={file}", {"name": "deploy", "payload_base64": base64.b64encode(file.read_bytes()).decode()}
-    admitted("openssl", None, urllib.request.Request(f"http://{address}:7380/v1/event", json.dumps(body).encode(),
-                                                     {"Authorization": "Bearer token", "Content-Type": "application/json"}))
+    admitted(
+        "openssl",
+        None,
+        urllib.request.Request(
+            f"http://{address}:7380/v1/event",
+            json.dumps(body).encode(),
+            {"Authorization": "Bearer token", "Content-Type": "application/json"},
+        ),
+    )
     for via in agent, thief:
         denied(via, *event, recorded, "deploy")
         denied(via, *event, "deploy", "forged")
@@ -122,12 +151,25 @@ def policy_limits_a_key_holder(stage):
     rules = f"key shop {public}\nallow shop kv *\nallow shop topic billing\nallow shop event charge\nkey s {sequencer_public}\n"
     policy.write_text(rules)
     sign, config = f"-sign-key={key_file}", {"policy_file": str(policy)}
-    sequencer = stage.started("starling", "sequencer", tags={"role": "db"}, config=config | {
-        "sequencer": "bill", "sequencer_key": sequencer_secret, "journal": str(stage.directory / "journal")})
-    shop = stage.started("starling", "shop", [sequencer], tags={"role": "db"}, config=config | {"kv_file": str(store)},
-                         args=[f'-event-handler=ordered:billing=echo "$STARLING_SIGNER:$(cat)" >>{handled}'])
+    sequencer = stage.started(
+        "starling",
+        "sequencer",
+        tags={"role": "db"},
+        config=config
+        | {"sequencer": "bill", "sequencer_key": sequencer_secret, "journal": str(stage.directory / "journal")},
+    )
+    shop = stage.started(
+        "starling",
+        "shop",
+        [sequencer],
+        tags={"role": "db"},
+        config=config | {"kv_file": str(store)},
+        args=[f'-event-handler=ordered:billing=echo "$STARLING_SIGNER:$(cat)" >>{handled}'],
+    )
     lax = stage.directory / "lax"
-    lax.write_text(rules + "allow s sequencer *\n" + "".join(f"allow unsigned {right} *\n" for right in ("kv", "topic", "event")))
+    lax.write_text(
+        rules + "allow s sequencer *\n" + "".join(f"allow unsigned {right} *\n" for right in ("kv", "topic", "event"))
+    )
     thief = stage.started("starling", "thief", [sequencer], config={"policy_file": str(lax)})
     agents = [sequencer, shop]
     stage.expect_all_alive([*agents, thief])
@@ -142,8 +184,12 @@ def policy_limits_a_key_holder(stage):
     # Forged membership updates have no effect, but the attacker can still offer a service itself.
     before, highest = shop.members(), 2**32 - 1
     for victim in agents:
-        send(agents, left(victim.name, highest), alive(victim.name, stage.addresses.take(), highest),
-             alive(victim.name, victim.address, highest))
+        send(
+            agents,
+            left(victim.name, highest),
+            alive(victim.name, stage.addresses.take(), highest),
+            alive(victim.name, victim.address, highest),
+        )
     for agent in agents:
         stage.wait("all are rejected", lambda: ((seen := engine_info(agent)["incarnations_rejected"]) == "6", seen), 10)
     expect_equal(shop.members(), before, "the members after forged updates")
@@ -157,15 +203,23 @@ def policy_limits_a_key_holder(stage):
     expect("duplicate" in thief.do(*total, sign, "-id=first", "charge", "1"), "a repeated event was sequenced")
     expect_denial(shop, "kind=topic", lambda: thief.do("event", "-order=fifo", "-topic=billing", "charge", "99999"))
     proof = before["sequencer"]["tags"]["sequencer_proof"]
-    expect_denial(shop, 'kind=sequencer name="thief"', lambda: thief.do(
-        "tags", "-set", "sequencer=billing", "-set", f"sequencer_proof={proof}", "-set", f"n={time.time()}"))
+    expect_denial(
+        shop,
+        'kind=sequencer name="thief"',
+        lambda: thief.do(
+            "tags", "-set", "sequencer=billing", "-set", f"sequencer_proof={proof}", "-set", f"n={time.time()}"
+        ),
+    )
     shop.do(*total, sign, "charge", "2")
 
     def expect_value(agent, key, value):
-        stage.wait(f"{key} is {value!r}", lambda: ((seen := agent.cli("kv", "get", key).stdout.strip()) == value, seen), 20)
+        stage.wait(
+            f"{key} is {value!r}", lambda: ((seen := agent.cli("kv", "get", key).stdout.strip()) == value, seen), 20
+        )
 
     def saved_entry():
         return re.search(rb"(?s)(signed:.{172})(.{8})\x00\x03old", store.read_bytes() if store.exists() else b"")
+
     shop.do("kv", sign, "set", "price", "old")
     stage.wait("the entry is saved", lambda: (saved_entry(), None), 10)
     writer, timestamp = saved_entry()[1], int.from_bytes(saved_entry()[2], "big")
@@ -176,14 +230,21 @@ def policy_limits_a_key_holder(stage):
     expect_value(shop, "gone", "")
     send(agents, kv_datagram(b"price", writer, timestamp, b"old"), kv_datagram(b"price", b"shop", 2**62, b"forged"))
     for name, reason in (writer, "the signature is invalid"), (b"shop", "a signature is required"):
-        expect_denial(shop, f'kind=kv name="price" reason={reason}',
-                      lambda: send(agents, kv_datagram(b"price", name, time.time_ns() // 1000, b"old")))
+        expect_denial(
+            shop,
+            f'kind=kv name="price" reason={reason}',
+            lambda: send(agents, kv_datagram(b"price", name, time.time_ns() // 1000, b"old")),
+        )
     expect_denial(shop, 'kind=kv name="planted"', lambda: thief.do("kv", "set", "planted", "x"))
 
     thief.kill()
     stage.expect_status(agents, "thief", "failed", 40)
     shop.do(*total, sign, "charge", "3")
-    stage.wait("only signed events are handled", lambda: ((seen := handled.read_text().split()) == ["shop:1", "shop:2", "shop:3"], seen), 10)
+    stage.wait(
+        "only signed events are handled",
+        lambda: ((seen := handled.read_text().split()) == ["shop:1", "shop:2", "shop:3"], seen),
+        10,
+    )
 
     # A new member verifies the store and the history.
     late = stage.started("starling", "late", [sequencer], config=config)
@@ -191,7 +252,9 @@ def policy_limits_a_key_holder(stage):
     expect_equal([json.loads(line)["payload"] for line in history.splitlines()], ["1", "2", "3"], "the history")
     for agent in *agents, late:
         expect_value(agent, "price", "new")
-        expect_equal([row["key"] for row in json.loads(agent.do("kv", "-format=json", "list"))["entries"]], ["price"], "the keys")
+        expect_equal(
+            [row["key"] for row in json.loads(agent.do("kv", "-format=json", "list"))["entries"]], ["price"], "the keys"
+        )
 
     # The file is verified too.
     shop.do("leave")

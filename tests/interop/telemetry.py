@@ -19,13 +19,29 @@ PREFIX = "serf-agent."
 # Metrics that starling does not send. The table in docs/reference/serf-compatibility.md lists the same ones.
 RUNTIME = "specific to the Go runtime: starling has no goroutines, garbage collector or allocation counts"
 MISSING = {
-    **{f"runtime.{name}": RUNTIME for name in (
-        "num_goroutines", "malloc_count", "free_count", "heap_objects", "total_gc_pause_ns", "total_gc_runs", "gc_pause_ns")},
+    **{
+        f"runtime.{name}": RUNTIME
+        for name in (
+            "num_goroutines",
+            "malloc_count",
+            "free_count",
+            "heap_objects",
+            "total_gc_pause_ns",
+            "total_gc_runs",
+            "gc_pause_ns",
+        )
+    },
     "memberlist.gossip": "the engine has no clock with which to time its gossip",
 }
 # Metrics that appear only in some runs, mostly depending on local health. Both kinds use the same names for them.
-INTERMITTENT = {"memberlist.degraded.probe", "memberlist.degraded.timeout", "memberlist.health.score",
-                "serf.coordinate.rejected", "serf.coordinate.zero-rtt", "runtime.gc_pause_ns"}
+INTERMITTENT = {
+    "memberlist.degraded.probe",
+    "memberlist.degraded.timeout",
+    "memberlist.health.score",
+    "serf.coordinate.rejected",
+    "serf.coordinate.zero-rtt",
+    "runtime.gc_pause_ns",
+}
 SO_RCVBUFFORCE = 33
 # Long enough that both kinds compact the snapshot immediately.
 LONG_SNAPSHOT = "clock: 1\n" * 16_000
@@ -75,8 +91,12 @@ class Collector:
     def of(self, name):
         """The values of one metric, in order."""
         with self._lock:
-            return [value for (full, _), values in self.values.items() for value, _ in values
-                    if full in (PREFIX + name, f"{PREFIX}{socket.gethostname()}.{name}")]
+            return [
+                value
+                for (full, _), values in self.values.items()
+                for value, _ in values
+                if full in (PREFIX + name, f"{PREFIX}{socket.gethostname()}.{name}")
+            ]
 
     def sum(self, name):
         return sum(self.of(name))
@@ -176,22 +196,40 @@ def metrics_match_serf(stage):
         collectors[kind] = Collector(stage, "statsd")
         snapshot = stage.directory / f"snapshot-{kind}"
         snapshot.write_text(LONG_SNAPSHOT)
-        subjects.append(stage.agent(kind, f"a-{kind}", handle=None, config=collectors[kind].setting(),
-                                    args=[f"-snapshot={snapshot}", "-event-handler=query:load=echo yes",
-                                          "-event-handler=user=true"]))
+        subjects.append(
+            stage.agent(
+                kind,
+                f"a-{kind}",
+                handle=None,
+                config=collectors[kind].setting(),
+                args=[f"-snapshot={snapshot}", "-event-handler=query:load=echo yes", "-event-handler=user=true"],
+            )
+        )
     run_scenario(stage, subjects)
 
     def metric_names(kind):
         return {name for name, _ in collectors[kind].names()}
 
     # Serf samples its queues every 30 s.
-    stage.wait("Serf reports its queue depths", lambda: ("serf.queue.Query" in metric_names("serf"), metric_names("serf")), 45)
-    for name, count in (("serf.events.deploy", 2), ("serf.queries.load", 2), ("serf.queries.elsewhere", 1),
-                        ("serf.member.failed", 1), ("serf.member.flap", 1), ("serf.member.left", 1)):
+    stage.wait(
+        "Serf reports its queue depths", lambda: ("serf.queue.Query" in metric_names("serf"), metric_names("serf")), 45
+    )
+    for name, count in (
+        ("serf.events.deploy", 2),
+        ("serf.queries.load", 2),
+        ("serf.queries.elsewhere", 1),
+        ("serf.member.failed", 1),
+        ("serf.member.flap", 1),
+        ("serf.member.left", 1),
+    ):
         for kind in KINDS:
-            stage.wait(f"{name} of {kind}", lambda: (collectors[kind].sum(name) == count, collectors[kind].of(name)), 20)
+            stage.wait(
+                f"{name} of {kind}", lambda: (collectors[kind].sum(name) == count, collectors[kind].of(name)), 20
+            )
     for name in ("serf.events", "serf.queries"):
-        expect_equal(collectors["starling"].sum(name), collectors["serf"].sum(name), f"sum of {name} compared with Serf's")
+        expect_equal(
+            collectors["starling"].sum(name), collectors["serf"].sum(name), f"sum of {name} compared with Serf's"
+        )
     for subject in subjects:
         subject.do("leave", seconds=30)
         subject.expect_exit(0, 15)
@@ -202,9 +240,17 @@ def metrics_match_serf(stage):
         expect(sizes and all(4 < size < 1400 for size in sizes), f"sizes of messages by {kind}: {sizes[:9]}")
     names = {kind: {pair for pair in collectors[kind].names() if pair[0] not in INTERMITTENT} for kind in KINDS}
     expect_equal(names["starling"] - names["serf"], set(), "metrics that only starling sends")
-    expect_equal({name for name, _ in names["serf"] - names["starling"]}, set(MISSING) - INTERMITTENT, "metrics that only Serf sends")
+    expect_equal(
+        {name for name, _ in names["serf"] - names["starling"]},
+        set(MISSING) - INTERMITTENT,
+        "metrics that only Serf sends",
+    )
     documented = in_table("same", "more", "differs")
-    expect_equal({generic_name(name) for name, _ in collectors["starling"].names()} - documented, set(), "metrics missing from the compatibility table")
+    expect_equal(
+        {generic_name(name) for name, _ in collectors["starling"].names()} - documented,
+        set(),
+        "metrics missing from the compatibility table",
+    )
     expect_equal(in_table("none"), set(MISSING), "the differences in the compatibility table")
 
 
@@ -225,9 +271,14 @@ def metrics_are_sent_every_second(stage):
         one.signal(signal.SIGUSR1)
         time.sleep(0.3)
         # Each dump repeats the completed intervals of the last minute. Keep the latest count for each interval.
-        found = {start: int(count) for start, count in re.findall(
-            r"^\[([^\]]+ UTC)\]\[C\] 'serf-agent\.serf\.events\.deploy': Count: (\d+) Sum: ", one.log(), re.M)}
+        found = {
+            start: int(count)
+            for start, count in re.findall(
+                r"^\[([^\]]+ UTC)\]\[C\] 'serf-agent\.serf\.events\.deploy': Count: (\d+) Sum: ", one.log(), re.M
+            )
+        }
         return sum(found.values()) == 3, found
+
     stage.wait("the dump counts the events in completed intervals", dumped, 25)
     one.expect_logged("][G] 'serf-agent.")
 
@@ -239,7 +290,9 @@ def statsite_resumes_after_collector_restart(stage, kind):
     one = stage.started(kind, "one", config=collector.setting(), handle=None)
     for count in (1, 2):
         one.do("event", "-coalesce=false", "deploy")
-        stage.wait("metrics arrive", lambda: (collector.sum("serf.events.deploy") == count, collector.of("serf.events")), 20)
+        stage.wait(
+            "metrics arrive", lambda: (collector.sum("serf.events.deploy") == count, collector.of("serf.events")), 20
+        )
     expect_equal(collector.broken, [], "malformed lines")
     collector.close()
 
@@ -257,6 +310,7 @@ def statsite_resumes_after_collector_restart(stage, kind):
     def metrics_arrive():
         one.do("event", "-coalesce=false", "after")
         return again.sum("serf.events.after") > 0, again.connections
+
     # Serf detects the closed connection on its second write, and waits 5 s before it reconnects.
     stage.wait("metrics arrive again", metrics_arrive, 45)
     expect_equal(again.broken, [], "malformed lines after the collector restarted")
@@ -309,8 +363,14 @@ class SystemLog:
 def syslog_receives_lines_by_level(stage, kind):
     """The tag, facility and levels match Serf's. The log level filters lines, and a reload changes it."""
     log = SystemLog(stage)
-    one = stage.agent(kind, "one", prefix=log.prefix, handle=None, args=["-syslog"],
-                      config={"syslog_facility": "LOCAL3", "log_level": "info"})
+    one = stage.agent(
+        kind,
+        "one",
+        prefix=log.prefix,
+        handle=None,
+        args=["-syslog"],
+        config={"syslog_facility": "LOCAL3", "log_level": "info"},
+    )
     one.command.remove("-log-level=debug")
     one.start()
 
@@ -318,7 +378,9 @@ def syslog_receives_lines_by_level(stage, kind):
         def probe():
             lines = log.lines(one)
             return any(line[:2] == ("local3", level) and part in line[2] for line in lines), lines[-5:]
+
         return probe
+
     stage.wait("a line of level INFO", seen("notice", "serf: EventMemberJoin: one"), 15)
     unused_address = stage.addresses.take()
     one.cli("join", unused_address)
@@ -327,7 +389,10 @@ def syslog_receives_lines_by_level(stage, kind):
     lines = log.lines(one)
     expect_equal({line[0] for line in lines}, {"local3"}, "facilities")
     expect({line[1] for line in lines} <= {"notice", "warn", "err"}, f"lines below the log level: {lines}")
-    expect(not any(re.search(r"\[(INFO|WARN|ERR|DEBUG)\]|^\d{4}/", line[2]) for line in lines), f"level or time in the text: {lines}")
+    expect(
+        not any(re.search(r"\[(INFO|WARN|ERR|DEBUG)\]|^\d{4}/", line[2]) for line in lines),
+        f"level or time in the text: {lines}",
+    )
 
     settings = one.directory / "config.json"
     settings.write_text(json.dumps(json.loads(settings.read_text()) | {"log_level": "debug"}))
@@ -336,6 +401,7 @@ def syslog_receives_lines_by_level(stage, kind):
     def debug_line_logged():
         one.cli("join", unused_address)
         return seen("info", "memberlist: Failed to join")()
+
     stage.wait("a line of level DEBUG after the reload", debug_line_logged, 20)
 
 
@@ -345,8 +411,9 @@ def syslog_setup_failure_is_fatal(stage, kind):
     log = SystemLog(stage)
     _, without_daemon = private_devices(stage, "empty")
     for name, prefix, config, message in (
-            ("facility", log.prefix, {"syslog_facility": "LOCAL8"}, "Syslog setup failed: invalid syslog facility: LOCAL8"),
-            ("daemon", without_daemon, {}, "Syslog setup failed: Unix syslog delivery error")):
+        ("facility", log.prefix, {"syslog_facility": "LOCAL8"}, "Syslog setup failed: invalid syslog facility: LOCAL8"),
+        ("daemon", without_daemon, {}, "Syslog setup failed: Unix syslog delivery error"),
+    ):
         agent = stage.agent(kind, name, prefix=prefix, args=["-syslog"], config=config)
         agent.start(wait=False)
         agent.expect_exit(1, 15)

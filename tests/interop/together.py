@@ -44,9 +44,11 @@ for wave in range(400):
 @contextlib.contextmanager
 def flooded(stage, agent):
     """Floods the agent while the context is open. The UDP drop counters of its network namespace confirm the overload."""
+
     def lost():
         rows = pathlib.Path(f"/proc/{agent.process.pid}/net/udp").read_text().splitlines()[1:]
         return sum(int(row.split()[-1]) for row in rows)
+
     before = lost()
     flood = stage.spawn([*agent.prefix, sys.executable, "-c", FLOOD, agent.address], "flood.log")
     try:
@@ -81,11 +83,17 @@ def together_order_survives_split_and_flood(stage):
 
     def change_on_both_sides(step, key, expected):
         """The other side's responses are lost, so the keyring files show which agents have applied the change."""
+
         def applied():
             for agent in near, serfs[0]:
                 agent.cli("keys", step, key)
-            behind = [agent.name for agent in starlings + serfs if re.findall(r'"(.+?)"', (agent.directory / "keys").read_text()) != expected]
+            behind = [
+                agent.name
+                for agent in starlings + serfs
+                if re.findall(r'"(.+?)"', (agent.directory / "keys").read_text()) != expected
+            ]
             return not behind, behind
+
         stage.wait(f"all agents apply keys {step}", applied, 20)
         record.expect_progress(f"events are ordered after keys {step}")
 
@@ -116,8 +124,12 @@ def together_haproxy_drops_failed_zone(stage):
     options = {"profile": "wan", "handle": None}  # see detecting.py
     address = stage.addresses.take()
     beside = stage.agent("starling", "balancer", address=address, args=[f"-dns-addr={address}:8600"], **options)
-    webs = [stage.agent(kind, f"web-{number}", tags=DETECT | {"svc.web": str(8080 + number), "zone": f"z{number % 3}"}, **options)
-            for number, kind in enumerate(["starling", "serf"] * 6)]
+    webs = [
+        stage.agent(
+            kind, f"web-{number}", tags=DETECT | {"svc.web": str(8080 + number), "zone": f"z{number % 3}"}, **options
+        )
+        for number, kind in enumerate(["starling", "serf"] * 6)
+    ]
     servers = {agent: WebServer(stage, agent.name, agent.address, 8080 + number) for number, agent in enumerate(webs)}
     agents, zone = [beside, *webs], webs[::3]
     start_all(agents)
@@ -128,14 +140,22 @@ def together_haproxy_drops_failed_zone(stage):
 
     def expect_serving(expected):
         since = time.monotonic()
-        stage.wait(f"{len(expected)} servers get requests", lambda: ((seen := load.since(since)) >= set(names_of(expected)), seen), 20)
+        stage.wait(
+            f"{len(expected)} servers get requests",
+            lambda: ((seen := load.since(since)) >= set(names_of(expected)), seen),
+            20,
+        )
+
     expect_serving(webs)
     died = time.monotonic()
     known = time_to_fail(agents, zone, lambda: [agent.pause() for agent in zone], 2.2 * WITHIN + SLOW_SECONDS)
     time.sleep(LAST_REQUEST_SECONDS + 1)
     expect_serving(others(webs, *zone))
     last = max(servers[agent].times[-1] for agent in zone) - died
-    expect(last <= known + LAST_REQUEST_SECONDS, f"the zone's failure was detected after {known:.1f} s, but it received a request after {last:.1f} s")
+    expect(
+        last <= known + LAST_REQUEST_SECONDS,
+        f"the zone's failure was detected after {known:.1f} s, but it received a request after {last:.1f} s",
+    )
     for agent in zone:
         agent.kill()
         agent.start(join=[beside], wait=False)
@@ -165,21 +185,39 @@ def together_new_gateway_restores_devices(stage, same_address):
 
     def expect_in_dns(expected):
         def answered():
-            done = stage.run([dig.path, f"@{office.address}", "-p", "8600", "+short", "_meter._tcp.service.starling", "SRV",
-                              "meter-00.node.starling", "A"], env=dig.environment)
-            seen = sorted(words[2 if len(words) == 4 else 0] for words in map(str.split, done.stdout.splitlines()) if words)
+            done = stage.run(
+                [
+                    dig.path,
+                    f"@{office.address}",
+                    "-p",
+                    "8600",
+                    "+short",
+                    "_meter._tcp.service.starling",
+                    "SRV",
+                    "meter-00.node.starling",
+                    "A",
+                ],
+                env=dig.environment,
+            )
+            seen = sorted(
+                words[2 if len(words) == 4 else 0] for words in map(str.split, done.stdout.splitlines()) if words
+            )
             return done.returncode == 0 and seen == sorted(expected), seen
+
         stage.wait(f"DNS has {len(expected)} records", answered, 5)
 
     def expect_behind(gateway):
         for viewer in viewers:
+
             def there():
                 seen = viewer.members("-status=alive")
                 missing = [name for name in ports if seen.get(name, {}).get("addr") != f"{gateway.address}:7946"]
                 return not missing, f"missing {missing}"
+
             stage.wait(f"{viewer.name} sees the devices behind {gateway.name}", there, 120)
         expect_in_dns([gateway.address, *ports.values()])
         expect_equal(hosted_names(gateway), sorted(ports), f"members hosted by {gateway.name}")
+
     expect_behind(first)
     await_heartbeats(stage, viewers)
     logs = Logs(viewers)
@@ -188,7 +226,9 @@ def together_new_gateway_restores_devices(stage, same_address):
     expect_in_dns([])
     first.kill()
     start = time.monotonic()
-    second = stage.started("starling", "gateway-2", join=[viewers[1]], address=first.address if same_address else None, **options)
+    second = stage.started(
+        "starling", "gateway-2", join=[viewers[1]], address=first.address if same_address else None, **options
+    )
     expect_behind(second)
     back = time.monotonic() - start
     stage.expect_status(viewers, first.name, "failed", 5)
@@ -204,8 +244,15 @@ def together_among_gateways(stage):
     members = Members(stage)
     flags = [f"-members-max={GATEWAY_MEMBERS + 64}", "-log-level=warn"]
     # With the wan profile, each hosted member probes only every 5 s.
-    gateways = [members.agent(f"gateway-{number}", prefix=space.prefix, profile="wan",
-                              args=[*flags, f"-host-members=device-{number}:{(GATEWAY_MEMBERS + number) // 2 - 1}"]) for number in range(2)]
+    gateways = [
+        members.agent(
+            f"gateway-{number}",
+            prefix=space.prefix,
+            profile="wan",
+            args=[*flags, f"-host-members=device-{number}:{(GATEWAY_MEMBERS + number) // 2 - 1}"],
+        )
+        for number in range(2)
+    ]
     join = [f"-retry-join={gateways[0].address}", "-retry-interval=1s"]
     gateways[1].command += join
     options = {"prefix": space.prefix, "args": flags + join}
@@ -226,7 +273,9 @@ def together_among_gateways(stage):
                 seen = int(call(agent, "stats")[1]["serf"]["members"])
                 return seen >= minimum, seen
             return False, agent.log_tail()
+
         stage.wait(f"{agent.name} knows {minimum} members", knows, TABLE_SECONDS)
+
     for gateway in gateways:
         gateway.start(wait=False)
     for gateway in gateways:
@@ -240,8 +289,11 @@ def together_among_gateways(stage):
     # anti-entropy.
     members.wait_serving([sequencer])
     for agent, peer in (sender, sequencer), (viewer, sender), (viewer, sequencer):
-        stage.wait(f"{agent.name} joins {peer.name}",
-                   lambda: ((done := agent.cli("join", peer.address, seconds=TABLE_SECONDS)).returncode == 0, done.stdout), TABLE_SECONDS)
+        stage.wait(
+            f"{agent.name} joins {peer.name}",
+            lambda: ((done := agent.cli("join", peer.address, seconds=TABLE_SECONDS)).returncode == 0, done.stdout),
+            TABLE_SECONDS,
+        )
     for agent in agents:
         expect_members(agent, GATEWAY_MEMBERS + len(agents))
     record_time("agents synchronized in")
@@ -252,12 +304,18 @@ def together_among_gateways(stage):
     record_time("page rendered in")
 
     sender.do("event", "-coalesce=false", "deploy", "v42")
-    stage.wait("the page shows the event", lambda: ("v42" in (seen := page.run("document.getElementById('feed').textContent")), seen), 10)
+    stage.wait(
+        "the page shows the event",
+        lambda: ("v42" in (seen := page.run("document.getElementById('feed').textContent")), seen),
+        10,
+    )
     record_time("an event shown in")
     record = Record(stage)
     record.follow(agents)
     with record.publishing([viewer, sender]):
-        stage.wait("a hundred events are ordered", lambda: (len(record.acknowledged()) >= 100, record.published[-1:]), 30)
+        stage.wait(
+            "a hundred events are ordered", lambda: (len(record.acknowledged()) >= 100, record.published[-1:]), 30
+        )
     record.verify()
     record_time(f"{len(record.acknowledged())} ordered events everywhere in")
 

@@ -21,8 +21,21 @@ class HttpClient:
 
     def request(self, path, *arguments, seconds=15):
         """Returns (status, body)."""
-        done = self.stage.run([self.curl.path, "--silent", "--show-error", "--write-out", "\n%{http_code}", "--max-time", "60", *arguments,
-                               f"http://{self.address}{path}"], seconds, env=self.curl.environment)
+        done = self.stage.run(
+            [
+                self.curl.path,
+                "--silent",
+                "--show-error",
+                "--write-out",
+                "\n%{http_code}",
+                "--max-time",
+                "60",
+                *arguments,
+                f"http://{self.address}{path}",
+            ],
+            seconds,
+            env=self.curl.environment,
+        )
         text, _, status = done.stdout.rpartition("\n")
         if done.returncode != 0:
             raise Failure(f"curl {path} exited with {done.returncode}: {done.stderr.strip()[:200]}")
@@ -71,14 +84,24 @@ def http_reports_cluster_state(stage):
     lines = client.get("/v1/members?status=alive&tag=role=web", "--header", "Accept: application/x-ndjson").splitlines()
     expect_equal([json.loads(line)["name"] for line in lines], [first.name], "members with role=web")
     expect_equal(client.json("/v1/summary?by=role")["all"]["alive"], 3, "alive members")
-    expect_equal(client.json(f"/v1/members/{serf.name}")["explain"]["member"]["status"], "alive", "the Serf member's status in explain")
+    expect_equal(
+        client.json(f"/v1/members/{serf.name}")["explain"]["member"]["status"],
+        "alive",
+        "the Serf member's status in explain",
+    )
     client.get("/v1/members/unknown", status=404)
     expect_equal(client.json("/v1/agent")["name"], first.name, "the agent's name")
     for path in ("/v1/stats", "/v1/history", "/v1/suspicions", "/v1/coordinates?sample=9", "/v1/"):
         client.json(path)
     second.kill()
-    stage.wait("the killed member is marked failed",
-               lambda: ((seen := client.json("/v1/summary")["all"]) == {"alive": 2, "leaving": 0, "left": 0, "failed": 1}, seen), 40)
+    stage.wait(
+        "the killed member is marked failed",
+        lambda: (
+            (seen := client.json("/v1/summary")["all"]) == {"alive": 2, "leaving": 0, "left": 0, "failed": 1},
+            seen,
+        ),
+        40,
+    )
 
 
 @check(40)
@@ -86,11 +109,24 @@ def http_streams_and_authenticates_writes(stage):
     """A stream reports members, an event, a tag change and a leave. Write requests require the token."""
     (first, serf, second), (client, other) = cluster(stage)
     log = "stream.log"
-    stage.spawn([client.curl.path, "--silent", "--no-buffer", f"http://{client.address}/v1/stream?topics=members,events,counts&list=true"],
-                log, env=client.curl.environment)
+    stage.spawn(
+        [
+            client.curl.path,
+            "--silent",
+            "--no-buffer",
+            f"http://{client.address}/v1/stream?topics=members,events,counts&list=true",
+        ],
+        log,
+        env=client.curl.environment,
+    )
 
     def expect_streamed(text, seconds=15):
-        stage.wait(f"the stream contains {text!r}", lambda: (text in (seen := (stage.directory / log).read_text()), seen[-200:]), seconds)
+        stage.wait(
+            f"the stream contains {text!r}",
+            lambda: (text in (seen := (stage.directory / log).read_text()), seen[-200:]),
+            seconds,
+        )
+
     expect_streamed("event: listed")
     expect_equal((stage.directory / log).read_text().count("event: member\n"), 3, "members in the list")
     event = {"name": "deploy", "payload": "v42"}
@@ -103,9 +139,12 @@ def http_streams_and_authenticates_writes(stage):
 
     def answered():
         """On a busy machine, the handler may take longer than the query's timeout."""
-        answers = [json.loads(line) for line in other.post("/v1/query", {"name": "whoami", "timeout": "3s"}).splitlines()]
+        answers = [
+            json.loads(line) for line in other.post("/v1/query", {"name": "whoami", "timeout": "3s"}).splitlines()
+        ]
         expect_equal(answers[-1:], [{"done": True}], "the last line of the response")
         return {"response": serf.name, "payload": f"i am {serf.name}\n"} in answers, answers
+
     stage.wait(f"{serf.name} answers a query", answered, 15)
     other.post("/v1/tags", {"set": {"zone": "<script>"}})
     expect_streamed("\\u003cscript\\u003e")
@@ -121,8 +160,11 @@ def http_rejects_foreign_host_header(stage):
     agent.start()
     client.get("/v1/members", "--header", "Host: evil.example.com", status=403)
     client.get("/v1/members", "--header", "Host: localhost:7380")
-    expect("Access-Control" not in client.get("/healthz", "--include", "--header", "Origin: http://evil.example.com", status=403),
-           "the response has a CORS header")
+    expect(
+        "Access-Control"
+        not in client.get("/healthz", "--include", "--header", "Origin: http://evil.example.com", status=403),
+        "the response has a CORS header",
+    )
 
 
 def queries_of(dashboard):
@@ -140,7 +182,10 @@ def prometheus_example_monitors_cluster(stage):
 
     def tool(*arguments, **options):
         done = stage.run([promtool.path, *arguments], 60, env=promtool.environment, **options)
-        expect(done.returncode == 0, f"promtool {arguments[0]} {arguments[1]}: {(done.stdout + done.stderr).strip()[:500]}")
+        expect(
+            done.returncode == 0, f"promtool {arguments[0]} {arguments[1]}: {(done.stdout + done.stderr).strip()[:500]}"
+        )
+
     tool("test", "rules", str(EXAMPLES / "alerts_test.yml"))
 
     agents, clients = [], []
@@ -155,8 +200,15 @@ def prometheus_example_monitors_cluster(stage):
     stage.wait("the first metrics are available", lambda: (clients[0].request("/metrics")[0] == 200, "none"), 5)
     page.write_text(clients[0].get("/metrics"))
     with open(page, "rb") as text:
-        done = subprocess.run([promtool.path, "check", "metrics"], stdin=text, capture_output=True, text=True, timeout=60,
-                              env=promtool.environment, check=False)
+        done = subprocess.run(
+            [promtool.path, "check", "metrics"],
+            stdin=text,
+            capture_output=True,
+            text=True,
+            timeout=60,
+            env=promtool.environment,
+            check=False,
+        )
     expect_equal((done.returncode, done.stdout + done.stderr), (0, ""), "the result of promtool check metrics")
     expect("serf_agent_" in clients[0].get("/metrics?names=serf"), "Serf's metric names are missing")
 
@@ -164,7 +216,9 @@ def prometheus_example_monitors_cluster(stage):
     directory.mkdir()
     (directory / "alerts.yml").write_text((EXAMPLES / "alerts.yml").read_text())
     example = (EXAMPLES / "prometheus.yml").read_text()
-    config = example.replace('"127.0.0.1:7380"', ", ".join(f'"{client.address}"' for client in clients)).replace("15s", "1s")
+    config = example.replace('"127.0.0.1:7380"', ", ".join(f'"{client.address}"' for client in clients)).replace(
+        "15s", "1s"
+    )
     expect(config != example, "the example lacks the default address or interval")
     # The monitoring guide's service discovery job. The agents stand in for node exporters.
     job = re.search(r"scrape_configs:\n(.*?)```", (ROOT / "docs/guides/monitoring.md").read_text(), re.DOTALL)[1]
@@ -173,17 +227,38 @@ def prometheus_example_monitors_cluster(stage):
     (directory / "prometheus.yml").write_text(config)
     tool("check", "config", str(directory / "prometheus.yml"))
     listen = f"{stage.addresses.take()}:9090"
-    stage.spawn([prometheus.path, f"--config.file={directory / 'prometheus.yml'}", f"--storage.tsdb.path={directory / 'data'}",
-                 f"--web.listen-address={listen}"], "prometheus.log", env=prometheus.environment)
+    stage.spawn(
+        [
+            prometheus.path,
+            f"--config.file={directory / 'prometheus.yml'}",
+            f"--storage.tsdb.path={directory / 'data'}",
+            f"--web.listen-address={listen}",
+        ],
+        "prometheus.log",
+        env=prometheus.environment,
+    )
 
     def query(expression):
-        done = stage.run([clients[0].curl.path, "--silent", "--max-time", "10",
-                          f"http://{listen}/api/v1/query?query={urllib.parse.quote(expression)}"], env=clients[0].curl.environment)
+        done = stage.run(
+            [
+                clients[0].curl.path,
+                "--silent",
+                "--max-time",
+                "10",
+                f"http://{listen}/api/v1/query?query={urllib.parse.quote(expression)}",
+            ],
+            env=clients[0].curl.environment,
+        )
         try:
             return json.loads(done.stdout)["data"]["result"]
         except (ValueError, KeyError):
             return []
-    stage.wait("Prometheus scrapes all three agents, as static and as discovered targets", lambda: (len(seen := query("up == 1")) == 6, seen), 40)
+
+    stage.wait(
+        "Prometheus scrapes all three agents, as static and as discovered targets",
+        lambda: (len(seen := query("up == 1")) == 6, seen),
+        40,
+    )
     dashboard = json.loads((EXAMPLES / "dashboard.json").read_text())
     expect(re.fullmatch(r"\d+", str(dashboard["schemaVersion"])), "the dashboard has no schema version")
     missing = dict.fromkeys(queries_of(dashboard))
@@ -193,8 +268,12 @@ def prometheus_example_monitors_cluster(stage):
             if query(one[1]):
                 del missing[one]
         return not missing, list(missing)
+
     stage.wait("each panel has data", all_have_data, 30)
     agents[2].kill()
     stage.wait("Prometheus marks the killed agent as down", lambda: (len(seen := query("up == 0")) == 2, seen), 15)
-    stage.wait("the other agents report the killed agent as failed",
-               lambda: (len(seen := query('starling_members{status="failed"} == 1')) >= 2, seen), 40)
+    stage.wait(
+        "the other agents report the killed agent as failed",
+        lambda: (len(seen := query('starling_members{status="failed"} == 1')) >= 2, seen),
+        40,
+    )

@@ -99,6 +99,7 @@ class Compatibility(unittest.TestCase):
             def unknown(keys):
                 file.write_text(json.dumps(dict.fromkeys(keys)))
                 return set(re.findall(r': "(\w+)" is not a key', text_of(STARLING, "config", "check", str(file))))
+
             self.assertEqual(unknown(rows), set(), "in the table, not in the program")
             self.assertEqual(unknown(["no_such_key"]), {"no_such_key"})
         page = text_of(STARLING, "man", "agent").partition("SH CONFIGURATION FILES")[2]

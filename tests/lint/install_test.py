@@ -40,6 +40,7 @@ def typed(shell, setup, keys, expected, seconds=120):
                     shown += os.read(terminal, 4096)
                 except OSError:  # the shell has exited
                     break
+
     try:
         os.write(terminal, f"{setup}; echo re''ady\r".encode())
         read_until(b"ready")
@@ -58,8 +59,12 @@ class Installed(unittest.TestCase):
     def setUpClass(cls):
         cls.directory = tempfile.TemporaryDirectory()
         cls.root = pathlib.Path(cls.directory.name)
-        done = subprocess.run(["meson", "install", "-C", BUILD, "--no-rebuild", "--quiet", "--destdir", cls.root],
-                              capture_output=True, text=True, timeout=300)
+        done = subprocess.run(
+            ["meson", "install", "-C", BUILD, "--no-rebuild", "--quiet", "--destdir", cls.root],
+            capture_output=True,
+            text=True,
+            timeout=300,
+        )
         assert done.returncode == 0, done.stdout + done.stderr
         cls.files = {path.relative_to(cls.root).as_posix(): path for path in cls.root.rglob("*") if path.is_file()}
 
@@ -94,14 +99,22 @@ class Installed(unittest.TestCase):
         for name, path in self.files.items():
             if "/man/man1/" not in name:
                 continue
-            done = subprocess.run(["man", "--warnings", "-l", path], capture_output=True, text=True, timeout=60,
-                                  env={"MANWIDTH": "80", "LC_ALL": "C.UTF-8", "PATH": "/usr/bin:/bin", "MANPAGER": "cat"})
+            done = subprocess.run(
+                ["man", "--warnings", "-l", path],
+                capture_output=True,
+                text=True,
+                timeout=60,
+                env={"MANWIDTH": "80", "LC_ALL": "C.UTF-8", "PATH": "/usr/bin:/bin", "MANPAGER": "cat"},
+            )
             self.assertEqual((done.returncode, done.stderr), (0, ""), name)
             self.assertIn("starling", done.stdout)
 
     def test_completion_scripts_are_in_standard_paths_and_parse(self):
-        for shell, ending in (("bash", "bash-completion/completions/starling"), ("zsh", "zsh/site-functions/_starling"),
-                              ("fish", "fish/vendor_completions.d/starling.fish")):
+        for shell, ending in (
+            ("bash", "bash-completion/completions/starling"),
+            ("zsh", "zsh/site-functions/_starling"),
+            ("fish", "fish/vendor_completions.d/starling.fish"),
+        ):
             path = self.one(ending)
             if shutil.which(shell):
                 done = subprocess.run([shell, "-n", path], capture_output=True, text=True, timeout=60)
@@ -112,22 +125,37 @@ class Installed(unittest.TestCase):
             self.skipTest("zsh is not installed")
         directory = self.one("zsh/site-functions/_starling").parent
         setup = f"fpath=({directory} $fpath); autoload -U compinit; compinit -D -u"
-        for keys, expected in (("starling memb\t", "members"), ("starling members -wat\t", "-watch"),
-                             ("starling members -format=j\t", "json")):
+        for keys, expected in (
+            ("starling memb\t", "members"),
+            ("starling members -wat\t", "-watch"),
+            ("starling members -format=j\t", "json"),
+        ):
             self.assertIn(expected, typed(["zsh", "-f", "-i"], setup, keys, expected))
 
     def test_fish_completes(self):
         if not shutil.which("fish"):
             self.skipTest("fish is not installed")
         for words, expected in (("starling memb", ["members"]), ("starling members -wat", ["-watch"])):
-            done = subprocess.run(["fish", "--no-config", "-c",
-                                   f"source {self.one('starling.fish')}; complete -C '{words}'"], capture_output=True,
-                                  text=True, timeout=60, env=os.environ | {"HOME": self.directory.name})
+            done = subprocess.run(
+                ["fish", "--no-config", "-c", f"source {self.one('starling.fish')}; complete -C '{words}'"],
+                capture_output=True,
+                text=True,
+                timeout=60,
+                env=os.environ | {"HOME": self.directory.name},
+            )
             self.assertEqual(([line.split("\t")[0] for line in done.stdout.splitlines()], done.stderr), (expected, ""))
 
     def test_nothing_else_is_installed(self):
-        locations = ("/bin/", "/man/man1/", "/completions/", "/site-functions/", "/vendor_completions.d/", "/starling/",
-                  "/libstarling.", "/pkgconfig/starling")
+        locations = (
+            "/bin/",
+            "/man/man1/",
+            "/completions/",
+            "/site-functions/",
+            "/vendor_completions.d/",
+            "/starling/",
+            "/libstarling.",
+            "/pkgconfig/starling",
+        )
         self.assertEqual([name for name in self.files if not any(location in f"/{name}" for location in locations)], [])
 
 

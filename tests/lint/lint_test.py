@@ -12,7 +12,7 @@ CLEAN = {
     "wire/meson.build": "files('word.cc')\n",
     "wire/word.h": "#pragma once\n#include <cstddef>\nstd::size_t words();\n",
     "wire/word.cc": '#include "wire/word.h"\nstd::size_t words() { return 1\'000; }  // a new throw in a comment\n'
-                    'const char* text = "throw new std::thread";\n',
+    'const char* text = "throw new std::thread";\n',
     "core/swim/rules.h": '#pragma once\n#include "wire/word.h"\n',
     "core/serf/tags.h": '#pragma once\n#include "core/swim/rules.h"\n',
     "tests/meson.build": "files('wire/word_test.cc')\n",
@@ -60,11 +60,17 @@ class Layers(unittest.TestCase):
         self.check_include("sim/lab/cli/a.h", "io/b.h", "")
 
     def test_other_directories_may_have_any_order_without_a_cycle(self):
-        chain = {"agent/a/x.h": '#include "agent/b/c/x.h"\n', "agent/b/c/x.h": '#include "agent/top.h"\n', "agent/top.h": ""}
+        chain = {
+            "agent/a/x.h": '#include "agent/b/c/x.h"\n',
+            "agent/b/c/x.h": '#include "agent/top.h"\n',
+            "agent/top.h": "",
+        }
         self.check(chain, "")
         self.check(chain | {"agent/b/y.h": '#include "agent/a/x.h"\n'}, "include cycle")
         self.check(chain | {"agent/top.cc": '#include "agent/a/x.h"\n'}, "agent/top.cc:1")
-        self.check(chain | {"agent/top.cc": '#include "agent/z.h"\n', "agent/z.h": '#include "agent/a/x.h"\n'}, "include cycle")
+        self.check(
+            chain | {"agent/top.cc": '#include "agent/z.h"\n', "agent/z.h": '#include "agent/a/x.h"\n'}, "include cycle"
+        )
 
     def test_private_detector_header_is_reported_outside_the_detector_and_tests(self):
         for source in ("core/shard/a.h", "bench/a.cc"):
@@ -100,7 +106,7 @@ class Tidy(unittest.TestCase):
             ("core/swim", "auto now = std::chrono::steady_clock::now();", "a clock"),
             ("sim", "std::thread thread;", "a thread"),
             ("core/shard", "std::mutex mutex;", "a lock"),
-            ("io", 'void f() { throw 1; }', "an exception"),
+            ("io", "void f() { throw 1; }", "an exception"),
             ("core/base", "int x = rand();", "randomness"),
             ("wire", 'int f() { return printf("x"); }', "console output"),
             ("wire", "int* p = new int;", "an allocation"),
@@ -112,9 +118,15 @@ class Tidy(unittest.TestCase):
                 self.check({f"{directory}/bad.h": f"// one\n{line}\n"}, expected)
 
     def test_banned_constructs_are_accepted_where_allowed(self):
-        self.check({"io/dpdk/eal.h": "rte_mbuf* packet;\n", "io/thread/pin.h": "std::thread thread;\n",
-                    "agent/agent.h": "void f() { throw 1; }\n",
-                    "core/base/arena.h": "void f(void* p) { ::new (p) int; }\nvoid* operator new(unsigned long);\n"}, "")
+        self.check(
+            {
+                "io/dpdk/eal.h": "rte_mbuf* packet;\n",
+                "io/thread/pin.h": "std::thread thread;\n",
+                "agent/agent.h": "void f() { throw 1; }\n",
+                "core/base/arena.h": "void f(void* p) { ::new (p) int; }\nvoid* operator new(unsigned long);\n",
+            },
+            "",
+        )
 
     def test_a_source_needs_a_build_file(self):
         self.check({"wire/meson.build": "files('sword.cc')\n"}, "wire/word.cc: no meson.build names it")
@@ -133,7 +145,9 @@ class Headers(unittest.TestCase):
         for name in ("wire/word.h", "core/swim/rules.h", "core/serf/tags.h"):
             self.assertIn(f"{name} does not compile alone", output)
         # An earlier include can hide a missing one, so such a source does not verify the header.
-        broken |= dict.fromkeys(["wire/word.cc", "tests/wire/word_test.cc"], '#include <cstddef>\n#include "wire/word.h"\n')
+        broken |= dict.fromkeys(
+            ["wire/word.cc", "tests/wire/word_test.cc"], '#include <cstddef>\n#include "wire/word.h"\n'
+        )
         self.assertIn("wire/word.h does not compile alone", self.check(broken)[1])
 
     def test_header_without_include_guard_is_reported(self):
@@ -177,8 +191,11 @@ class CountTests(unittest.TestCase):
             return done.stderr
 
     def test_prints_failure_followed_by_many_passing_tests(self):
-        output = ("[ RUN      ] A.b\na_test.cc:7: Failure\n[  FAILED  ] A.b (1 ms)\n" + "[ RUN      ] A.c\n[       OK ] A.c (1 ms)\n" * 50 +
-                  "[  PASSED  ] 50 tests.\n[  FAILED  ] 1 test, listed below:\n")
+        output = (
+            "[ RUN      ] A.b\na_test.cc:7: Failure\n[  FAILED  ] A.b (1 ms)\n"
+            + "[ RUN      ] A.c\n[       OK ] A.c (1 ms)\n" * 50
+            + "[  PASSED  ] 50 tests.\n[  FAILED  ] 1 test, listed below:\n"
+        )
         printed = self.check([{"result": "FAIL", "stdout": output}], "50 1 0")
         self.assertIn("a_test.cc:7", printed)
         self.assertNotIn("A.c", printed)
@@ -193,7 +210,9 @@ class CountTests(unittest.TestCase):
         self.check([], "0 1 0")
         self.check([{"result": "OK", "stdout": "fine"}], "1 0 0")
         self.check([{"result": "OK", "stdout": googletest}], "12 0 2")
-        self.check([{"result": "FAIL", "stdout": "[  PASSED  ] 3 tests.\n[  FAILED  ] 2 tests, listed below:\n"}], "3 2 0")
+        self.check(
+            [{"result": "FAIL", "stdout": "[  PASSED  ] 3 tests.\n[  FAILED  ] 2 tests, listed below:\n"}], "3 2 0"
+        )
         self.check([{"result": "FAIL", "stdout": googletest}], "12 1 2")
         self.check([{"result": "TIMEOUT"}, {"result": "SKIP"}], "0 1 1")
         self.check([{"result": "OK", "stdout": "", "stderr": "Ran 16 tests in 2s\n\nOK\n"}], "16 0 0")
@@ -203,17 +222,27 @@ class Progress(unittest.TestCase):
     def check(self, printed, steps, expected):
         with tempfile.TemporaryDirectory() as directory:
             log, output = pathlib.Path(directory) / "log", pathlib.Path(directory) / "output"
-            output.write_text(printed)  # a file, because the script prints extra progress if a pipe is idle for a second
+            output.write_text(
+                printed
+            )  # a file, because the script prints extra progress if a pipe is idle for a second
             with output.open() as source:
-                done = subprocess.run([SCRIPTS / "checks/progress", "building", log, steps], stdin=source, capture_output=True, text=True)
+                done = subprocess.run(
+                    [SCRIPTS / "checks/progress", "building", log, steps], stdin=source, capture_output=True, text=True
+                )
             self.assertEqual([line.rsplit("  ", 1)[0].strip() for line in done.stdout.splitlines()], expected)
             self.assertEqual(log.read_text(), printed)
 
     def test_counts_ninja_and_apt_steps(self):
-        self.check("[1/8] one\n[2/8] two\nwarning: odd\n[8/8] last\n", "0",
-                   ["building  1 of 8", "building  2 of 8", "building  8 of 8"])
-        self.check("Reading lists\nGet:1 x\nUnpacking x\nSetting up x\n", "3",
-                   ["building  1 of 3", "building  2 of 3", "building  3 of 3"])
+        self.check(
+            "[1/8] one\n[2/8] two\nwarning: odd\n[8/8] last\n",
+            "0",
+            ["building  1 of 8", "building  2 of 8", "building  8 of 8"],
+        )
+        self.check(
+            "Reading lists\nGet:1 x\nUnpacking x\nSetting up x\n",
+            "3",
+            ["building  1 of 3", "building  2 of 3", "building  3 of 3"],
+        )
         self.check("nothing counted\n", "0", [])
 
 
@@ -221,7 +250,9 @@ class Setup(unittest.TestCase):
     def test_unknown_purpose_is_rejected(self):
         done = subprocess.run([SCRIPTS / "setup", "--check", "dinner"], capture_output=True, text=True)
         self.assertEqual((done.returncode, done.stdout), (2, ""))
-        self.assertIn("unknown argument 'dinner': expected an option, library, demo, build, package, test or all", done.stderr)
+        self.assertIn(
+            "unknown argument 'dinner': expected an option, library, demo, build, package, test or all", done.stderr
+        )
 
 
 if __name__ == "__main__":

@@ -24,7 +24,9 @@ FAKE_PROGRAMS = {
                   [[ -e $HOME/lists && " $* " != *" $UNAVAILABLE "* ]] || exit 100
                   [[ $4 != -y ]] || echo "${*:5}" >"$HOME/installed" """,
     "meson": ': >"$HOME/configured"; exit 1',
-    "c++": "", "ninja": "", "python3": "",
+    "c++": "",
+    "ninja": "",
+    "python3": "",
 }
 APT = ("dpkg-query", "apt-get", "apt-cache")
 
@@ -42,9 +44,19 @@ class MissingPackages(unittest.TestCase):
             (home / "installed").touch()
             if lists:
                 (home / "lists").touch()
-            done = subprocess.run([SCRIPTS / command[0], *command[1:]], capture_output=True, text=True, env={
-                "PATH": home, "HOME": home, "TMPDIR": home, "BUILD_DIR": home / "build",
-                "MISSING": missing, "UNAVAILABLE": unavailable})
+            done = subprocess.run(
+                [SCRIPTS / command[0], *command[1:]],
+                capture_output=True,
+                text=True,
+                env={
+                    "PATH": home,
+                    "HOME": home,
+                    "TMPDIR": home,
+                    "BUILD_DIR": home / "build",
+                    "MISSING": missing,
+                    "UNAVAILABLE": unavailable,
+                },
+            )
             self.output = done.stdout + done.stderr
             self.installed = (home / "installed").read_text().split()
             self.configured = (home / "configured").exists()
@@ -71,7 +83,9 @@ class MissingPackages(unittest.TestCase):
 
     def test_unavailable_optional_package_is_reported_and_left_out(self):
         for lists in (True, False):
-            status = self.run_script("setup", missing="libipsec-mb-dev serf", unavailable="libipsec-mb-dev", lists=lists)
+            status = self.run_script(
+                "setup", missing="libipsec-mb-dev serf", unavailable="libipsec-mb-dev", lists=lists
+            )
             self.assertEqual((status, self.installed), (0, ["serf"]), self.output)
             self.assertIn("not available on this system, and optional: libipsec-mb-dev", self.output)
 

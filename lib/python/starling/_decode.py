@@ -6,9 +6,13 @@ from . import _native as native
 from . import events
 from ._native import Kind, text
 
-_MEMBER_EVENTS = {Kind.MEMBER_JOIN: events.MemberJoin, Kind.MEMBER_LEAVE: events.MemberLeave,
-                  Kind.MEMBER_FAILED: events.MemberFailed, Kind.MEMBER_UPDATE: events.MemberUpdate,
-                  Kind.MEMBER_REAP: events.MemberReap}
+_MEMBER_EVENTS = {
+    Kind.MEMBER_JOIN: events.MemberJoin,
+    Kind.MEMBER_LEAVE: events.MemberLeave,
+    Kind.MEMBER_FAILED: events.MemberFailed,
+    Kind.MEMBER_UPDATE: events.MemberUpdate,
+    Kind.MEMBER_REAP: events.MemberReap,
+}
 # An estimate of the memory of an event's objects, without its payload.
 _EVENT_BYTES = 1024
 
@@ -32,9 +36,14 @@ def payload(raw: native.Event) -> bytes:
 
 
 def completion(raw: native.Event) -> Completion:
-    return Completion(raw.result, text(raw.name), raw.count, payload(raw),
-                      native.texts(native.pairs(raw.pairs, raw.pair_count)),
-                      events.Publication(text(raw.id), events.Order(raw.order), events.Flags(raw.flags)))
+    return Completion(
+        raw.result,
+        text(raw.name),
+        raw.count,
+        payload(raw),
+        native.texts(native.pairs(raw.pairs, raw.pair_count)),
+        events.Publication(text(raw.id), events.Order(raw.order), events.Flags(raw.flags)),
+    )
 
 
 def member(raw: native.Event | native.Member, tags: dict[str, bytes], memberlist: bool) -> events.Member:
@@ -43,13 +52,26 @@ def member(raw: native.Event | native.Member, tags: dict[str, bytes], memberlist
 
 
 def user_event(raw: native.Event) -> events.UserEvent:
-    return events.UserEvent(text(raw.name), payload(raw), text(raw.sender), raw.lamport_time, events.Flags(raw.flags),
-                            events.Order(raw.order), text(raw.topic), text(raw.id), raw.timestamp_us, raw.tentative_id)
+    return events.UserEvent(
+        text(raw.name),
+        payload(raw),
+        text(raw.sender),
+        raw.lamport_time,
+        events.Flags(raw.flags),
+        events.Order(raw.order),
+        text(raw.topic),
+        text(raw.id),
+        raw.timestamp_us,
+        raw.tentative_id,
+    )
 
 
 def delivery(raw: native.Event) -> events.Delivery:
-    return events.Delivery(text(raw.cursor), user_event(raw) if raw.kind == Kind.ORDERED_EVENT else None,
-                           raw.count if raw.kind == Kind.ORDERED_GAP else None)
+    return events.Delivery(
+        text(raw.cursor),
+        user_event(raw) if raw.kind == Kind.ORDERED_EVENT else None,
+        raw.count if raw.kind == Kind.ORDERED_GAP else None,
+    )
 
 
 def event(raw: native.Event, memberlist: bool) -> events.Event | None:

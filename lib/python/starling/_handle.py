@@ -36,7 +36,9 @@ def _values(option: Option) -> list[str]:
     return list(option) if isinstance(option, Sequence) else [str(option).lower()]
 
 
-def _start(options: Mapping[str, Option], kv: bool, ordering: bool, state: bytes | None, meta: bytes | None) -> ctypes.c_void_p:
+def _start(
+    options: Mapping[str, Option], kv: bool, ordering: bool, state: bytes | None, meta: bytes | None
+) -> ctypes.c_void_p:
     node, config = ctypes.c_void_p(), native.library().starling_config_new()
     try:
         for key, option in options.items():
@@ -104,8 +106,16 @@ class _Owner:
 class Handle:
     """A running node. Access `backlog` and `receivers` only within use(), which locks the node or raises ClosedError."""
 
-    def __init__(self, options: Mapping[str, Option], *, kv: bool, ordering: bool, state: bytes | None,
-                 meta: bytes | None, backlog_bytes: int) -> None:
+    def __init__(
+        self,
+        options: Mapping[str, Option],
+        *,
+        kv: bool,
+        ordering: bool,
+        state: bytes | None,
+        meta: bytes | None,
+        backlog_bytes: int,
+    ) -> None:
         if backlog_bytes <= 0:
             raise InvalidError("backlog_bytes must be positive")
         self.memberlist = options.get("protocol") == "memberlist"

@@ -4,7 +4,19 @@ import enum
 import functools
 import os
 from collections.abc import Iterable
-from ctypes import POINTER, Structure, c_char_p, c_int, c_int64, c_size_t, c_uint8, c_uint16, c_uint32, c_uint64, c_void_p
+from ctypes import (
+    POINTER,
+    Structure,
+    c_char_p,
+    c_int,
+    c_int64,
+    c_size_t,
+    c_uint8,
+    c_uint16,
+    c_uint32,
+    c_uint64,
+    c_void_p,
+)
 from typing import Any
 
 from .errors import InvalidError, LibraryError, from_code
@@ -14,10 +26,13 @@ VERSION_MAJOR, VERSION_MINOR = 2, 0
 ADDRESS_TEXT_BYTES = 56
 KEYS_LIST, KEYS_INSTALL, KEYS_USE, KEYS_REMOVE, KEYS_LOCAL = 0, 1, 2, 3, 16
 
-Kind = enum.IntEnum("Kind", """
+Kind = enum.IntEnum(
+    "Kind",
+    """
     MEMBER_JOIN MEMBER_LEAVE MEMBER_FAILED MEMBER_UPDATE MEMBER_REAP MEMBER_SUSPECT MEMBER_REFUSED NAME_CONFLICT NAME_LOST
     COMPLETE USER_EVENT USER_EVENT_GAP MESSAGE QUERY QUERY_ACK QUERY_RESPONSE KEYS_CHANGED KV_SET KV_DELETED
-    ORDERED_EVENT ORDERED_GAP ORDERED_PROGRESS PEER_STATE LOG OVERFLOW""")
+    ORDERED_EVENT ORDERED_GAP ORDERED_PROGRESS PEER_STATE LOG OVERFLOW""",
+)
 
 
 class Address(Structure):
@@ -29,17 +44,42 @@ class Pair(Structure):
 
 
 class Member(Structure):
-    _fields_ = [("name", c_char_p), ("address", Address), ("state", c_int), ("member_index", c_uint32),
-                ("tags", POINTER(Pair)), ("tag_count", c_size_t)]
+    _fields_ = [
+        ("name", c_char_p),
+        ("address", Address),
+        ("state", c_int),
+        ("member_index", c_uint32),
+        ("tags", POINTER(Pair)),
+        ("tag_count", c_size_t),
+    ]
 
 
 class Event(Structure):
-    _fields_ = [("size", c_size_t), ("kind", c_int), ("result", c_int), ("request_id", c_int64), ("name", c_char_p),
-                ("sender", c_char_p), ("payload", c_void_p), ("payload_bytes", c_size_t), ("pairs", POINTER(Pair)),
-                ("pair_count", c_size_t), ("address", Address), ("member_index", c_uint32), ("state", c_int),
-                ("count", c_uint64), ("query_id", c_uint64), ("lamport_time", c_uint64), ("flags", c_uint32),
-                ("order", c_int), ("topic", c_char_p), ("id", c_char_p), ("cursor", c_char_p),
-                ("timestamp_us", c_uint64), ("tentative_id", c_uint64)]
+    _fields_ = [
+        ("size", c_size_t),
+        ("kind", c_int),
+        ("result", c_int),
+        ("request_id", c_int64),
+        ("name", c_char_p),
+        ("sender", c_char_p),
+        ("payload", c_void_p),
+        ("payload_bytes", c_size_t),
+        ("pairs", POINTER(Pair)),
+        ("pair_count", c_size_t),
+        ("address", Address),
+        ("member_index", c_uint32),
+        ("state", c_int),
+        ("count", c_uint64),
+        ("query_id", c_uint64),
+        ("lamport_time", c_uint64),
+        ("flags", c_uint32),
+        ("order", c_int),
+        ("topic", c_char_p),
+        ("id", c_char_p),
+        ("cursor", c_char_p),
+        ("timestamp_us", c_uint64),
+        ("tentative_id", c_uint64),
+    ]
 
 
 class BroadcastOptions(Structure):
@@ -47,20 +87,42 @@ class BroadcastOptions(Structure):
 
 
 class QueryOptions(Structure):
-    _fields_ = [("size", c_size_t), ("members", POINTER(c_char_p)), ("member_count", c_size_t),
-                ("tags", POINTER(c_char_p)), ("tag_count", c_size_t), ("timeout_ms", c_uint32),
-                ("relay_factor", c_uint32), ("want_acks", c_int), ("reserved", c_int)]
+    _fields_ = [
+        ("size", c_size_t),
+        ("members", POINTER(c_char_p)),
+        ("member_count", c_size_t),
+        ("tags", POINTER(c_char_p)),
+        ("tag_count", c_size_t),
+        ("timeout_ms", c_uint32),
+        ("relay_factor", c_uint32),
+        ("want_acks", c_int),
+        ("reserved", c_int),
+    ]
 
 
 class PublishOptions(Structure):
-    _fields_ = [("size", c_size_t), ("topic", c_char_p), ("client_id", c_char_p), ("order", c_int),
-                ("starling_only", c_int), ("timeout_ms", c_uint32), ("fallback", c_int), ("optimistic", c_int),
-                ("reserved", c_int)]
+    _fields_ = [
+        ("size", c_size_t),
+        ("topic", c_char_p),
+        ("client_id", c_char_p),
+        ("order", c_int),
+        ("starling_only", c_int),
+        ("timeout_ms", c_uint32),
+        ("fallback", c_int),
+        ("optimistic", c_int),
+        ("reserved", c_int),
+    ]
 
 
 class Subscription(Structure):
-    _fields_ = [("size", c_size_t), ("topic", c_char_p), ("after", c_char_p), ("consumer", c_char_p),
-                ("total_only", c_int), ("optimistic", c_int)]
+    _fields_ = [
+        ("size", c_size_t),
+        ("topic", c_char_p),
+        ("after", c_char_p),
+        ("consumer", c_char_p),
+        ("total_only", c_int),
+        ("optimistic", c_int),
+    ]
 
 
 # Each function, without its prefix: the result type, then the argument types.
@@ -120,8 +182,10 @@ def library() -> ctypes.CDLL:
             function = getattr(loaded, f"starling_{name}")
             function.restype, function.argtypes = result, arguments
     except (OSError, AttributeError) as error:
-        raise LibraryError(f"cannot load libstarling: {error}; install it and run ldconfig, "
-                           f"or set STARLING_LIB to the path of {SONAME}") from None
+        raise LibraryError(
+            f"cannot load libstarling: {error}; install it and run ldconfig, "
+            f"or set STARLING_LIB to the path of {SONAME}"
+        ) from None
     version, needed = text(loaded.starling_version()), f"{VERSION_MAJOR}.{VERSION_MINOR}"
     major, minor = map(int, version.split(".")[:2])
     if major != VERSION_MAJOR or minor < VERSION_MINOR:

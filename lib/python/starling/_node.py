@@ -29,9 +29,12 @@ def _run(coroutine: Coroutine[Any, Any, T]) -> T:
     raise AssertionError("a blocking call was suspended")
 
 
-def _blocking(method: Callable[Concatenate[Requests, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate["Node", P], T]:
+def _blocking(
+    method: Callable[Concatenate[Requests, P], Coroutine[Any, Any, T]]
+) -> Callable[Concatenate["Node", P], T]:
     def call(node: "Node", /, *arguments: P.args, **keywords: P.kwargs) -> T:
         return _run(method(node._requests, *arguments, **keywords))
+
     functools.update_wrapper(call, method)
     return call
 
@@ -65,8 +68,17 @@ class Subscription:
 class Node(Reads):
     """A cluster member with blocking methods, which any thread may call. As a context manager, it leaves on exit."""
 
-    def __init__(self, *, kv: bool = False, ordering: bool = False, state: bytes | None = None, meta: bytes | None = None,
-                 backlog_bytes: int = _BACKLOG_BYTES, busy_timeout: float | None = _BUSY_SECONDS, **options: Option) -> None:
+    def __init__(
+        self,
+        *,
+        kv: bool = False,
+        ordering: bool = False,
+        state: bytes | None = None,
+        meta: bytes | None = None,
+        backlog_bytes: int = _BACKLOG_BYTES,
+        busy_timeout: float | None = _BUSY_SECONDS,
+        **options: Option,
+    ) -> None:
         """Starts the node. With the option `start_join`, returns after the join or raises FailedError.
 
         options: the keys of starling_config_set(), such as node_name="a", start_join=["10.0.0.7"], tags={"role": "web"}
@@ -104,11 +116,21 @@ class Node(Reads):
     queue_broadcast = _blocking(Requests.queue_broadcast)
     set_local_state = _blocking(Requests.set_local_state)
 
-    def subscribe(self, topic: str | None = None, *, after: str | None = None, consumer: str | None = None,
-                  total_only: bool = False, optimistic: bool = False) -> Subscription:
+    def subscribe(
+        self,
+        topic: str | None = None,
+        *,
+        after: str | None = None,
+        consumer: str | None = None,
+        total_only: bool = False,
+        optimistic: bool = False,
+    ) -> Subscription:
         """Subscribes to ordered events, with the arguments of AsyncNode.subscribe(). Close the result after use."""
-        return Subscription(self._requests.subscribe(topic, after=after, consumer=consumer, total_only=total_only,
-                                                     optimistic=optimistic))
+        return Subscription(
+            self._requests.subscribe(
+                topic, after=after, consumer=consumer, total_only=total_only, optimistic=optimistic
+            )
+        )
 
     def events(self) -> Iterator[Event]:
         """Yields events until the node is closed."""
@@ -138,12 +160,21 @@ class AsyncNode(Requests):
     """
 
     @classmethod
-    async def start(cls, *, kv: bool = False, ordering: bool = False, state: bytes | None = None, meta: bytes | None = None,
-                    backlog_bytes: int = _BACKLOG_BYTES, busy_timeout: float | None = _BUSY_SECONDS,
-                    **options: Option) -> "AsyncNode":
+    async def start(
+        cls,
+        *,
+        kv: bool = False,
+        ordering: bool = False,
+        state: bytes | None = None,
+        meta: bytes | None = None,
+        backlog_bytes: int = _BACKLOG_BYTES,
+        busy_timeout: float | None = _BUSY_SECONDS,
+        **options: Option,
+    ) -> "AsyncNode":
         """Starts a node with the arguments of Node. As an asynchronous context manager, the result leaves on exit."""
-        handle = await asyncio.to_thread(Handle, options, kv=kv, ordering=ordering, state=state, meta=meta,
-                                         backlog_bytes=backlog_bytes)
+        handle = await asyncio.to_thread(
+            Handle, options, kv=kv, ordering=ordering, state=state, meta=meta, backlog_bytes=backlog_bytes
+        )
         return cls(LoopWaiter(handle, busy_timeout))
 
     async def events(self) -> AsyncIterator[Event]:

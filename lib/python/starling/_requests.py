@@ -30,7 +30,10 @@ class Reads:
         array = POINTER(native.Member)()
         count = self._handle.call("members", ctypes.byref(array))
         try:
-            return [decode.member(each, native.pairs(each.tags, each.tag_count), self._handle.memberlist) for each in array[:count]]
+            return [
+                decode.member(each, native.pairs(each.tags, each.tag_count), self._handle.memberlist)
+                for each in array[:count]
+            ]
         finally:
             native.library().starling_free(array)
 
@@ -90,6 +93,7 @@ class Requests(Reads):
             self._handle.submit(outcome.receive, name, *arguments)
             await self._waiter.until(lambda: outcome.completion is not None)
             return outcome.result()
+
         return await self._waiter.retry(attempt)
 
     async def _request(self, name: str, *arguments: object) -> decode.Completion:
@@ -98,6 +102,7 @@ class Requests(Reads):
     async def _call(self, name: str, *arguments: object) -> None:
         async def attempt() -> None:
             self._handle.call(name, *arguments)
+
         await self._waiter.retry(attempt)
 
     async def next_event(self, timeout: float | None = None) -> Event | None:
@@ -125,8 +130,15 @@ class Requests(Reads):
         """Replaces the local member's tags. Raises TooLargeError above 512 encoded bytes."""
         await self._request("set_tags", strings(chain(*tags.items())), len(tags))
 
-    async def broadcast(self, name: str, payload: bytes | str = b"", *, coalesce: bool = False,
-                        starling_only: bool = False, stop_rule: str | None = None) -> int:
+    async def broadcast(
+        self,
+        name: str,
+        payload: bytes | str = b"",
+        *,
+        coalesce: bool = False,
+        starling_only: bool = False,
+        stop_rule: str | None = None,
+    ) -> int:
         """Sends a user event to all members. Returns the number of Serf members that will not receive it.
 
         `coalesce` lets receivers skip it for a later event of its name. `starling_only` accepts an event that is too
@@ -139,9 +151,17 @@ class Requests(Reads):
         """Sends a Message to the library member `to`: by TCP if `reliable`, otherwise in one datagram that may be lost."""
         await self._request("send", to, *sized(payload), reliable)
 
-    async def query(self, name: str, payload: bytes | str = b"", *, members: Sequence[str] = (),
-                    tags: Mapping[str, str] | None = None, timeout: float | None = None, acks: bool = False,
-                    relay_factor: int = 0) -> QueryResult:
+    async def query(
+        self,
+        name: str,
+        payload: bytes | str = b"",
+        *,
+        members: Sequence[str] = (),
+        tags: Mapping[str, str] | None = None,
+        timeout: float | None = None,
+        acks: bool = False,
+        relay_factor: int = 0,
+    ) -> QueryResult:
         """Sends a query, and returns at `timeout` or once all members have responded.
 
         `members` and `tags`, whose values are regular expressions, select the receivers. The default timeout grows with
@@ -150,8 +170,16 @@ class Requests(Reads):
         if not 0 <= relay_factor <= 255:
             raise InvalidError(f"relay factor out of range: relay_factor={relay_factor}")
         names, filters = [members] if isinstance(members, str) else members, tags or {}
-        options = native.QueryOptions(sizeof(native.QueryOptions), strings(names), len(names), strings(chain(*filters.items())),
-                                      len(filters), milliseconds(timeout), relay_factor, acks)
+        options = native.QueryOptions(
+            sizeof(native.QueryOptions),
+            strings(names),
+            len(names),
+            strings(chain(*filters.items())),
+            len(filters),
+            milliseconds(timeout),
+            relay_factor,
+            acks,
+        )
         outcome = _Outcome()
         completion = await self._complete(outcome, "query", name, *sized(payload), options)
         return QueryResult(outcome.acks, outcome.responses, completion.count - len(outcome.responses))
@@ -199,28 +227,57 @@ class Requests(Reads):
         """Deletes `key`. Raises NotReadyError."""
         await self._call("kv_delete", key)
 
-    async def publish(self, name: str, payload: bytes | str = b"", *, order: Order, topic: str | None = None,
-                      starling_only: bool = False, client_id: str | None = None, timeout: float | None = None,
-                      fallback: bool = False, optimistic: bool = False) -> Publication:
+    async def publish(
+        self,
+        name: str,
+        payload: bytes | str = b"",
+        *,
+        order: Order,
+        topic: str | None = None,
+        starling_only: bool = False,
+        client_id: str | None = None,
+        timeout: float | None = None,
+        fallback: bool = False,
+        optimistic: bool = False,
+    ) -> Publication:
         """Publishes an ordered event. After TimedOutError, the event may still be delivered.
 
         In total order, `client_id` is an idempotency key, and `timeout` limits the wait for a sequencer (default 5 s).
         `fallback` then uses FIFO order instead of failing. `optimistic` also delivers the event as tentative.
         """
-        options = native.PublishOptions(sizeof(native.PublishOptions), string(topic), string(client_id), order.value,
-                                        starling_only, milliseconds(timeout), fallback, optimistic)
+        options = native.PublishOptions(
+            sizeof(native.PublishOptions),
+            string(topic),
+            string(client_id),
+            order.value,
+            starling_only,
+            milliseconds(timeout),
+            fallback,
+            optimistic,
+        )
         return (await self._request("publish", name, *sized(payload), options)).publication
 
-    def subscribe(self, topic: str | None = None, *, after: str | None = None, consumer: str | None = None,
-                  total_only: bool = False, optimistic: bool = False) -> AsyncSubscription:
+    def subscribe(
+        self,
+        topic: str | None = None,
+        *,
+        after: str | None = None,
+        consumer: str | None = None,
+        total_only: bool = False,
+        optimistic: bool = False,
+    ) -> AsyncSubscription:
         """Subscribes to the ordered events of `topic`, or of all topics. Close the result after use.
 
         `after` is a cursor, an id or "oldest"; by default delivery starts with the next event. The committed cursor of
         `consumer` replaces `after`; a new name commits its start.
         `total_only` omits other orders. `optimistic` adds tentative and void events.
         """
-        return AsyncSubscription(self._waiter, native.Subscription(
-            sizeof(native.Subscription), string(topic), string(after), string(consumer), total_only, optimistic))
+        return AsyncSubscription(
+            self._waiter,
+            native.Subscription(
+                sizeof(native.Subscription), string(topic), string(after), string(consumer), total_only, optimistic
+            ),
+        )
 
     async def commit(self, consumer: str, cursor: str | None) -> None:
         """Stores the cursor of a processed delivery in the journal. None deletes the consumer."""

@@ -41,7 +41,9 @@ class AsyncSubscription:
     def _receive(self, raw: native.Event) -> None:
         if raw.kind == native.Kind.COMPLETE:
             self._request = 0
-            self._error = from_code(raw.result, native.text(raw.name)) if raw.result else ClosedError("subscription has ended")
+            self._error = (
+                from_code(raw.result, native.text(raw.name)) if raw.result else ClosedError("subscription has ended")
+            )
             return
         self._backlog.push(decode.delivery(raw), decode.size(raw))
         if raw.cursor:
@@ -51,8 +53,10 @@ class AsyncSubscription:
 
     async def next(self, timeout: float | None = None) -> Delivery | None:
         """Returns the next delivery, or None after `timeout` seconds. Raises ClosedError after close()."""
+
         async def resume() -> None:
             self._resume()
+
         deadline = deadline_after(timeout)
         while await self._waiter.until(lambda: bool(self._backlog) or not self._request, deadline):
             with self._handle.use():

@@ -58,6 +58,7 @@ class ThreadWaiter(Waiter):
         def wake() -> None:
             with contextlib.suppress(OSError, ValueError):  # the wait has ended
                 waker.write(b"!")
+
         with wakeup, waker, self.handle.descriptor() as events:
             poller = select.poll()
             poller.register(events, select.POLLIN)

@@ -3,6 +3,7 @@
 
 class Error(Exception):
     """The base of all exceptions. `code` is the STARLING_E* code, or 0 if the package itself raised the error."""
+
     code = 0
 
 
@@ -16,56 +17,67 @@ class ClosedError(Error):
 
 class InvalidError(Error, ValueError):
     """An argument or an option is invalid."""
+
     code = -1
 
 
 class BusyError(Error):
     """The request had no effect, because the node was under backpressure for all of `busy_timeout`."""
+
     code = -3
 
 
 class TooLargeError(Error, ValueError):
     """A name, payload or set of tags exceeds its size limit."""
+
     code = -4
 
 
 class UnsupportedError(Error):
     """An option is unknown, or the node's protocol or enabled features exclude the request."""
+
     code = -5
 
 
 class SystemCallError(Error):
     """A system call failed, for example because the port is in use."""
+
     code = -6
 
 
 class ForkError(Error):
     """The node belongs to the parent of this process."""
+
     code = -10
 
 
 class NotFoundError(Error, LookupError):
     """The member does not exist."""
+
     code = -12
 
 
 class NotReadyError(Error):
     """The KV replica has not yet received the cluster's entries."""
+
     code = -13
 
 
 class TimedOutError(Error, TimeoutError):
     """The deadline has passed. The request may still take effect."""
+
     code = -14
 
 
 class FailedError(Error):
     """The request failed for the reason in the message."""
+
     code = -15
 
 
 class StoppedError(Error):
     """The node has left the cluster or has lost its name."""
+
     code = -16
 
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 
 class State(enum.Enum):
     """The state of a member. ALIVE includes suspected and leaving members; NONE means reaped."""
+
     NONE = 0
     ALIVE = 1
     LEFT = 2
@@ -13,6 +14,7 @@ class State(enum.Enum):
 
 class Order(enum.Enum):
     """The delivery order of an event."""
+
     NONE = 0
     FIFO = 1
     CAUSAL = 2
@@ -22,6 +24,7 @@ class Order(enum.Enum):
 
 class Flags(enum.IntFlag):
     """Properties of an event or a publication."""
+
     COALESCE = 1  # the sender allows skipping the event for a later one of its name
     UNORDERED = 2  # delivered in order of arrival and not verified, because ordering is not enabled
     LATE = 4  # an event that should follow this one was delivered first
@@ -34,6 +37,7 @@ class Flags(enum.IntFlag):
 @dataclass(frozen=True)
 class Member:
     """A cluster member. In memberlist mode it has `meta` instead of `tags`."""
+
     name: str
     address: str
     state: State
@@ -44,6 +48,7 @@ class Member:
 @dataclass(frozen=True)
 class QueryResult:
     """The acks and responses of a query, by member name. A full event queue has dropped `dropped` further responses."""
+
     acks: set[str]
     responses: dict[str, bytes]
     dropped: int
@@ -52,6 +57,7 @@ class QueryResult:
 @dataclass(frozen=True)
 class Publication:
     """An accepted ordered event. `order` differs from the requested one after a fallback."""
+
     id: str
     order: Order
     flags: Flags
@@ -64,6 +70,7 @@ class Event:
 @dataclass(frozen=True)
 class MemberEvent(Event):
     """The base of all changes of the member list, including those of the local member."""
+
     member: Member
 
 
@@ -90,6 +97,7 @@ class MemberReap(MemberEvent):
 @dataclass(frozen=True)
 class MemberSuspect(Event):
     """`sender` suspects the member `name`, which fails unless it refutes the suspicion."""
+
     name: str
     sender: str
 
@@ -97,12 +105,14 @@ class MemberSuspect(Event):
 @dataclass(frozen=True)
 class MemberRefused(Event):
     """The full member table had no row for the member `name`. Raise the option `members_max`."""
+
     name: str
 
 
 @dataclass(frozen=True)
 class NameConflict(Event):
     """The node at `address` claims the local member's name. The cluster votes on the name."""
+
     name: str
     address: str
 
@@ -110,12 +120,14 @@ class NameConflict(Event):
 @dataclass(frozen=True)
 class NameLost(Event):
     """The local member has lost the vote on its name. Close the node."""
+
     name: str
 
 
 @dataclass(frozen=True)
 class UserEvent(Event):
     """A user event. `sender` is empty if it arrived by gossip. The fields from `order` on apply to ordered events."""
+
     name: str
     payload: bytes
     sender: str
@@ -131,6 +143,7 @@ class UserEvent(Event):
 @dataclass(frozen=True)
 class UserEventGap(Event):
     """`count` user events of `sender` will never be reported. Unknown values are 0 and empty."""
+
     count: int
     sender: str
 
@@ -138,6 +151,7 @@ class UserEventGap(Event):
 @dataclass(frozen=True)
 class Message(Event):
     """A message from send(). In memberlist mode, `sender` is empty, and broadcasts also arrive as messages."""
+
     payload: bytes
     sender: str
     address: str
@@ -146,6 +160,7 @@ class Message(Event):
 @dataclass(frozen=True)
 class Query(Event):
     """A query whose filters match the local member. Pass it to respond() within `timeout` seconds of its arrival."""
+
     name: str
     payload: bytes
     sender: str
@@ -157,12 +172,14 @@ class Query(Event):
 @dataclass(frozen=True)
 class KeysChanged(Event):
     """The keyring has changed. `keys` are in base64, the primary key first. repr() omits them, to keep them out of logs."""
+
     keys: list[str] = field(repr=False)
 
 
 @dataclass(frozen=True)
 class KvSet(Event):
     """`sender` has set a key of the KV store."""
+
     key: str
     value: bytes
     sender: str
@@ -171,12 +188,14 @@ class KvSet(Event):
 @dataclass(frozen=True)
 class KvDeleted(Event):
     """A key of the KV store was deleted or has expired."""
+
     key: str
 
 
 @dataclass(frozen=True)
 class PeerState(Event):
     """Memberlist mode: the push/pull state of the peer at `address`."""
+
     payload: bytes
     address: str
     flags: Flags
@@ -185,6 +204,7 @@ class PeerState(Event):
 @dataclass(frozen=True)
 class Log(Event):
     """A log line. `level` is "TRACE", "DEBUG", "INFO", "WARN" or "ERR"."""
+
     level: str
     text: str
 
@@ -192,12 +212,14 @@ class Log(Event):
 @dataclass(frozen=True)
 class Overflow(Event):
     """`count` events were dropped because they were not read in time. List the members and the KV store again."""
+
     count: int
 
 
 @dataclass(frozen=True)
 class Delivery:
     """An item of a subscription: an `event`, a `gap`, or with neither only a new cursor."""
+
     cursor: str  # the position after this item, for commit() and subscribe()
     event: UserEvent | None = None
     gap: int | None = None  # at most this many events are gone; 0 if unknown

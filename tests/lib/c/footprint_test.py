@@ -22,8 +22,10 @@ def output(*command):
 # Meson sets this variable. It makes malloc() fill each allocation, including buffers that are never used.
 os.environ.pop("MALLOC_PERTURB_", None)
 library, resident_memory = sys.argv[1:]
-found = {"resident": int(output(resident_memory, "0", "false").split()[0]),
-         "with 150 bytes": int(output(resident_memory, "150", "false").split()[0])}
+found = {
+    "resident": int(output(resident_memory, "0", "false").split()[0]),
+    "with 150 bytes": int(output(resident_memory, "150", "false").split()[0]),
+}
 paths = dict(re.findall(r"(\S+) => (\S+)", output("ldd", library)))
 needed = re.findall(r"NEEDED.*\[(.*)\]", output("readelf", "-d", library))
 with tempfile.TemporaryDirectory() as directory:
@@ -35,4 +37,6 @@ assert found["resident"] <= LIMIT, f"the limit is {LIMIT} bytes"
 readme = " ".join((pathlib.Path(__file__).resolve().parents[3] / "README.md").read_text().split())
 for words, size in found.items():
     stated = float(re.search(rf"([\d.]+) MB {words}", readme)[1])
-    assert size <= stated * 1e6 * SLACK, f"README.md states {stated} MB {words}, but the measured size is {size / 1e6:.2f}"
+    assert (
+        size <= stated * 1e6 * SLACK
+    ), f"README.md states {stated} MB {words}, but the measured size is {size / 1e6:.2f}"

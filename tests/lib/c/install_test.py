@@ -53,19 +53,36 @@ class Installation(unittest.TestCase):
         cls.headers = next(cls.directory.rglob("starling.h")).parent
 
     def pkg_config(self, *arguments):
-        return run("pkg-config", *arguments, PKG_CONFIG_PATH=self.shared.parent / "pkgconfig",
-                   PKG_CONFIG_SYSROOT_DIR=self.directory).split()
+        return run(
+            "pkg-config",
+            *arguments,
+            PKG_CONFIG_PATH=self.shared.parent / "pkgconfig",
+            PKG_CONFIG_SYSROOT_DIR=self.directory,
+        ).split()
 
     def build(self, source, package, *flags):
         program = self.directory / f"{source.stem}-{package}"
-        compiler = ("cc", "-std=c11") if source.suffix == ".c" else ("c++", "-std=c++23", "-Wno-missing-field-initializers")
-        run(*compiler, *WARNINGS, source, *self.pkg_config("--cflags", "--libs", package), *flags,
-            f"-Wl,-rpath,{self.shared.parent}", "-o", program)
+        compiler = (
+            ("cc", "-std=c11") if source.suffix == ".c" else ("c++", "-std=c++23", "-Wno-missing-field-initializers")
+        )
+        run(
+            *compiler,
+            *WARNINGS,
+            source,
+            *self.pkg_config("--cflags", "--libs", package),
+            *flags,
+            f"-Wl,-rpath,{self.shared.parent}",
+            "-o",
+            program,
+        )
         return program
 
     def test_examples_build_with_pkg_config(self):
-        for source, package in ((APPLIANCE, "starling"), (ROOT / "docs/examples/memberlist.c", "starling"),
-                                (ROOT / "docs/examples/member.cc", "starling-static")):
+        for source, package in (
+            (APPLIANCE, "starling"),
+            (ROOT / "docs/examples/memberlist.c", "starling"),
+            (ROOT / "docs/examples/member.cc", "starling-static"),
+        ):
             program = self.build(source, package)
             self.assertIn(f"usage: {source.stem} ", subprocess.run([program], capture_output=True, text=True).stderr)
             self.assertEqual("starling" in loaded_by(program), package == "starling")
@@ -107,15 +124,20 @@ class Installation(unittest.TestCase):
         self.assertEqual(exported, set(re.findall(r"^STARLING_API [^(]*?(\w+)\(", text, re.M)))
 
     def test_shared_library_loads_only_libcrypto_and_the_runtime(self):
-        options = {option["name"]: option["value"] for option in json.loads(run("meson", "introspect", "--buildoptions", BUILD))}
+        options = {
+            option["name"]: option["value"]
+            for option in json.loads(run("meson", "introspect", "--buildoptions", BUILD))
+        }
         optional = {"IPSec_MB", "isal"} if options["accelerated_library"] else set()
         self.assertEqual(loaded_by(self.shared) - {"c", "m", "gcc_s", "stdc++"} - optional, {"crypto"})
 
     def test_static_link_omits_unused_components(self):
         components = {"KvReplica::", "Sequencer::", "SocketTransport::"}
-        for binary, expected in ((self.shared, components),
-                                 (self.build(APPLICATION / "smoke.c", "starling-static"), components - {"Sequencer::"}),
-                                 (self.build(APPLIANCE, "starling-static"), set())):
+        for binary, expected in (
+            (self.shared, components),
+            (self.build(APPLICATION / "smoke.c", "starling-static"), components - {"Sequencer::"}),
+            (self.build(APPLIANCE, "starling-static"), set()),
+        ):
             symbols = run("nm", "-C", "--defined-only", binary)
             self.assertEqual({name for name in components if name in symbols}, expected, binary)
 
@@ -124,8 +146,14 @@ class Installation(unittest.TestCase):
         source = program.with_suffix(".c")
         source.write_text("int main(void) { return 0; }")
         functions = re.findall(r"^STARLING_API [^(]*?(\w+)\(", (self.headers / "polled.h").read_text(), re.M)
-        run("cc", source, *(f"-Wl,--require-defined={name}" for name in functions + ["starling_next_event"]),
-            *self.pkg_config("--libs", "starling-static"), "-o", program)
+        run(
+            "cc",
+            source,
+            *(f"-Wl,--require-defined={name}" for name in functions + ["starling_next_event"]),
+            *self.pkg_config("--libs", "starling-static"),
+            "-o",
+            program,
+        )
         imported = run("nm", "-D", "--undefined-only", program)
         self.assertIn("EVP_", imported)
         self.assertEqual(re.findall(r"pthread_create|start_thread|socket", imported), [])
@@ -147,8 +175,18 @@ class Subproject(unittest.TestCase):
         for name in ("libcrypto", "libxxhash"):
             shutil.copy(pathlib.Path(run("pkg-config", "--variable=pcfiledir", name).strip(), f"{name}.pc"), project)
         # Small unity units exercise `unity_padding` in meson.build; the dry run fails if an object has no rule.
-        run("meson", "setup", project / "build", project, "-Dstarling:agent=false", "--unity=on", "--unity-size=2",
-            PKG_CONFIG_LIBDIR=project, PKG_CONFIG_PATH="", CMAKE="false")
+        run(
+            "meson",
+            "setup",
+            project / "build",
+            project,
+            "-Dstarling:agent=false",
+            "--unity=on",
+            "--unity-size=2",
+            PKG_CONFIG_LIBDIR=project,
+            PKG_CONFIG_PATH="",
+            CMAKE="false",
+        )
         run("ninja", "-C", project / "build", "-n")
         self.assertEqual(re.findall(r"-Werror|IPSec_MB", (project / "build/build.ninja").read_text()), [])
 

@@ -43,12 +43,14 @@ class Member:
                 self.changed.notify()
 
     def printed(self, prefix):
-        return [line[len(prefix):] for line in self.lines if line.startswith(prefix)]
+        return [line[len(prefix) :] for line in self.lines if line.startswith(prefix)]
 
     def wait(self, what, condition):
         with self.changed:
             assert self.changed.wait_for(condition, DEADLINE_SECONDS), (
-                f"{self.name} did not print {what[:60]!r}", [line[:120] for line in dict.fromkeys(self.lines)][-30:])
+                f"{self.name} did not print {what[:60]!r}",
+                [line[:120] for line in dict.fromkeys(self.lines)][-30:],
+            )
 
     def expect(self, line):
         self.wait(line, lambda: line in self.lines)
@@ -95,8 +97,9 @@ def scenario(example, peer, network, encrypted, c_joins, leaves):
     key = base64.b64encode(os.urandom(32)).decode() if encrypted else ""
     c_host, go_host = network + ".1", network + ".2"
     options = ["node_name", "c", "bind", f"{c_host}:{PORT}", "message_size_limit", str(4 << 20)]
-    with Member("c", c_host, [example, "first", *options, *(["encrypt_key", key] if key else [])]) as c, \
-            Member("go", go_host, [peer, "go", "first", go_host, PORT, key]) as go:
+    with Member("c", c_host, [example, "first", *options, *(["encrypt_key", key] if key else [])]) as c, Member(
+        "go", go_host, [peer, "go", "first", go_host, PORT, key]
+    ) as go:
         joiner, seed = (c, go) if c_joins else (go, c)
         messages = exchange(joiner, seed)
         go.expect("ack c 0")
@@ -122,11 +125,17 @@ def main():
         return 77
     with tempfile.TemporaryDirectory() as directory, concurrent.futures.ThreadPoolExecutor(8) as pool:
         peer = directory + "/peer"
-        subprocess.run(["go", "build", "-o", peer], cwd=pathlib.Path(__file__).parent / "memberlist_peer", check=True,
-                       env=os.environ | {"GO111MODULE": "off", "GOPATH": GOPATH, "GOFLAGS": "", "CGO_ENABLED": "0"})
+        subprocess.run(
+            ["go", "build", "-o", peer],
+            cwd=pathlib.Path(__file__).parent / "memberlist_peer",
+            check=True,
+            env=os.environ | {"GO111MODULE": "off", "GOPATH": GOPATH, "GOFLAGS": "", "CGO_ENABLED": "0"},
+        )
         prefix = f"127.{random.randrange(100, 250)}"
-        runs = [pool.submit(scenario, sys.argv[1], peer, f"{prefix}.{index}", *case)
-                for index, case in enumerate(itertools.product((False, True), repeat=3))]
+        runs = [
+            pool.submit(scenario, sys.argv[1], peer, f"{prefix}.{index}", *case)
+            for index, case in enumerate(itertools.product((False, True), repeat=3))
+        ]
         for run in runs:
             run.result()
     return 0

@@ -9,15 +9,32 @@ import starling
 from starling import _native as native
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-HEADERS = re.sub(r"/\*.*?\*/", "", "".join(path.read_text() for path in ROOT.glob("lib/include/starling/*.h")), flags=re.S)
-STRUCTS = {"starling" + re.sub("[A-Z]", r"_\g<0>", each.__name__).lower(): each
-           for each in ctypes.Structure.__subclasses__() if each.__module__ == native.__name__}
+HEADERS = re.sub(
+    r"/\*.*?\*/", "", "".join(path.read_text() for path in ROOT.glob("lib/include/starling/*.h")), flags=re.S
+)
+STRUCTS = {
+    "starling" + re.sub("[A-Z]", r"_\g<0>", each.__name__).lower(): each
+    for each in ctypes.Structure.__subclasses__()
+    if each.__module__ == native.__name__
+}
 TYPES = STRUCTS | {
-    "void": None, "int": ctypes.c_int, "size_t": ctypes.c_size_t, "uint64_t": ctypes.c_uint64,
-    "starling_request": ctypes.c_int64, "const void*": ctypes.c_char_p, "char*": ctypes.c_char_p,
-    "void*": ctypes.c_void_p, "starling_node*": ctypes.c_void_p, "starling_config*": ctypes.c_void_p}
-PROTOTYPES = {name: [result, *(each.rsplit(None, 1)[0] for each in arguments.split(",") if each != "void")]
-              for result, name, arguments in re.findall(r"^STARLING_API ([\w *]+)\sstarling_(\w+)\((.*?)\);", HEADERS, re.S | re.M)}
+    "void": None,
+    "int": ctypes.c_int,
+    "size_t": ctypes.c_size_t,
+    "uint64_t": ctypes.c_uint64,
+    "starling_request": ctypes.c_int64,
+    "const void*": ctypes.c_char_p,
+    "char*": ctypes.c_char_p,
+    "void*": ctypes.c_void_p,
+    "starling_node*": ctypes.c_void_p,
+    "starling_config*": ctypes.c_void_p,
+}
+PROTOTYPES = {
+    name: [result, *(each.rsplit(None, 1)[0] for each in arguments.split(",") if each != "void")]
+    for result, name, arguments in re.findall(
+        r"^STARLING_API ([\w *]+)\sstarling_(\w+)\((.*?)\);", HEADERS, re.S | re.M
+    )
+}
 
 
 def ctype(text):
@@ -28,8 +45,11 @@ def ctype(text):
 class HeaderTest(unittest.TestCase):
     def assert_in_c(self, values):
         source = "#include <starling/starling.h>\n" + "".join(
-            f'_Static_assert({expression} == {value}, "{expression}");\n' for expression, value in values.items())
-        done = subprocess.run(["cc", "-fsyntax-only", f"-I{ROOT}/lib/include", "-xc", "-"], input=source, text=True, capture_output=True)
+            f'_Static_assert({expression} == {value}, "{expression}");\n' for expression, value in values.items()
+        )
+        done = subprocess.run(
+            ["cc", "-fsyntax-only", f"-I{ROOT}/lib/include", "-xc", "-"], input=source, text=True, capture_output=True
+        )
         self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_structs_have_the_layout_of_the_header(self):
@@ -44,7 +64,12 @@ class HeaderTest(unittest.TestCase):
 
     def test_constants_have_the_values_of_the_header(self):
         values = {name: value for name, value in vars(native).items() if name.isupper() and isinstance(value, int)}
-        for prefix, enum in {"": native.Kind, "STATE_": starling.State, "ORDER_": starling.Order, "EVENT_": starling.Flags}.items():
+        for prefix, enum in {
+            "": native.Kind,
+            "STATE_": starling.State,
+            "ORDER_": starling.Order,
+            "EVENT_": starling.Flags,
+        }.items():
             values |= {prefix + each.name: each.value for each in enum}
         irregular = {"Invalid": "INVAL", "SystemCall": "SYSTEM", "TimedOut": "TIMEOUT"}
         for error in starling.Error.__subclasses__():
@@ -58,7 +83,9 @@ class HeaderTest(unittest.TestCase):
             self.assertEqual(types, tuple(map(ctype, PROTOTYPES[name])), name)
 
     def test_every_request_and_event_kind_is_bound(self):
-        self.assertLessEqual({name for name, types in PROTOTYPES.items() if types[0] == "starling_request"}, set(native.FUNCTIONS))
+        self.assertLessEqual(
+            {name for name, types in PROTOTYPES.items() if types[0] == "starling_request"}, set(native.FUNCTIONS)
+        )
         kinds = re.findall(r"STARLING_(\w+)", re.search(r"{([^}]*)} starling_event_kind", HEADERS)[1])
         self.assertCountEqual(kinds, native.Kind.__members__)
 

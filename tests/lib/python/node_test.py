@@ -62,8 +62,12 @@ class NodeTest(unittest.TestCase):
 
     def test_missing_or_foreign_library_is_named(self):
         for path in ("/absent/libstarling.so", "libc.so.6"):
-            done = subprocess.run([sys.executable, "-Bc", "import starling; starling.Node()"], capture_output=True, text=True,
-                                  env=os.environ | {"STARLING_LIB": path})
+            done = subprocess.run(
+                [sys.executable, "-Bc", "import starling; starling.Node()"],
+                capture_output=True,
+                text=True,
+                env=os.environ | {"STARLING_LIB": path},
+            )
             self.assertRegex(done.stderr, f"LibraryError: cannot load libstarling: .*{path}.*STARLING_LIB")
 
     def test_errors_raise_their_exception(self):
@@ -84,8 +88,13 @@ class NodeTest(unittest.TestCase):
 
     def test_tags_and_leave_reach_the_peer(self):
         one, two = self.pair(tags={"role": "a=b"})
-        self.assertEqual(two.members(), [starling.Member(each.name, each.address, starling.State.ALIVE, {"role": "a=b"}, b"")
-                                         for each in (one, two)])
+        self.assertEqual(
+            two.members(),
+            [
+                starling.Member(each.name, each.address, starling.State.ALIVE, {"role": "a=b"}, b"")
+                for each in (one, two)
+            ],
+        )
         with two:
             two.set_tags({"größe": "\udcff"})
             self.assertEqual(next_of(one, starling.MemberUpdate).member.tags, {"größe": "\udcff"})
@@ -170,20 +179,33 @@ class NodeTest(unittest.TestCase):
         node = self.node(ordering=True, backlog_bytes=3000)
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
-        agent = subprocess.Popen([os.environ["STARLING"], "agent", "-node=sequencer", "-bind=127.0.0.1:0", f"-join={node.address}",
-                                  f"-rpc-addr={directory.name}/rpc", "-sequencer=all", f"-journal={directory.name}/journal"],
-                                 stdout=subprocess.DEVNULL)
+        agent = subprocess.Popen(
+            [
+                os.environ["STARLING"],
+                "agent",
+                "-node=sequencer",
+                "-bind=127.0.0.1:0",
+                f"-join={node.address}",
+                f"-rpc-addr={directory.name}/rpc",
+                "-sequencer=all",
+                f"-journal={directory.name}/journal",
+            ],
+            stdout=subprocess.DEVNULL,
+        )
         self.addCleanup(agent.wait)
         self.addCleanup(agent.kill)
         wait(lambda: len(node.members()) == 2)
 
         def publish(number):
-            return node.publish("charge", str(number), order=Order.TOTAL, topic="bill", client_id=str(number), timeout=SECONDS)
+            return node.publish(
+                "charge", str(number), order=Order.TOTAL, topic="bill", client_id=str(number), timeout=SECONDS
+            )
 
         def take(subscription):
             while not (delivery := subscription.next(SECONDS)).event:
                 self.assertIsNone(delivery.gap)
             return delivery
+
         with node.subscribe("bill", after="oldest", consumer="billing") as subscription:
             ids = [publish(number).id for number in range(30)]
             self.assertLessEqual(len(subscription._subscription._backlog), 3)
@@ -203,6 +225,7 @@ class NodeTest(unittest.TestCase):
             for event in node.events():
                 if isinstance(event, starling.Query):
                     node.respond(event, event.payload)
+
         self.pool.submit(echo)
         payloads = [b"%d" % number for number in range(100)]
         results = self.pool.map(lambda payload: node.query("echo", payload, timeout=SECONDS).responses["one"], payloads)
@@ -213,10 +236,17 @@ class NodeTest(unittest.TestCase):
             started.append(call)
             while True:
                 call()
+
         before = descriptors()
         for _ in range(10):
             node, started = self.node(ordering=True), []
-            calls = [node.members, node.counters, node.next_event, node.subscribe().next, lambda: node.query("q", timeout=600)]
+            calls = [
+                node.members,
+                node.counters,
+                node.next_event,
+                node.subscribe().next,
+                lambda: node.query("q", timeout=600),
+            ]
             futures = [self.pool.submit(repeat, call, started) for call in calls]
             wait(lambda: len(started) == len(calls))
             list(self.pool.map(node.close, [0, 0]))
@@ -303,12 +333,17 @@ class AsyncNodeTest(unittest.IsolatedAsyncioTestCase):
             async for event in node.events():
                 if isinstance(event, starling.Query):
                     await node.respond(event, event.payload)
+
         one, two = await self.node(), await self.node("two")
         self.assertEqual(await two.join(one.address), 1)
         responders = asyncio.gather(echo(one), echo(two))
         payloads = [b"%d" % number for number in range(10)]
-        results = await asyncio.gather(*(two.query("echo", payload, acks=True, timeout=SECONDS) for payload in payloads))
-        self.assertEqual(results, [starling.QueryResult({"one", "two"}, {"one": each, "two": each}, 0) for each in payloads])
+        results = await asyncio.gather(
+            *(two.query("echo", payload, acks=True, timeout=SECONDS) for payload in payloads)
+        )
+        self.assertEqual(
+            results, [starling.QueryResult({"one", "two"}, {"one": each, "two": each}, 0) for each in payloads]
+        )
         await asyncio.gather(one.close(0), two.close(0))
         await asyncio.wait_for(responders, SECONDS)
 

@@ -22,5 +22,17 @@ if not shutil.which("mypy"):
     sys.exit(77)
 with tempfile.TemporaryDirectory() as directory:
     pathlib.Path(directory, "misuse.py").write_text(MISUSE)
-    sys.exit(subprocess.call(["mypy", "--strict", f"--cache-dir={os.devnull}", ROOT / "lib/python/starling", "misuse.py",
-                              *ROOT.glob("docs/examples/managed/*.py")], cwd=directory, env=os.environ | {"PYTHONPATH": ""}))
+    sys.exit(
+        subprocess.call(
+            [
+                "mypy",
+                "--strict",
+                f"--cache-dir={os.devnull}",
+                ROOT / "lib/python/starling",
+                "misuse.py",
+                *ROOT.glob("docs/examples/managed/*.py"),
+            ],
+            cwd=directory,
+            env=os.environ | {"PYTHONPATH": ""},
+        )
+    )

@@ -31,7 +31,10 @@ class LabProgram(unittest.TestCase):
     def test_arguments_output_and_status_are_forwarded(self):
         self.assertEqual(json.loads(run(STARLING, *SMALL_RUN).stdout)["results"][0]["members"], 50)
         done = run(STARLING, "lab", "-churn=1k")
-        self.assertEqual((done.returncode, done.stdout), (1, "Error: -churn: more than half of 1000 members would be down at the same time\n"))
+        self.assertEqual(
+            (done.returncode, done.stdout),
+            (1, "Error: -churn: more than half of 1000 members would be down at the same time\n"),
+        )
 
     def test_help_manual_page_and_completion_list_the_flags(self):
         self.assertIn("-churn=", run(STARLING, "lab", "-h").stderr)
