@@ -291,14 +291,14 @@ void spread_event(EventGossipState& event_gossip, Instant now, const UserEvent& 
   const GossipPart part = read_gossip_part(event.parts);
   held->delivery->rule = part.rule;
   held->delivery->progress.hop = is_local ? std::uint8_t{0} : std::max<std::uint8_t>(part.hops, 1);
-  if (part.rule.kind == StopKind::count) {
+  // Only the broadcast queue may exceed the packet size, which an event of a Serf peer can require.
+  if (part.rule.kind == StopKind::count || !fits_datagram(shard, *held)) {
     return broadcast_event(shard, message, Recipients::all);
   }
   // Serf peers need the broadcast queue. A node without peers also queues the event, until one
   // joins.
   if (live_peer_count(shard) == 0 || live_peer_count(shard) > starling_peers(shard))
     broadcast_event(shard, message, Recipients::serf_peers);
-  if (!fits_datagram(shard, *held)) return;
 
   EventRounds& rounds = event_gossip.rounds;
   if (rounds.events_count == rounds.events.size()) {

@@ -69,6 +69,15 @@ commands::UserEvent gossiped_event(std::string_view name, std::string_view paylo
   return {.name = name, .payload = as_bytes(payload), .bypass_log = true};
 }
 
+TEST(EventGossipTest, SerfEventAboveThePacketSizeIsRelayedToStarlingPeers) {
+  LoneNode node = node_among(3);
+  const std::string payload(1'250, 'x');
+  node.receive(
+      user_datagram(UserEvent{.time = LamportTime{1}, .name = "e", .payload = as_bytes(payload)}));
+  node.advance(2s);
+  EXPECT_EQ(sent_gossip(node).events.size(), 3u);
+}
+
 TEST(EventGossipTest, OriginPushesEventOnceToFullFanout) {
   LoneNode node = node_among(99);
   node.command({.request_id = 1, .what = gossiped_event("deploy")});
