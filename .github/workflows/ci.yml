@@ -43,7 +43,7 @@ jobs:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$PWD"
       - name: Check that the tag matches the version
-        run: head -n 1 debian/changelog | grep -F "(${GITHUB_REF_NAME#v})"
+        run: head -n 1 debian/changelog | tr '~' - | grep -F "(${GITHUB_REF_NAME#v})"
       - run: scripts/release
       - uses: actions/upload-artifact@v4
         with:
