@@ -294,11 +294,11 @@ class Agent:
             handler = directory / "handler"
             handler.write_text(
                 # Write each record with one printf, because query handlers run concurrently.
-                "#!/bin/sh\ntext=$(tr '\\n' ';')\nprintf '%s|%s|%s|%s\\n' \"$SERF_EVENT\" \"$SERF_USER_EVENT$SERF_QUERY_NAME\" "
+                "text=$(tr '\\n' ';')\nprintf '%s|%s|%s|%s\\n' \"$SERF_EVENT\" \"$SERF_USER_EVENT$SERF_QUERY_NAME\" "
                 '"$SERF_USER_LTIME$SERF_QUERY_LTIME" "$text" >> ' + f"'{self.event_file}'\n"
             )
-            handler.chmod(0o755)
-            self.command += [f"-event-handler={handle}={handler}", f"-event-handler=query:whoami=echo i am {name}"]
+            # A file that the kernel executes cannot be open for writing, as it is when a name is reused.
+            self.command += [f"-event-handler={handle}=sh {handler}", f"-event-handler=query:whoami=echo i am {name}"]
         if key:
             self.command.append(f"-encrypt={key}")
         if not compress:
