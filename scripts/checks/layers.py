@@ -54,6 +54,7 @@ PUBLIC_HEADERS = {
     "sync": "sync.h",
 }
 INCLUDE = re.compile(r'\s*#\s*include\s+"([^"]+)"')
+INTERNAL_INCLUDE = re.compile(rf'#\s*include\s+["<]((?:{"|".join(MAY_INCLUDE)})/[^">]+)')
 
 
 def includes(root):
@@ -114,6 +115,9 @@ def violations(root):
         else:
             user, used = siblings(source, target)
             uses[user].setdefault(used, place)
+    for path in sorted((root / "docs/examples").rglob("*")):
+        if path.suffix in {".h", ".c", ".cc"} and (match := INTERNAL_INCLUDE.search(path.read_text())):
+            yield f"{path.relative_to(root)}: must not include {match[1]}: examples use only <starling/...>"
     for directory in [entry for entry in uses if (root / entry).is_dir()]:
         if places := cycle_through(directory, uses):
             yield f"{directory} is in an include cycle; remove one of the includes at {', '.join(places)}"

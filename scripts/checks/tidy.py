@@ -10,8 +10,8 @@ import sys
 
 DIRECTORIES = ["wire", "core", "node", "io", "agent", "lib", "sim", "tests", "bench", "docs"]
 SANS_IO = ["wire", "core", "node", "sim"]
-# The simulator's command lines, which measure, print and run seeds in parallel.
-PROGRAMS = ("sim/lab/cli/", "sim/main.cc")
+# The simulator's command line for users, which measures, prints and runs seeds in parallel.
+PROGRAMS = ("sim/lab/cli/",)
 
 # Description, pattern (matched outside comments and literals), directories where it is banned, exempt paths.
 BANNED = [
@@ -25,7 +25,7 @@ BANNED = [
         "console output",
         r"\b(v?f?printf|puts|fputs|perror)\s*\(|\bstd::(cout|cerr|clog)\b",
         [*SANS_IO, "io"],
-        (*PROGRAMS, "wire/base/check.cc"),
+        (*PROGRAMS, "sim/main.cc", "wire/base/check.cc"),
     ),
     ("an allocation by hand", r"(?<!operator )\bnew\s+[A-Za-z_:]|\b(malloc|calloc|realloc)\s*\(", ["wire", "core"], ()),
     ("a DPDK name", r"\brte_\w+", [*SANS_IO, "io", "agent", "tests"], ("io/dpdk/", "tests/io/dpdk/")),
