@@ -33,6 +33,17 @@ constexpr std::uint32_t failed_list_attempts = 4, wait_max_log2 = 6;
 // Encoding overhead of an event message: keys, numbers and type bytes.
 constexpr std::size_t event_overhead_bytes = 64;
 
+std::size_t encoded_bytes_max(const EventBuffer::Held& event) {
+  return event.event.name.size() + event.event.payload.size() + event.parts.size() +
+         event_overhead_bytes;
+}
+
+// A response may exceed the packet size, which an event of a Serf peer can require.
+bool is_fetchable(const ShardState& shard, const EventBuffer::Held& event) {
+  return encoded_bytes_max(event) <=
+         packet_payload_bytes(shard) + shard.options.swim.udp_excess_bytes;
+}
+
 void arm(EventGossipState& event_gossip, Instant now) {
   const Instant due = event_gossip.wants.next_due();
   if (due != Instant::max())
@@ -114,7 +125,7 @@ struct ExtensionIn {
     PacketBatcher packets(shard, from);
     for (std::size_t i = 0; i < std::min(message.ids.size(), event_ids_per_request); ++i) {
       const auto event = shard.events.find(message.ids[i]);
-      if (!event || !fits_datagram(shard, *event)) continue;
+      if (!event || !is_fetchable(shard, *event)) continue;
       held[count++] = message.ids[i];
       event->delivery->requested = true;
       if (!trusted) continue;
@@ -151,7 +162,7 @@ struct ExtensionIn {
     shard.events.newest_first(message.to, [&](const EventBuffer::Held& event) {
       if (event.time < message.from || count == missing_max) return false;
       const bool in_list = event.delivery->listed == event_gossip.lists.number;
-      if (!in_list && fits_datagram(shard, event)) missing[count++] = event.id;
+      if (!in_list && is_fetchable(shard, event)) missing[count++] = event.id;
       return true;
     });
     if (lacking + count > 0) event_gossip.lists.failed_attempts = 0;
@@ -190,7 +201,7 @@ std::uint32_t sum_between(ShardState& shard, LamportTime from, LamportTime to) {
   std::uint64_t sum = 0;
   shard.events.newest_first(to, [&](const EventBuffer::Held& event) {
     if (event.time < from) return false;
-    if (fits_datagram(shard, event)) sum += to_number(event.id);
+    if (is_fetchable(shard, event)) sum += to_number(event.id);
     return true;
   });
   return static_cast<std::uint32_t>(sum >> 32);
@@ -235,7 +246,7 @@ void send_page(EventGossipState& event_gossip, Instant now, const Endpoint& peer
   std::size_t count = 0;
   LamportTime from = std::min(before, shard.events.oldest_accepted());
   shard.events.newest_first(before, [&](const EventBuffer::Held& event) {
-    if (!fits_datagram(shard, event)) return true;
+    if (!is_fetchable(shard, event)) return true;
     const bool next_time = count > 0 && event.time != page[count - 1].time;
     if (count < event_refs_max && !(next_time && count >= list_entries_target)) {
       page[count++] = {event.time, event.id};
@@ -367,9 +378,7 @@ Bytes event_message(ShardState& shard, Instant now, const EventBuffer::Held& eve
 }
 
 bool fits_datagram(const ShardState& shard, const EventBuffer::Held& event) {
-  const std::size_t event_bytes =
-      event.event.name.size() + event.event.payload.size() + event.parts.size();
-  return event_bytes + event_overhead_bytes <= packet_payload_bytes(shard);
+  return encoded_bytes_max(event) <= packet_payload_bytes(shard);
 }
 
 void apply_event_clock(EventGossipState& event_gossip, Instant now, LamportTime time,

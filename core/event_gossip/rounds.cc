@@ -291,7 +291,8 @@ void spread_event(EventGossipState& event_gossip, Instant now, const UserEvent& 
   const GossipPart part = read_gossip_part(event.parts);
   held->delivery->rule = part.rule;
   held->delivery->progress.hop = is_local ? std::uint8_t{0} : std::max<std::uint8_t>(part.hops, 1);
-  // Only the broadcast queue may exceed the packet size, which an event of a Serf peer can require.
+  // Unlike a round, the queue may exceed the packet size, which an event of a Serf peer can
+  // require.
   if (part.rule.kind == StopKind::count || !fits_datagram(shard, *held)) {
     return broadcast_event(shard, message, Recipients::all);
   }

@@ -139,6 +139,17 @@ TEST(EventFetch, ServesEventToRequesterWithValidCookie) {
   EXPECT_EQ(responses[0], user_datagram(event)) << "the event must be forwarded unchanged";
 }
 
+TEST(EventFetch, ServesSerfEventAboveThePacketSize) {
+  LoneNode node = quiet_node();
+  const std::string payload(1'250, 'x');
+  const UserEvent event = numbered(1, as_bytes(payload));
+  node.receive(user_datagram(event));
+  const SyncCookie cookie = cookie_of(node);
+  node.take_packets();
+  node.receive(extension(cookie, EventIWant{}, {id_of(event)}));
+  EXPECT_EQ(node.take_messages(MessageType::user).size(), 1u);
+}
+
 // The response to a forged request must not be larger than the request.
 TEST(EventFetch, DoesNotAmplifyWithoutValidCookie) {
   LoneNode node = quiet_node();
