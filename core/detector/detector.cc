@@ -163,8 +163,10 @@ void Detector::on_versions_changed(Slot slot) {
 }
 
 void Detector::on_member_gone(Instant now, Slot slot, bool confirmed) {
-  if (state_.shard.members.state(slot) == MemberState::dead)
+  if (state_.shard.members.state(slot) == MemberState::dead) {
     record_death(state_, now, slot, confirmed);
+    if (confirmed) suspect_host_of(state_, now, slot);
+  }
   if (HeartbeatTarget* const row = observed_row(state_, slot)) {
     suspend_heartbeats(state_, now, *row);
     if (state_.shard.members.state(slot) == MemberState::dead) lose_successor(state_, now, *row);

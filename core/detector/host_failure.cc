@@ -103,6 +103,16 @@ void suspect_host(DetectorState& detector, Instant now,
   send_to_other_shards(detector, suspected);
 }
 
+void suspect_host_of(DetectorState& detector, Instant now, Slot dead) {
+  const ShardState& shard = detector.shard;
+  const DetectTime time = detect_time(shard, dead);
+  if ((shard.members.versions(dead).abilities & ability_heartbeats) == 0 || !time.is_enforced())
+    return;
+  // This node may never have measured the path.
+  const Duration step = std::max(time.within, default_host_timeout) / steps_per_detect_time;
+  suspect_host(detector, now, {.at = shard.members.endpoint(dead), .since = now, .step = step});
+}
+
 void record_host_ack(DetectorState& detector, Instant now, const Endpoint& at) {
   activity_at(detector, at) = {.at = at, .acked = now};
 }

@@ -18,6 +18,9 @@ namespace starling {
 // Starts the check of an address on all shards.
 void suspect_host(DetectorState& detector, Instant now,
                   const detector_messages::HostSuspected& suspected);
+// Call when a member has died. If it may be a gateway with a detection time, starts the check of
+// its address, because gossip can lose some of the many deaths that its observers declare.
+void suspect_host_of(DetectorState& detector, Instant now, Slot dead);
 // Records an ack from an address that several observed members share.
 void record_host_ack(DetectorState& detector, Instant now, const Endpoint& at);
 // Call before a quorum probe of a member that shares its address. If the whole address is silent,

@@ -43,6 +43,33 @@ TEST(HostFailures, HostedMembersFailWithGateway) {
   }
 }
 
+ScriptedCluster cluster_after_reported_death(std::uint32_t shards) {
+  ScriptedCluster cluster = gateway_cluster(30, shards);
+  cluster.announce({.name = "p0",
+                    .host = 0,
+                    .detect = "1s",
+                    .abilities = ability_extensions | ability_heartbeats,
+                    .incarnation = 2});
+  cluster.run(10ms);
+  cluster.deliver(Dead{.incarnation = Incarnation{2}, .node = "p0", .from = "p1"});
+  return cluster;
+}
+
+TEST(HostFailures, HostedMembersFailIfOnlyTheDeathOfTheGatewayArrives) {
+  for (const std::uint32_t shards : {1u, 2u}) {
+    ScriptedCluster cluster = cluster_after_reported_death(shards);
+    cluster.silence(0);
+    cluster.run(1600ms);
+    EXPECT_EQ(cluster.failed.size(), 31U) << shards;
+  }
+}
+
+TEST(HostFailures, FalseReportOfTheGatewayFailsNoHostedMember) {
+  ScriptedCluster cluster = cluster_after_reported_death(1);
+  cluster.run(5s);
+  EXPECT_EQ(cluster.counters().host_failure_members, 0U);
+}
+
 // The target of the quorum probe is declared dead by its own heartbeats in the meantime.
 TEST(HostFailures, FailedWitnessIsReplaced) {
   ScriptedCluster cluster = gateway_cluster(30);
