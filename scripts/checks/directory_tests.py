@@ -75,6 +75,17 @@ def chosen_tests(command, directory, build):
                 yield f"{suite['name']}.{test['name']}"
 
 
+def run_sharded(command, shards, build):
+    """Runs a GoogleTest command as concurrent shards, and returns how many of them failed."""
+    processes = [
+        subprocess.Popen(
+            command, cwd=build, env=os.environ | {"GTEST_TOTAL_SHARDS": str(shards), "GTEST_SHARD_INDEX": str(index)}
+        )
+        for index in range(shards)
+    ]
+    return sum(process.wait() != 0 for process in processes)
+
+
 def main():
     build = pathlib.Path(sys.argv[1]).resolve()
     directory = re.sub(r"^(\./)?(tests/)?|/+$", "", sys.argv[2])
@@ -118,7 +129,9 @@ def main():
             flags.write(f"--gtest_filter={':'.join(names)}\n")
             flags.flush()
             brief = [] if pattern != "*" else ["--gtest_brief=1"]
-            failed += subprocess.run([*command, f"--gtest_flagfile={flags.name}", *brief], cwd=build).returncode != 0
+            # More shards than cores, because their durations differ.
+            shards = min(len(names), 3 * len(os.sched_getaffinity(0))) if brief else 1
+            failed += run_sharded([*command, f"--gtest_flagfile={flags.name}", *brief], shards, build)
     if ran == 0:
         print(f"test: no test in '{directory}' matches '{pattern}'", file=sys.stderr)
         return 2

@@ -31,7 +31,9 @@ class DirectoryTests(unittest.TestCase):
 
     def test_selects_by_source_file_and_by_filter(self):
         whole = self.check(["wire/base/types.cc", "*"], 0, "[  PASSED  ]")
-        self.assertEqual(whole.count("[  PASSED  ]"), 1)
+        source = pathlib.Path(__file__).parents[1] / "wire/base/types_test.cc"
+        passed = sum(int(line.split()[3]) for line in whole.splitlines() if line.startswith("[  PASSED  ]"))
+        self.assertEqual(passed, source.read_text().count("\nTEST"))
         self.check(["wire/base", "Nothing.*"], 2, "no test in 'wire/base' matches 'Nothing.*'")
 
 
