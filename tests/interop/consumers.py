@@ -20,6 +20,8 @@ from harness import Skip
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "starling-consumers"
 DOWNLOAD_SECONDS = 300
+# A program looks for the files of these dependencies in its own directory, so an installed copy is of no use.
+UNPACKED_WITH = {"chromium-headless-shell": ["chromium-common"]}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -61,6 +63,7 @@ def _fetch(package, directory):
     # Simulate an installation to list the missing dependencies.
     plan = _run(["apt-get", "install", "-s", "-q", "--no-install-recommends", "-o", "Debug::NoLocking=1", package])
     packages = re.findall(r"^Inst (\S+)", plan, re.MULTILINE) or [package]
+    packages = sorted({*packages, *UNPACKED_WITH.get(package, ())})
     fresh = directory.with_name(directory.name + ".new")
     shutil.rmtree(fresh, ignore_errors=True)
     (fresh / "packages").mkdir(parents=True)
