@@ -442,7 +442,10 @@ bool Agent::start_join() {
 
 void Agent::log_suppressed() {
   log_limiter_.report_suppressed([this](std::string_view kind, std::uint64_t lines) {
-    log_.warn("agent: Suppressed {} log lines: kind={}", lines, kind);
+    // A healthy gateway exceeds the limit of these debug lines.
+    const bool usual = kind == to_text(TraceKind::probe) || kind == to_text(TraceKind::probe_acked);
+    log_.write(usual ? LogLevel::debug : LogLevel::warn,
+               fmt::format("agent: Suppressed {} log lines: kind={}", lines, kind));
   });
 }
 
