@@ -61,8 +61,16 @@ void start(DetectorState& detector, Instant now, Hosted& member, Slot target) {
                   now + std::min(shard.options.swim.probe_timeout, probe_budget));
 }
 
+// A window, so that a gateway probes only as fast as its peers ack. Otherwise its pings fill their
+// receive queues, which stops anti-entropy and failure detection.
+constexpr std::uint32_t running_probes_max = 512;
+
 void start_next(DetectorState& detector, Instant now, Hosted& member) {
   ShardState& shard = detector.shard;
+  if (detector.probing.running >= running_probes_max) {
+    ++shard.counters.probes_skipped;
+    return;
+  }
   const auto on_wrap = [&] { reap_nodes(detector.membership, now); };
   const auto skip = [&](Slot slot) {
     const MemberState state = shard.members.state(slot);
@@ -258,9 +266,17 @@ void probe_ticks(DetectorState& detector, Instant now) {
   reap_more_nodes(detector.membership, now);
   record_delay(shard, now, detector.probing.tick_due);
   const Duration spacing = shard.probe_spacing();
-  // After a pause, catch up on at most one interval of ticks.
-  detector.probing.tick_due =
-      std::max(detector.probing.tick_due, now - shard.options.swim.probe_interval);
+  // After a pause, catch up on at most one interval of ticks. A gateway catches up on less, or its
+  // own backlog would keep it overloaded, and so from detecting failures.
+  const SwimOptions& swim = shard.options.swim;
+  const Duration lag_max = std::min(std::max(spacing, swim.probe_timeout / 8), swim.probe_interval);
+  if (const Duration excess = now - lag_max - detector.probing.tick_due;
+      excess > Duration::zero()) {
+    detector.probing.tick_due += excess;
+    if (spacing < lag_max)
+      shard.counters.probes_skipped +=
+          static_cast<std::uint64_t>(excess / std::max(spacing, Duration(1)));
+  }
   const std::uint32_t ticks_max = std::clamp(shard.hosted.size(), 1u, ticks_per_poll);
   if (!shard.alone() && shard.live_others == 0 && detector.probing.tick_due <= now) {
     // This shard has no member to probe, so each tick counts as a complete probe round.

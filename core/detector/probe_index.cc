@@ -16,6 +16,7 @@ SequenceNumber sequence_for(DetectorState& detector, const Hosted& member) {
   SequenceNumber sequence = shard.next_sequence();
   while (prober_entry(detector, sequence) != 0) sequence = shard.next_sequence();
   prober_entry(detector, sequence) = to_number(member.id) + 1;
+  ++detector.probing.running;
   return sequence;
 }
 
@@ -34,6 +35,7 @@ void end_probe(DetectorState& detector, Hosted& member) {
   if (member.probe.stage == Probe::Stage::idle) return;
   member.probe.stage = Probe::Stage::idle;
   prober_entry(detector, member.probe.sequence) = 0;
+  --detector.probing.running;
 }
 
 void stream_ping_acked(DetectorState& detector, SequenceNumber sequence) {

@@ -37,6 +37,7 @@ struct ProbeRelay {
 struct Probing {
   std::uint32_t next = 0;  // index of the hosted member that ticks next
   Instant tick_due{};
+  std::uint32_t running = 0;  // probes that await an ack
   // Maps the low bits of a sequence number to the hosted member that waits for the ack. Holds the
   // member's index + 1, or 0 if the entry is free.
   std::span<std::uint32_t> prober_of;

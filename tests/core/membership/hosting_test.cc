@@ -126,6 +126,25 @@ TEST(Hosting, ThousandsOfMembersKeepProbeRate) {
   EXPECT_NEAR(static_cast<double>(pings), 1.01 * many, 40);
 }
 
+TEST(Hosting, ProbesOfLargeGatewayWaitForAcks) {
+  EngineOptions options = LoneNode::options_named("me0");
+  options.capacity.members_max = options.capacity.hosted_max = 16'384;
+  for (int i = 1; i < 10'000; ++i)
+    options.hosted.push_back({"me" + std::to_string(i), options.advertise, ""});
+  LoneNode node(options);
+  add_peers(node, 50);
+  node.advance(milliseconds(1'200));  // probes start after one second
+  EXPECT_EQ(node.stats().counters.probes_sent, 512u);
+  EXPECT_GT(node.stats().counters.probes_skipped, 1'400u);
+  for (const ByteVector& message : node.take_messages(MessageType::ping)) {
+    Scratch scratch;
+    node.receive_message(
+        Ack{.sequence = decode_ping(body_of(message), scratch)->sequence, .payload = {}});
+  }
+  node.advance(milliseconds(100));
+  EXPECT_EQ(node.stats().counters.probes_sent, 1'024u);
+}
+
 TEST(Hosting, EachMemberRefutesWithItsOwnIncarnation) {
   EngineOptions options = options_with_hosted();
   options.swim.probe_interval = Duration::zero();
