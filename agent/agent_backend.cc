@@ -117,16 +117,16 @@ void AgentBackend::leave_cluster(Done done) {
   parts_.log.routine("leave").info("agent: requesting graceful leave from Serf");
   parts_.on_leave();
   member_.leave([this, done = std::move(done)](const events::Done& answer) {
-    const std::string error = command_error(answer, "timeout while waiting for graceful leave");
+    const Error error = command_error(answer, "timeout while waiting for graceful leave");
     left_ = left_ || error.empty();
     done(error);
   });
 }
 
 void AgentBackend::leave(Done done) {
-  leave_cluster([this, done = std::move(done)](const std::string& error) {
+  leave_cluster([this, done = std::move(done)](const Error& error) {
     if (!error.empty()) {
-      parts_.log.refused("leave-failed").err("agent.ipc: leave failed: {}", error);
+      parts_.log.refused("leave-failed").err("agent.ipc: leave failed: {}", error.text);
     }
     done(error);
     parts_.on_end(false);
@@ -151,10 +151,10 @@ EventAdmission AgentBackend::submit_event(const EventView& event,
   }
   if (member::Gate& gate = member_.context().gate; gate.enabled()) {
     std::string denial = gate.check({member::CommandKind::event, event.name, {}, event.payload});
-    if (!denial.empty()) return {Status::finished, std::move(denial)};
+    if (!denial.empty()) return {Status::finished, {ErrorCode::denied, std::move(denial)}};
   }
   const auto rule = rule_for(event.name, event.gossip);
-  if (!rule) return {Status::finished, rule.error()};
+  if (!rule) return {Status::finished, {ErrorCode::invalid, rule.error()}};
   const commands::UserEvent command{.name = event.name,
                                     .payload = as_bytes(event.payload),
                                     .coalesce = event.coalesce,
@@ -191,16 +191,16 @@ QueryTicket AgentBackend::send_query(const QueryRequest& request, QueryCallbacks
                      .want_acks = request.want_acks,
                      .relay_factor = static_cast<std::uint8_t>(request.relay_factor)};
   if (const std::string invalid = validate_query_name(params); !invalid.empty()) {
-    done(invalid);
+    done({ErrorCode::invalid, invalid});
     return 0;
   }
   parts_.log.routine("query-request")
       .debug("agent: Requesting query send: {}. Payload: {}", params.name,
              go_quote(params.payload));
-  const auto started = [this, done = std::move(done)](const std::string& error) {
+  const auto started = [this, done = std::move(done)](const Error& error) {
     if (!error.empty())
       parts_.log.refused("query-request-failed")
-          .warn("agent: failed to start user query: {}", error);
+          .warn("agent: failed to start user query: {}", error.text);
     done(error);
   };
   if (parts_.cells != nullptr && !request.cell_only)
@@ -236,7 +236,7 @@ void AgentBackend::set_tags(Tags tags, Done done) {
           fmt::format("the tag '{0}' cannot change; restart the agent with another -{0}", key));
   }
   const auto fitted = fit_tags(tags, parts_.config);
-  if (!fitted) return done(fitted.error());
+  if (!fitted) return done({ErrorCode::too_large, fitted.error()});
   if (std::exchange(tags, fitted->tags) != fitted->tags) {
     parts_.log.refused("service-reasons")
         .warn(
@@ -277,7 +277,8 @@ bool AgentBackend::retains(std::string_view name) const {
 
 void AgentBackend::update_check(const CheckUpdateRequest& request, Done done) {
   Discovery* const discovery = parts_.discovery ? parts_.discovery() : nullptr;
-  done(discovery != nullptr ? discovery->update_check(request) : "the agent is starting; retry");
+  done(discovery != nullptr ? discovery->update_check(request)
+                            : Error(ErrorCode::not_ready, "the agent is starting; retry"));
 }
 
 void AgentBackend::reload_tags(Tags before, const Tags& now, Done done) {

@@ -33,8 +33,8 @@ namespace starling::agent {
 
 class Backend {
  public:
-  using Done = std::function<void(const std::string& error)>;
-  using JoinDone = std::function<void(std::size_t reached, const std::string& error)>;
+  using Done = std::function<void(const Error& error)>;
+  using JoinDone = std::function<void(std::size_t reached, const Error& error)>;
   using StatsDone = std::function<void(const Stats&)>;
   using CoordinateDone = std::function<void(const std::optional<Coordinate>& known)>;
   using ExplainDone = std::function<void(const ExplainResponse&, const std::string& error)>;

@@ -11,7 +11,7 @@ class SingleEvent final : public EventSender, public std::enable_shared_from_thi
   SingleEvent(Backend& backend, EventRequest request, SingleEventDone done)
       : backend_(backend), request_(std::move(request)), done_(std::move(done)) {}
 
-  void on_done(std::string_view error, std::string_view warning) override { done_(error, warning); }
+  void on_done(const Error& error, std::string_view warning) override { done_(error, warning); }
   void on_space() override {
     const EventAdmission admission = backend_.submit_event(view_of(request_), shared_from_this());
     if (admission.status == EventAdmission::Status::full) return;

@@ -8,7 +8,7 @@
 
 namespace starling::agent {
 
-using SingleEventDone = std::function<void(std::string_view error, std::string_view warning)>;
+using SingleEventDone = std::function<void(const Error& error, std::string_view warning)>;
 
 // Keeps `request` until the backend accepts it. Calls `done` once, during the call or later, with
 // the arguments of EventSender::on_done().

@@ -30,7 +30,7 @@ class BenchGenerator final : public EventSender,
   std::uint64_t refused() const { return refused_; }
 
  private:
-  void on_done(std::string_view error, std::string_view) override {
+  void on_done(const Error& error, std::string_view) override {
     ++(error.empty() ? accepted_ : refused_);
   }
   void on_space() override { send_due(); }

@@ -52,7 +52,7 @@ class Discovery {
   // Returns whether the member `name` has failed and is still served; see ContactMonitor.
   bool retains(std::string_view name) const;
   // See ServiceChecks::update().
-  std::string update_check(const CheckUpdateRequest& request) { return checks_.update(request); }
+  Error update_check(const CheckUpdateRequest& request) { return checks_.update(request); }
   // Applies a changed configuration.
   void reload();
 

@@ -9,7 +9,6 @@
 #include "agent/base/shell.h"
 #include "agent/config/service_tag.h"
 #include "node/member/base/go_text.h"
-#include "node/member/commands/command_error.h"
 
 namespace starling::agent {
 namespace {
@@ -156,13 +155,15 @@ void ServiceChecks::on_answer(const std::string& name, const CheckProbe::Answer&
   checked.timer = worker_loop_.after(pause, [this, name] { ask(name); });
 }
 
-std::string ServiceChecks::update(const CheckUpdateRequest& request) {
+Error ServiceChecks::update(const CheckUpdateRequest& request) {
   const bool passing = request.status == "passing";
-  if (!passing && request.status != "critical") return "status must be passing or critical";
+  if (!passing && request.status != "critical")
+    return {ErrorCode::invalid, "status must be passing or critical"};
   const auto found = services_.find(to_lower(request.id));
   if (found == services_.end() || !has_ttl_check(found->second.service)) {
-    return fmt::format("no TTL check for service id {}; use the agent that defines the service",
-                       go_quote(request.id.substr(0, logged_output_bytes_max)));
+    return {ErrorCode::not_found,
+            fmt::format("no TTL check for service id {}; use the agent that defines the service",
+                        go_quote(request.id.substr(0, logged_output_bytes_max)))};
   }
   found->second.reported_at = EventLoop::now();
   arm_ttl(found->second);
@@ -270,17 +271,17 @@ void ServiceChecks::publish(const std::vector<std::string>& names) {
   }
   if (change.tags.empty()) return;
   ++changes_in_flight_;
-  change_tags_(change, [this, here = std::weak_ptr(lifetime_), names](const std::string& error) {
+  change_tags_(change, [this, here = std::weak_ptr(lifetime_), names](const Error& error) {
     if (here.expired()) return;
     --changes_in_flight_;
     if (error.empty()) return;
-    const bool refused = !is_broadcast_timeout(error);
+    const bool refused = error.code != ErrorCode::timeout && error.code != ErrorCode::not_saved;
     if (refused && names.size() > 1) {
       // A change is rejected as a whole. Retry singly, so that one oversized tag blocks no other.
       for (const std::string& name : names) publish({name});
       return;
     }
-    log_.refused("service-tags").err("agent: Failed to update service tags: {}", error);
+    log_.refused("service-tags").err("agent: Failed to update service tags: {}", error.text);
     if (!refused || !services_.contains(names.front())) return;
     services_.at(names.front()).pending = true;
     schedule_publish();

@@ -24,6 +24,7 @@
 #include "agent/discovery/check_probe.h"
 #include "agent/host/requests.h"
 #include "io/thread/thread.h"
+#include "node/error.h"
 
 namespace starling::agent {
 
@@ -49,7 +50,7 @@ class ServiceChecks {
   };
   // Changes the agent's tags. The callback receives an error, or an empty string on success.
   using ChangeTags =
-      std::function<void(const TagsRequest&, std::function<void(const std::string& error)>)>;
+      std::function<void(const TagsRequest&, std::function<void(const Error& error)>)>;
 
   ServiceChecks(EventLoop& loop, Log& log, ChangeTags change_tags, const Options& options);
   ~ServiceChecks();
@@ -64,7 +65,7 @@ class ServiceChecks {
   // is set to down again immediately.
   void on_tags_changed(const Tags& tags);
   // Applies the result of a TTL check and restarts its timer. Returns an error, or "" on success.
-  std::string update(const CheckUpdateRequest& request);
+  Error update(const CheckUpdateRequest& request);
   // Returns the state of a checked service. The tags may lag behind it.
   bool is_up(const std::string& name) const {
     const auto service = services_.find(name);

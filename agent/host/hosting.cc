@@ -71,12 +71,12 @@ void Hosting::host(const HostMemberRequest& request, Done done) {
   auto found = processes_.find(request.pid);
   if (!found) return done(found.error());
   const auto process = std::make_shared<io::File>(std::move(*found));
-  add_member(request, [this, process, name = request.name,
-                       done = std::move(done)](const std::string& error) {
-    // If the process has exited meanwhile, the next loop iteration detects it.
-    if (error.empty()) processes_.watch(name, std::move(*process));
-    done(error);
-  });
+  add_member(request,
+             [this, process, name = request.name, done = std::move(done)](const Error& error) {
+               // If the process has exited meanwhile, the next loop iteration detects it.
+               if (error.empty()) processes_.watch(name, std::move(*process));
+               done(error);
+             });
 }
 
 void Hosting::add_member(const HostMemberRequest& request, Done done) {
@@ -90,9 +90,9 @@ void Hosting::add_member(const HostMemberRequest& request, Done done) {
   engine_.commands().send(host,
                           [this, request, done = std::move(done)](const events::Done& answer) {
                             adding_.erase(adding_.find(request.name));
-                            std::string error = command_error(answer, "");
+                            Error error = command_error(answer, "");
                             if (answer.result == CommandResult::hosting_full)
-                              error += hosted_max_hint;
+                              error.text += hosted_max_hint;
                             if (error.empty()) members_[request.name] = {.tags = request.tags};
                             done(error);
                           });
@@ -121,7 +121,7 @@ void Hosting::unhost(const UnhostMemberRequest& request, Done done) {
   engine_.commands().send(
       commands::Unhost{.name = request.name},
       [this, name = request.name, done = std::move(done)](const events::Done& answer) {
-        const std::string error = command_error(answer, "timeout while waiting for graceful leave");
+        const Error error = command_error(answer, "timeout while waiting for graceful leave");
         // The engine rejects Unhost only while all its members, including this one, are
         // leaving.
         if (error.empty()) members_.erase(name);

@@ -23,7 +23,7 @@ namespace starling::agent {
 class Hosting {
  public:
   // Called exactly once, during the call or later. An empty error means success.
-  using Done = std::function<void(const std::string& error)>;
+  using Done = std::function<void(const Error& error)>;
   struct Options {
     std::string own_name;    // name of the local member
     Endpoint own_advertise;  // default endpoint of hosted members

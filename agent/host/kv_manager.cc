@@ -49,7 +49,7 @@ void KvManager::notify(const KvChange& change) {
   changes_.notify(change);
 }
 
-std::expected<KvResponse, kv::Error> KvManager::handle(const KvRequest& request) {
+std::expected<KvResponse, Error> KvManager::handle(const KvRequest& request) {
   const std::string& what = request.operation;
   KvResponse answer{.ready = service_.replica().ready()};
   if (what == "set" || what == "delete") {
@@ -63,7 +63,7 @@ std::expected<KvResponse, kv::Error> KvManager::handle(const KvRequest& request)
     return answer;
   }
   if (what != "get" && what != "list" && what != "sum") {
-    return std::unexpected(kv::Error{.text = "unknown operation '" + what + "'"});
+    return std::unexpected(Error{ErrorCode::invalid, "unknown operation '" + what + "'"});
   }
   if (const auto readable = prepare_read(request.stale); !readable)
     return std::unexpected(readable.error());
@@ -82,9 +82,9 @@ std::expected<KvResponse, kv::Error> KvManager::handle(const KvRequest& request)
   return answer;
 }
 
-std::expected<void, kv::Error> KvManager::prepare_read(bool stale) {
+std::expected<void, Error> KvManager::prepare_read(bool stale) {
   const auto readable = service_.prepare_read();
-  return stale ? std::expected<void, kv::Error>() : readable;
+  return stale ? std::expected<void, Error>() : readable;
 }
 
 std::vector<KvEntry> KvManager::list(std::string_view prefix, std::string_view after,

@@ -40,9 +40,9 @@ class KvManager {
   KvManager& operator=(const KvManager&) = delete;
 
   // Executes a client request.
-  std::expected<KvResponse, kv::Error> handle(const KvRequest& request);
+  std::expected<KvResponse, Error> handle(const KvRequest& request);
   // Expires keys. Fails if the replica is not ready, unless `stale` is set.
-  std::expected<void, kv::Error> prepare_read(bool stale);
+  std::expected<void, Error> prepare_read(bool stale);
   // Returns at most `count` entries with this prefix whose keys follow `after`, even if the replica
   // is not ready.
   std::vector<KvEntry> list(std::string_view prefix, std::string_view after,

@@ -34,6 +34,40 @@ int fail(const Failure& failure) {
   return fail(failure.code, failure.text);
 }
 
+int fail(const Error& error) {
+  return fail(code_of(error.code), error.text);
+}
+
+int code_of(ErrorCode code) {
+  switch (code) {
+    case ErrorCode::ok:
+      return STARLING_OK;
+    case ErrorCode::invalid:
+      return STARLING_EINVAL;
+    case ErrorCode::too_large:
+      return STARLING_ETOOLARGE;
+    case ErrorCode::not_found:
+      return STARLING_ENOTFOUND;
+    case ErrorCode::unsupported:
+      return STARLING_EUNSUPPORTED;
+    case ErrorCode::busy:
+      return STARLING_EBUSY;
+    case ErrorCode::not_ready:
+      return STARLING_ENOTREADY;
+    case ErrorCode::stopped:
+      return STARLING_ESTOPPED;
+    case ErrorCode::timeout:
+      return STARLING_ETIMEOUT;
+    case ErrorCode::not_saved:
+      return STARLING_ESYSTEM;
+    case ErrorCode::failed:
+    case ErrorCode::denied:
+    case ErrorCode::full:
+      break;
+  }
+  return STARLING_EFAILED;
+}
+
 int fail_null() {
   return fail(STARLING_EINVAL, "a required argument is NULL");
 }

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "node/error.h"
 #include "wire/base/types.h"
 
 namespace starling::capi {
@@ -25,7 +26,10 @@ std::unexpected<Failure> invalid(std::string text);
 // starling_strerror(code).
 int fail(int code, std::string_view text = {});
 int fail(const Failure& failure);
+int fail(const Error& error);
 int fail_null();
+// Returns STARLING_OK or a STARLING_E* code.
+int code_of(ErrorCode code);
 
 // Returns body(), or STARLING_ENOMEM if the heap is full. No exception may reach a C caller.
 template <class Body>

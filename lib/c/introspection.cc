@@ -62,7 +62,8 @@ starling_request request_stats(starling_node* node, OwnedEvent (*convert)(Node&,
   return request(node, [&](starling_request id) {
     node->member().commands().request_stats([=](const Stats* stats) {
       if (stats != nullptr) return node->requests.complete(id, convert(*node, *stats));
-      node->requests.complete(id, STARLING_EBUSY, "too many requests for counters or state");
+      node->requests.complete(id,
+                              Error(ErrorCode::busy, "too many requests for counters or state"));
     });
     return STARLING_OK;
   });
@@ -113,7 +114,8 @@ starling_request starling_explain(starling_node* node, const char* name) {
       if (answer.result != CommandResult::ok) return node->requests.complete(id, answer);
       const auto known = decode_explanation(answer.payload);
       if (!known || !known->known) {
-        return node->requests.complete(id, STARLING_ENOTFOUND, "no such member: " + subject);
+        return node->requests.complete(id,
+                                       Error(ErrorCode::not_found, "no such member: " + subject));
       }
       Pairs pairs = explain(*known, node->members());
       if (!known->observed) return complete_with_estimate(node, id, subject, std::move(pairs));

@@ -30,23 +30,6 @@ struct Store final : OptionalService {
   member::KvService service;
 };
 
-int fail_with(const kv::Error& error) {
-  switch (error.kind) {
-    case kv::Error::Kind::invalid:
-      return fail(STARLING_EINVAL, error.text);
-    case kv::Error::Kind::not_found:
-      return fail(STARLING_ENOTFOUND, error.text);
-    case kv::Error::Kind::not_ready:
-      return fail(STARLING_ENOTREADY, error.text);
-    case kv::Error::Kind::busy:
-      return fail(STARLING_EBUSY, error.text);
-    case kv::Error::Kind::full:
-    case kv::Error::Kind::denied:
-      break;
-  }
-  return fail(STARLING_EFAILED, error.text);
-}
-
 int call_store(starling_node* node, Body<member::KvService&> body) {
   return call_node(node, [&]() -> std::int64_t {
     if (node->kv) return body(static_cast<Store&>(*node->kv).service);
@@ -65,14 +48,14 @@ int write_store(starling_node* node, kv::LwwMap::Write write) {
       write.value = signed_value = signer->sign_kv({kind, write.key, {}, write.value}, ttl_us);
     }
     const auto written = store.write(write);
-    return written ? STARLING_OK : fail_with(written.error());
+    return written ? STARLING_OK : fail(written.error());
   });
 }
 
 int read_store(starling_node* node, Body<const kv::LwwMap&> body) {
   return call_store(node, [&](member::KvService& store) {
     const auto ready = store.prepare_read();
-    return ready ? body(store.replica().map()) : fail_with(ready.error());
+    return ready ? body(store.replica().map()) : fail(ready.error());
   });
 }
 
@@ -105,7 +88,7 @@ int starling_kv_get(starling_node* node, const char* key, char* buffer, size_t b
   if (key == nullptr) return fail_null();
   return read_store(node, [&](const kv::LwwMap& map) {
     const auto entry = map.find(key);
-    if (!entry || entry->deleted) return fail_with(kv::key_not_found(key));
+    if (!entry || entry->deleted) return fail(kv::key_not_found(key));
     return copy_text(entry->value, buffer, buffer_size);
   });
 }

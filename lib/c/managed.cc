@@ -162,7 +162,8 @@ Result<void> ManagedNode::join_at_start() {
   std::unique_lock guard(shared_->mutex);
   polled_.wait(guard, [this] { return members().mirror().size() > 0 || stopped_; });
   if (!settings().start_join.empty()) {
-    join(settings().start_join, [this](std::size_t, const auto& error) { join_error_ = error; });
+    join(settings().start_join,
+         [this](std::size_t, const auto& error) { join_error_ = error.text; });
     polled_.wait(guard, [this] { return join_error_ || stopped_; });
     const std::string error = join_error_.value_or(starling_strerror(STARLING_ESTOPPED));
     if (!error.empty()) return std::unexpected(Failure{STARLING_EFAILED, error});

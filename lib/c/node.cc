@@ -50,7 +50,7 @@ class Node::Broadcasts final : public member::EventSender {
     --node_.unsent_events;
     return true;
   }
-  void on_done(std::string_view, std::string_view) override {}
+  void on_done(const Error&, std::string_view) override {}
   void on_space() override {}  // the application retries
 
   std::deque<starling_request> ids;

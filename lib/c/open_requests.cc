@@ -4,30 +4,6 @@
 
 namespace starling::capi {
 
-int code_of(CommandResult result) {
-  switch (result) {
-    case CommandResult::ok:
-      return STARLING_OK;
-    case CommandResult::timed_out:
-    case CommandResult::broadcast_timeout:
-    case CommandResult::too_late:
-      return STARLING_ETIMEOUT;
-    case CommandResult::not_alive:
-    case CommandResult::not_hosted:
-      return STARLING_ESTOPPED;
-    case CommandResult::too_large:
-      return STARLING_ETOOLARGE;
-    case CommandResult::no_capacity:
-      return STARLING_EBUSY;
-    case CommandResult::no_recipient:
-      return STARLING_ENOTFOUND;
-    case CommandResult::wrong_protocol:
-      return STARLING_EUNSUPPORTED;
-    default:
-      return STARLING_EFAILED;
-  }
-}
-
 starling_request OpenRequests::open() {
   if (stopped_) return fail(STARLING_ESTOPPED);
   if (open_.size() + unread_ >= requests_max) {
@@ -47,20 +23,19 @@ void OpenRequests::complete(starling_request id, OwnedEvent event) {
 }
 
 void OpenRequests::complete(starling_request id, const events::Done& done) {
-  complete(id, code_of(done.result), member::command_error(done, to_text(done.result)));
+  complete(id, member::command_error(done, to_text(done.result)));
 }
 
-void OpenRequests::complete(starling_request id, int code, std::string_view error,
-                            OwnedEvent event) {
-  event.fields.result = error.empty() ? STARLING_OK : code;
-  event.name = error;
+void OpenRequests::complete(starling_request id, const Error& error, OwnedEvent event) {
+  event.fields.result = code_of(error.code);
+  event.name = error.text;
   complete(id, std::move(event));
 }
 
 void OpenRequests::stop() {
   stopped_ = true;
   while (!open_.empty()) {
-    complete(*open_.begin(), STARLING_ESTOPPED, starling_strerror(STARLING_ESTOPPED));
+    complete(*open_.begin(), Error(ErrorCode::stopped, starling_strerror(STARLING_ESTOPPED)));
   }
 }
 

@@ -10,9 +10,6 @@
 
 namespace starling::capi {
 
-// Returns the STARLING_* code for the result of an engine command.
-int code_of(CommandResult result);
-
 class OpenRequests {
  public:
   // Bounds the requests that are open or whose completion is unread.
@@ -29,8 +26,7 @@ class OpenRequests {
   // Report the completion, unless the request has ended.
   void complete(starling_request id, OwnedEvent event);
   void complete(starling_request id, const events::Done& done);
-  // Succeeds if `error` is empty, and otherwise fails with `code`.
-  void complete(starling_request id, int code, std::string_view error, OwnedEvent event = {});
+  void complete(starling_request id, const Error& error, OwnedEvent event = {});
 
   // Fails all open and later requests with STARLING_ESTOPPED.
   void stop();

@@ -67,9 +67,10 @@ class Outcomes final : public order::OutcomeListener {
                        event.id);
     }
     --node_.unsent_events;
-    node_.requests.complete(static_cast<starling_request>(tag),
-                            outcome.uncertain ? STARLING_ETIMEOUT : STARLING_EFAILED, outcome.error,
-                            std::move(event));
+    node_.requests.complete(
+        static_cast<starling_request>(tag),
+        {outcome.uncertain ? ErrorCode::timeout : ErrorCode::failed, std::string(outcome.error)},
+        std::move(event));
   }
 
  private:

@@ -52,7 +52,7 @@ member::KeyManager::Done key_completion(Node* node, starling_request id) {
       if (error.empty() || error.size() > error_bytes_max) break;
       error += member::format_text("; {}: {}", name, message);
     }
-    node->requests.complete(id, STARLING_EFAILED, error, std::move(event));
+    node->requests.complete(id, error, std::move(event));
   };
 }
 
@@ -78,8 +78,7 @@ starling_request starling_join(starling_node* node, const char* seed) {
   return request(node, [&](starling_request id) -> int {
     if (node->leaving()) return fail(STARLING_ESTOPPED);
     node->join({seed}, [=, text = std::string(seed)](std::size_t reached, const auto& error) {
-      node->requests.complete(id, STARLING_EFAILED, error,
-                              {.fields = {.count = reached}, .sender = text});
+      node->requests.complete(id, error, {.fields = {.count = reached}, .sender = text});
     });
     return STARLING_OK;
   });
@@ -172,8 +171,7 @@ starling_request starling_query(starling_node* node, const char* name, const voi
     }
     queries.send_query(std::move(params), query_callbacks(node, id), [=](const auto& error) {
       if (error.empty()) return;
-      const bool too_large = error.contains("exceeds limit");  // Serf's wording, which is fixed
-      node->requests.complete(id, too_large ? STARLING_ETOOLARGE : STARLING_EFAILED, error);
+      node->requests.complete(id, error);
     });
     return STARLING_OK;
   });

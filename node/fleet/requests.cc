@@ -73,7 +73,7 @@ member::QueryTicket Requests::send_query(const member::QueryParams& params,
   callbacks.on_done = [this, id] { finish_step(id); };
   // The local engine validates the query before other cells receive it.
   const member::QueryTicket local = topology_.cell().queries().send_query(
-      params, std::move(callbacks), [this, id, params, asked](const std::string& error) {
+      params, std::move(callbacks), [this, id, params, asked](const Error& error) {
         if (!error.empty()) open_.erase(id);
         if (open_.contains(id)) query_other_cells(id, params);
         asked(error);

@@ -14,7 +14,7 @@ class Requests {
  public:
   // The other cells share this many bytes of a query's acks and responses equally.
   static constexpr std::size_t query_result_bytes_max = 16u << 20;
-  using Done = std::function<void(const std::string& error)>;
+  using Done = std::function<void(const Error& error)>;
 
   // The arguments must outlive this object.
   Requests(Topology& topology, Channels& channels, CellList& cells)

@@ -190,7 +190,7 @@ void KvReplica::become_ready(Timestamp clock) {
 }
 
 Error KvReplica::not_ready() const {
-  return {Error::Kind::not_ready,
+  return {ErrorCode::not_ready,
           std::string("the KV replica is not ready: ") +
               (settle_at_ == Instant::max() ? "the agent has not joined its cluster"
                                             : "it is synchronizing with its peers")};
@@ -257,11 +257,11 @@ std::expected<MapEntry, Error> KvReplica::write(LwwMap::Write write, Time time) 
     if (!ready_ && (write.deletes || file_)) return std::unexpected(not_ready());
     if (unsent_.size() < unsent_keys_max) return map_.write(write, time.clock);
     return std::unexpected(Error{
-        Error::Kind::busy, "the KV store is busy: earlier writes await their broadcast; retry"});
+        ErrorCode::busy, "the KV store is busy: earlier writes await their broadcast; retry"});
   }();
   if (!entry) {
-    const Error::Kind kind = entry.error().kind;
-    if (kind == Error::Kind::full || kind == Error::Kind::busy || kind == Error::Kind::not_ready)
+    const ErrorCode code = entry.error().code;
+    if (code == ErrorCode::full || code == ErrorCode::busy || code == ErrorCode::not_ready)
       ++counters_.writes_refused;
     return entry;
   }

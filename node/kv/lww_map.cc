@@ -62,7 +62,7 @@ std::string validate(const LwwMap::Write& write) {
 }  // namespace
 
 Error key_not_found(std::string_view key) {
-  return {Error::Kind::not_found, "key not found: " + quoted(key)};
+  return {ErrorCode::not_found, "key not found: " + quoted(key)};
 }
 
 bool wins(const MapEntry& a, const MapEntry& b) {
@@ -81,7 +81,7 @@ KeyRange range_of_part(std::size_t part) {
 
 std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock) {
   if (std::string error = validate(write); !error.empty()) {
-    return std::unexpected(Error{Error::Kind::invalid, std::move(error)});
+    return std::unexpected(Error{ErrorCode::invalid, std::move(error)});
   }
   const auto old = entries_.find(write.key);
   const bool is_known = old != entries_.end();
@@ -92,8 +92,8 @@ std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock
   const bool is_signed = write.timestamp != Timestamp{};
   if (is_signed && to_number(write.timestamp) <= known) {
     return std::unexpected(
-        Error{Error::Kind::denied, "the signed write is not newer than the entry of " +
-                                       quoted(write.key) + "; check the client's clock"});
+        Error{ErrorCode::denied, "the signed write is not newer than the entry of " +
+                                     quoted(write.key) + "; check the client's clock"});
   }
   if (write.deletes) known = std::max(known, to_number(tombstone_floor(clock)));
   const MapEntry entry{
@@ -105,10 +105,10 @@ std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock
       .lifetime = write.deletes && !is_signed ? Duration{} : write.ttl};
   if (entry.timestamp > key_versions_max) {
     return std::unexpected(
-        Error{Error::Kind::invalid, "timestamp overflow for key " + quoted(write.key)});
+        Error{ErrorCode::invalid, "timestamp overflow for key " + quoted(write.key)});
   }
   if (std::string error = space_error(old, entry, 1); !error.empty()) {
-    return std::unexpected(Error{Error::Kind::full, "the KV store is full: " + error});
+    return std::unexpected(Error{ErrorCode::full, "the KV store is full: " + error});
   }
   return put(old, entry);
 }

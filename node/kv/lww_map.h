@@ -24,6 +24,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/time.h"
+#include "node/error.h"
 #include "wire/base/types.h"
 
 namespace starling::kv {
@@ -49,12 +50,6 @@ constexpr Timestamp timestamp_limit(Timestamp clock) {
 // The longest TTL or tombstone lifetime: ten years, far from overflowing an Instant.
 inline constexpr Duration lifetime_max = std::chrono::hours(87'600);
 
-// A failed request. `text` is meant for the user.
-struct Error {
-  enum class Kind : std::uint8_t { invalid, not_found, not_ready, full, busy, denied };
-  Kind kind = Kind::invalid;
-  std::string text;
-};
 Error key_not_found(std::string_view key);
 
 struct MapEntry {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "core/api/events.h"
+#include "node/error.h"
 #include "node/member/base/join_target.h"
 #include "node/member/base/tag_expression.h"
 #include "node/member/log/level.h"

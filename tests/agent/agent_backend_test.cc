@@ -69,10 +69,10 @@ TEST(AgentBackend, PersistsDrainedStateOfServiceWithoutCheck) {
 TEST(AgentBackend, RejectsInvalidRequestsWithoutCallingEngine) {
   BackendFixture f("a");
   EXPECT_TRUE(f.service.submit_event({.name = "e", .gossip = "nonsense"}, nullptr)
-                  .error.starts_with("Unknown gossip rule"));
+                  .error.text.starts_with("Unknown gossip rule"));
   f.config.disable_bench = true;
   EXPECT_TRUE(f.service.submit_event({.name = "e", .benchmark = true}, nullptr)
-                  .error.contains("-disable-bench"));
+                  .error.text.contains("-disable-bench"));
   f.config.validate_node_names = true;
   EXPECT_EQ(f.answer(&Backend::host_member, HostMemberRequest{.name = "not a name"}),
             validate_node_name("not a name").value_or("?"));

@@ -12,7 +12,6 @@
 #include "agent/api/single_event.h"
 #include "node/member/base/durations.h"
 #include "node/member/base/go_text.h"
-#include "node/member/commands/command_error.h"
 
 namespace starling::agent {
 namespace {
@@ -108,12 +107,6 @@ class Fields {
   std::string error_;
 };
 
-HttpResponse command_failure(const std::string& error) {
-  // Match specific phrases, because a host or member name in the error could contain "timeout".
-  const bool timed_out = is_broadcast_timeout(error) || error.contains(": i/o timeout");
-  return http_error(timed_out ? 504 : 409, error);
-}
-
 // If the request is invalid, responds with 400 and returns true.
 bool reject_if_invalid(Fields& fields, const HttpDone& done) {
   const std::string error = fields.first_error();
@@ -122,8 +115,8 @@ bool reject_if_invalid(Fields& fields, const HttpDone& done) {
 }
 
 Backend::Done respond_when_done(const HttpDone& done) {
-  return [done](const std::string& error) {
-    done(error.empty() ? HttpResponse{.body = "{}\n"} : command_failure(error));
+  return [done](const Error& error) {
+    done(error.empty() ? HttpResponse{.body = "{}\n"} : http_error(error));
   };
 }
 
@@ -212,8 +205,8 @@ void ask(const QueryBody::Parts& parts, const QueryRequest& query, const HttpDon
   };
   callbacks.on_done = [=] { lines->end(); };
   const QueryTicket ticket = parts.backend.send_query(
-      query, std::move(callbacks), [parts, lines, done](const std::string& error) {
-        if (!error.empty()) return done(command_failure(error));
+      query, std::move(callbacks), [parts, lines, done](const Error& error) {
+        if (!error.empty()) return done(http_error(error));
         done({.type = "application/x-ndjson", .rest = std::make_unique<QueryBody>(parts, lines)});
       });
   lines->ticket = ticket;
@@ -244,8 +237,8 @@ void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop,
                        .cell_only = fields.cell_only()};
     if (reject_if_invalid(fields, done)) return;
     send_single_event(
-        backend, std::move(event), [done](std::string_view error, std::string_view warning) {
-          if (!error.empty()) return done(command_failure(std::string(error)));
+        backend, std::move(event), [done](const Error& error, std::string_view warning) {
+          if (!error.empty()) return done(http_error(error));
           done({.body = warning.empty() ? "{}\n" : "{\"warning\": " + json_quote(warning) + "}\n"});
         });
   });
@@ -281,8 +274,8 @@ void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop,
         const JoinRequest join{.existing = fields.list("addresses"),
                                .replay = fields.boolean("replay")};
         if (reject_if_invalid(fields, done)) return;
-        backend.join(join, [done](std::size_t reached, const std::string& error) {
-          if (!error.empty()) return done(command_failure(error));
+        backend.join(join, [done](std::size_t reached, const Error& error) {
+          if (!error.empty()) return done(http_error(error));
           done({.body = fmt::format("{{\"reached\": {}}}\n", reached)});
         });
       });

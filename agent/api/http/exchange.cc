@@ -24,6 +24,32 @@ HttpResponse http_error(unsigned status, std::string_view text) {
   return {.status = status, .body = "{\"error\": " + json_quote(text) + "}\n"};
 }
 
+HttpResponse http_error(const Error& error) {
+  switch (error.code) {
+    case ErrorCode::invalid:
+    case ErrorCode::too_large:
+      return http_error(400, error.text);
+    case ErrorCode::denied:
+      return http_error(403, error.text);
+    case ErrorCode::not_found:
+      return http_error(404, error.text);
+    case ErrorCode::busy:
+    case ErrorCode::not_ready:
+    case ErrorCode::stopped:
+      return http_busy(error.text);
+    case ErrorCode::timeout:
+      return http_error(504, error.text);
+    case ErrorCode::full:
+    case ErrorCode::not_saved:
+      return http_error(507, error.text);
+    case ErrorCode::ok:
+    case ErrorCode::failed:
+    case ErrorCode::unsupported:
+      break;
+  }
+  return http_error(409, error.text);
+}
+
 HttpResponse http_busy(std::string_view text) {
   HttpResponse response = http_error(503, text);
   response.headers.emplace_back("Retry-After", "5");

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "agent/base/chunk_source.h"
+#include "node/error.h"
 
 namespace starling::agent {
 
@@ -48,6 +49,8 @@ struct HttpResponse {
 HttpResponse http_error(unsigned status, std::string_view text);
 // An error with status 503 and a Retry-After header.
 HttpResponse http_busy(std::string_view text);
+// Chooses the status by the code of a failed operation.
+HttpResponse http_error(const Error& error);
 
 // Call exactly once, immediately or later. Safe to call after the client has disconnected.
 using HttpDone = std::function<void(HttpResponse)>;

@@ -23,13 +23,6 @@ std::string kv_entry_json(const KvEntry& entry) {
   return out + "}";
 }
 
-HttpResponse kv_failure(const kv::Error& error) {
-  using enum kv::Error::Kind;
-  if (error.kind == not_ready || error.kind == busy) return http_busy(error.text);
-  if (error.kind == denied) return http_error(403, error.text);
-  return http_error(error.kind == not_found ? 404 : error.kind == full ? 507 : 400, error.text);
-}
-
 // Whether the query has `name` without a value, or with a value other than false or 0.
 bool has_kv_option(const HttpRequest& request, std::string_view name) {
   return std::ranges::any_of(request.arguments, [name](const auto& argument) {
@@ -50,7 +43,7 @@ HttpResponse execute_kv(KvManager& store, const std::string& operation, const Ht
                                     .value = http.body,
                                     .ttl_ns = ttl.count(),
                                     .stale = has_kv_option(http, "stale")});
-  if (!answer) return kv_failure(answer.error());
+  if (!answer) return http_error(answer.error());
   const KvEntry& entry = answer->entries.front();
   if (has_kv_option(http, "raw")) return {.body = entry.value, .type = "application/octet-stream"};
   return {.body = kv_entry_json(entry) + "\n"};
@@ -125,7 +118,7 @@ void add_kv_routes(HttpRoutes& routes, EventStreams& streams, KvManager& store) 
               .description = "Lists the keys of the KV store that begin with ?prefix=.",
               .handler = [&store](const HttpRequest& request, const HttpDone& done) {
                 const auto readable = store.prepare_read(has_kv_option(request, "stale"));
-                if (!readable) return done(kv_failure(readable.error()));
+                if (!readable) return done(http_error(readable.error()));
                 done({.body = "{\"entries\": [",
                       .rest = std::make_unique<KvListBody>(
                           KvPager{store, std::string(request.argument("prefix"))})});

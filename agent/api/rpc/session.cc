@@ -520,12 +520,12 @@ void RpcSession::Events::add(std::uint64_t sequence) {
   ++runs_.back().count;
 }
 
-void RpcSession::Events::on_done(std::string_view error, std::string_view warning) {
+void RpcSession::Events::on_done(const Error& error, std::string_view warning) {
   const std::uint64_t sequence = runs_.front().first++;
   if (--runs_.front().count == 0) runs_.pop_front();
   if (session == nullptr) return;
   const bool was_empty = session->output().empty();
-  append_response(session->output_, sequence, error, warning);
+  append_response(session->output_, sequence, error.text, warning);
   if (was_empty) session->on_output_();
 }
 
@@ -568,7 +568,7 @@ bool RpcSession::submit(const EventView& event, std::uint64_t sequence) {
   // An immediate result must not overtake the results of earlier events.
   blocked_ = admission.status == EventAdmission::Status::full || events_.pending();
   if (blocked_) return false;
-  append_response(output_, sequence, admission.error, {});
+  append_response(output_, sequence, admission.error.text, {});
   on_output_();
   return true;
 }

@@ -141,7 +141,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
     explicit Events(RpcSession* owner) : session(owner) {}
     void add(std::uint64_t sequence);
     bool pending() const { return !runs_.empty(); }
-    void on_done(std::string_view error, std::string_view warning) override;
+    void on_done(const Error& error, std::string_view warning) override;
     void on_space() override;
 
     RpcSession* session;  // nullptr once the session is destroyed

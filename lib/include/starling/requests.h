@@ -17,7 +17,8 @@ extern "C" {
 
 /* Joins the cluster through `seed`, "HOST" or "HOST:PORT". A polled node needs a numeric address.
    With "disable_streams", the seed must be a starling peer. The completion has `seed` in `sender`,
-   and the number of addresses reached in `count`. Fails with STARLING_EFAILED. */
+   and the number of addresses reached in `count`. Fails with STARLING_ETIMEOUT or STARLING_EFAILED.
+ */
 STARLING_API starling_request starling_join(starling_node* node, const char* seed);
 
 /* Leaves gracefully, which takes a few seconds. Sent events reach the peers first; if they do not,

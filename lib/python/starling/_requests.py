@@ -115,7 +115,7 @@ class Requests(Reads):
         return None
 
     async def join(self, seed: str) -> int:
-        """Joins through "HOST" or "HOST:PORT". Returns the number of addresses reached, or raises FailedError."""
+        """Joins through "HOST" or "HOST:PORT". Returns how many were reached, or raises FailedError or TimedOutError."""
         return (await self._request("join", seed)).count
 
     async def leave(self) -> None:

@@ -2,26 +2,45 @@
 
 namespace starling::member {
 
-std::string command_error(const events::Done& answer, std::string_view on_timeout) {
+namespace {
+
+ErrorCode error_code_of(CommandResult result) {
+  switch (result) {
+    case CommandResult::timed_out:
+    case CommandResult::too_late:
+      return ErrorCode::timeout;
+    case CommandResult::not_hosted:
+      return ErrorCode::stopped;
+    case CommandResult::too_large:
+      return ErrorCode::too_large;
+    case CommandResult::no_capacity:
+      return ErrorCode::busy;
+    case CommandResult::no_recipient:
+      return ErrorCode::not_found;
+    case CommandResult::wrong_protocol:
+      return ErrorCode::unsupported;
+    default:
+      return ErrorCode::failed;
+  }
+}
+
+}  // namespace
+
+Error command_error(const events::Done& answer, std::string_view on_timeout) {
   switch (answer.result) {
     case CommandResult::ok:
     case CommandResult::already_left:
-      return "";
+      return {};
     case CommandResult::broadcast_timeout:
-      return std::string(on_timeout);
+      return {ErrorCode::timeout, std::string(on_timeout)};
     case CommandResult::leave_in_progress:
       return "Leave already in progress";
     case CommandResult::not_alive:
-      return "Serf is not running: it has left or was shut down";
+      return {ErrorCode::stopped, "Serf is not running: it has left or was shut down"};
     default:
-      break;
+      return {error_code_of(answer.result),
+              std::string(answer.text.empty() ? to_text(answer.result) : answer.text)};
   }
-  if (!answer.text.empty()) return std::string(answer.text);
-  return std::string(to_text(answer.result));
-}
-
-bool is_broadcast_timeout(std::string_view error) {
-  return error.starts_with("timeout ") || error.starts_with("timed out ");
 }
 
 }  // namespace starling::member

@@ -5,14 +5,12 @@
 #include <string_view>
 
 #include "core/api/events.h"
+#include "node/error.h"
 
 namespace starling::member {
 
 // Returns an empty string on success, otherwise the message from protocol/serf sections 8, 9 and
 // 17. Returns `on_timeout` if a broadcast was not sent in time.
-std::string command_error(const events::Done& answer, std::string_view on_timeout);
-// Returns true for a broadcast timeout: the command took effect locally, but peers may not know
-// yet.
-bool is_broadcast_timeout(std::string_view error);
+Error command_error(const events::Done& answer, std::string_view on_timeout);
 
 }  // namespace starling::member

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "core/api/events.h"
+#include "node/error.h"
 
 namespace starling::member {
 
@@ -17,7 +18,7 @@ class EventSender {
   virtual ~EventSender() = default;
   // Reports the result of the oldest queued event. An empty `error` means success. `warning` is not
   // empty if some members will not receive the event. Must not submit events.
-  virtual void on_done(std::string_view error, std::string_view warning) = 0;
+  virtual void on_done(const Error& error, std::string_view warning) = 0;
   // Offers the same result in the engine's form first. Returning true suppresses on_done().
   virtual bool takes_result(const events::Done&) { return false; }
   // Called after a refusal for lack of space, when it is this sender's turn. May submit events.
@@ -35,7 +36,7 @@ struct EventAdmission {
     finished,  // `error` is the result, and no callback follows
   };
   Status status = Status::queued;
-  std::string error = {};
+  Error error = {};
 };
 
 }  // namespace starling::member

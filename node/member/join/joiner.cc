@@ -113,6 +113,7 @@ void Joiner::try_endpoint() {
       current.endpoints.clear();
       current.errors.assign(1, "Serf can't Join after Leave or Shutdown");
     } else {
+      current.timed_out |= answer.result == CommandResult::timed_out;
       current.errors.push_back(failure_text(endpoint, answer));
       context_.log.routine("join-failed").debug("memberlist: {}", current.errors.back());
       if (current.errors.back().ends_with(": EOF")) {
@@ -141,7 +142,8 @@ void Joiner::finish() {
       if (!error.empty())
         context_.log.routine("join-failed").warn("agent: error joining: {}", error);
       if (attempt.reached > 0 && on_success_) on_success_(attempt.errors.empty());
-      attempt.done(attempt.reached, error);
+      attempt.done(attempt.reached,
+                   {attempt.timed_out ? ErrorCode::timeout : ErrorCode::failed, error});
     });
   };
   if (attempts_.current().reached == 0) return conclude();

@@ -18,7 +18,7 @@ class Joiner {
  public:
   // `count` is the number of addresses reached. `error` is empty if at least one address was
   // reached, or if there were no targets.
-  using Done = std::function<void(std::size_t count, const std::string& error)>;
+  using Done = std::function<void(std::size_t count, const Error& error)>;
 
   Joiner(Context& context, std::uint16_t default_port)
       : context_(context), default_port_(default_port) {}
@@ -42,6 +42,7 @@ class Joiner {
     std::size_t next_endpoint = 0;
     std::size_t reached = 0;
     std::vector<std::string> errors;
+    bool timed_out = false;
     bool refused = false;  // the member has left, so it cannot join
   };
   void advance();

@@ -18,8 +18,8 @@ constexpr std::size_t parts_bytes_max = 32'768;
 // Time budget for filter evaluation per poll.
 constexpr Duration filter_time_max = std::chrono::milliseconds(2);
 
-std::string with_prefix(const std::string& error) {
-  return error.empty() ? error : "failed to respond to key query: " + error;
+Error with_prefix(const Error& error) {
+  return error.empty() ? error : Error(error.code, "failed to respond to key query: " + error.text);
 }
 
 // Encodes the elements of Query::filters. Returns nullopt if they exceed the hard size limit.
@@ -89,21 +89,23 @@ QueryManager::QueryManager(Context& context, const MembersMirror& members, Optio
     : context_(context), members_(members), options_(std::move(options)) {}
 
 QueryTicket QueryManager::send_query(QueryParams params, QueryCallbacks callbacks, Done asked) {
-  const auto refuse = [&](const std::string& error) {
+  const auto refuse = [&](const Error& error) {
     if (asked) asked(error);
     return QueryTicket{};
   };
-  if (options_.protocol < query_protocol_min) return refuse("Feature not supported");
+  if (options_.protocol < query_protocol_min)
+    return refuse({ErrorCode::unsupported, "Feature not supported"});
   auto filters = encode_filters(params);
   if (!filters || params.name.size() + params.payload.size() > parts_bytes_max) {
-    return refuse("query exceeds limit of " + std::to_string(options_.query_bytes_max) + " bytes");
+    return refuse({ErrorCode::too_large,
+                   format_text("query exceeds limit of {} bytes", options_.query_bytes_max)});
   }
   if (!params.name.starts_with(internal_query_prefix)) {
     // The engine reports the filters to the receivers only if they include a tag filter.
     const std::string_view reported = params.tags.empty() ? std::string_view() : filters->first;
     const std::string denial =
         context_.gate.check({CommandKind::query, params.name, reported, params.payload});
-    if (!denial.empty()) return refuse(denial);
+    if (!denial.empty()) return refuse({ErrorCode::denied, denial});
   }
   PendingResponses awaited = awaited_by(params);
   const commands::Query query{.name = params.name,
@@ -116,7 +118,7 @@ QueryTicket QueryManager::send_query(QueryParams params, QueryCallbacks callback
   const auto ticket = std::make_shared<QueryTicket>();
   *ticket = context_.commands.send(
       query, [this, ticket, asked = std::move(asked)](const events::Done& answer) {
-        const std::string error = command_error(answer, "");
+        const Error error = command_error(answer, "");
         if (!error.empty()) open_.erase(*ticket);
         if (asked) asked(error);
       });
@@ -192,8 +194,9 @@ void QueryManager::respond(std::uint64_t number, std::string payload, Done done,
                            std::string member) {
   if (payload.size() > options_.response_bytes_max) {
     if (done) {
-      done(with_prefix("response exceeds limit of " + std::to_string(options_.response_bytes_max) +
-                       " bytes"));
+      done(with_prefix(
+          {ErrorCode::too_large,
+           "response exceeds limit of " + std::to_string(options_.response_bytes_max) + " bytes"}));
     }
     return;
   }

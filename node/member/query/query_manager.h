@@ -61,7 +61,7 @@ using QueryTicket = std::uint64_t;
 
 class QueryManager {
  public:
-  using Done = std::function<void(const std::string& error)>;  // empty: success
+  using Done = std::function<void(const Error& error)>;  // empty: success
   static constexpr std::size_t pending_queries_max = 64;
 
   // Responds to one incoming query. Copyable; must not be used after the QueryManager is destroyed.

@@ -57,7 +57,7 @@ kv::KvReplica::Time KvService::time() const {
   return {.now = context_.host.now(), .clock = kv::Timestamp{context_.host.wall_us()}};
 }
 
-std::expected<kv::MapEntry, kv::Error> KvService::write(const kv::LwwMap::Write& write) {
+std::expected<kv::MapEntry, Error> KvService::write(const kv::LwwMap::Write& write) {
   const kv::KvReplica::Time now = time();
   const std::uint64_t now_us = kv::to_number(now.clock);
   std::string writer;
@@ -75,7 +75,7 @@ std::expected<kv::MapEntry, kv::Error> KvService::write(const kv::LwwMap::Write&
     if (next.deleted && !write.deletes) denial = Denial::expired;
     if (denial)
       return std::unexpected(
-          kv::Error{kv::Error::Kind::denied, gate.deny({CommandKind::kv_set, write.key}, *denial)});
+          Error{ErrorCode::denied, gate.deny({CommandKind::kv_set, write.key}, *denial)});
   }
   auto entry = replica_.write({.key = next.key,
                                .value = next.value,
@@ -88,7 +88,7 @@ std::expected<kv::MapEntry, kv::Error> KvService::write(const kv::LwwMap::Write&
   return entry;
 }
 
-std::expected<void, kv::Error> KvService::prepare_read() {
+std::expected<void, Error> KvService::prepare_read() {
   return replica_.prepare_read(context_.host.now());
 }
 

@@ -29,9 +29,9 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
 
   // Sets or deletes a key and schedules its broadcast; see kv::KvReplica::write().
   // The value of a signed request, also of a delete, is from CommandSigner::sign_kv().
-  std::expected<kv::MapEntry, kv::Error> write(const kv::LwwMap::Write& write);
+  std::expected<kv::MapEntry, Error> write(const kv::LwwMap::Write& write);
   // Expires keys, and fails if the replica is not ready. Call it before reading replica().map().
-  std::expected<void, kv::Error> prepare_read();
+  std::expected<void, Error> prepare_read();
   // For reads and snapshots.
   kv::KvReplica& replica() { return replica_; }
   const kv::KvReplica& replica() const { return replica_; }

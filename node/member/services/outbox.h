@@ -39,7 +39,7 @@ class Outbox final : public EventSender, public std::enable_shared_from_this<Out
     if (on_done_) on_done_(done);
     return true;
   }
-  void on_done(std::string_view, std::string_view) override {}
+  void on_done(const Error&, std::string_view) override {}
 
   Context& context_;
   CommandQueue::OnDone on_done_;

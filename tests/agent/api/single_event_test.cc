@@ -9,7 +9,7 @@ namespace {
 TEST(SingleEvent, EveryEventGetsOneResultEvenIfItHasToWait) {
   BackendFixture f("a");
   std::vector<std::string> errors;
-  const auto done = [&](std::string_view error, std::string_view) { errors.emplace_back(error); };
+  const auto done = [&](const Error& error, std::string_view) { errors.push_back(error.text); };
   send_single_event(f.service, {.name = "e", .payload = {}, .gossip = "nonsense"}, done);
   ASSERT_EQ(errors.size(), 1U);
   EXPECT_TRUE(errors[0].starts_with("Unknown gossip rule"));

@@ -245,8 +245,8 @@ TEST_F(ServiceChecksTest, ReloadKeepsTtlStateAndDoesNotExtendIt) {
   ServiceSpec web = service("web", CheckSpec::Kind::ttl, "");
   web.check->ttl = 100ms;
   checks->set({web});
-  EXPECT_NE(checks->update({.id = "web", .status = "warning", .output = ""}), "");
-  EXPECT_EQ(checks->update({.id = "web", .status = "passing", .output = ""}), "");
+  EXPECT_NE(checks->update({.id = "web", .status = "warning", .output = ""}).text, "");
+  EXPECT_EQ(checks->update({.id = "web", .status = "passing", .output = ""}).text, "");
   checks->set({web});
   EXPECT_TRUE(checks->is_up("web"));
   EXPECT_TRUE(wait_until([&] {

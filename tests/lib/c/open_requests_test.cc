@@ -8,7 +8,8 @@ namespace {
 TEST(OpenRequests, UnreadCompletionsCauseBackpressure) {
   capi::PendingEvents events(1);
   capi::OpenRequests requests(events);
-  for (std::size_t i = 0; i < requests.requests_max; ++i) requests.complete(requests.open(), 0, "");
+  for (std::size_t i = 0; i < requests.requests_max; ++i)
+    requests.complete(requests.open(), Error());
   EXPECT_EQ(requests.open(), STARLING_EBUSY);
   events.pop();
   EXPECT_GT(requests.open(), 0);
@@ -19,7 +20,7 @@ TEST(OpenRequests, StopCompletesEachRequestOnce) {
   capi::OpenRequests requests(events);
   const starling_request id = requests.open();
   requests.stop();
-  requests.complete(id, 0, "");
+  requests.complete(id, Error());
   EXPECT_EQ(events.pop().result, STARLING_ESTOPPED);
   EXPECT_TRUE(events.empty());
 }

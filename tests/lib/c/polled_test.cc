@@ -352,7 +352,7 @@ TEST_F(Cluster, FirstNodeRecoversMissedEventAfterFailedJoin) {
   Program& a = start("a", 1);
   join(a, 9);
   run(3000);
-  ASSERT_EQ(completed(a, STARLING_EFAILED), 1);
+  ASSERT_EQ(completed(a, STARLING_ETIMEOUT), 1);
   Program& b = start("b", 2);
   join(b, 1);
   run(3000);

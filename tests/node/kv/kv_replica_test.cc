@@ -287,7 +287,7 @@ TEST_F(MapSyncAlone, BatchesWritesAndRefusesThemWhileTheLogIsBlocked) {
   for (std::size_t i = 1; i < KvReplica::unsent_keys_max; ++i) {
     ASSERT_TRUE(write(std::to_string(i)));
   }
-  EXPECT_EQ(write("more").error().kind, Error::Kind::busy);
+  EXPECT_EQ(write("more").error().code, ErrorCode::busy);
   EXPECT_EQ(sync_.counters().writes_refused, 1U);
   for (int i = 0; i < 16; ++i) sync_.on_broadcast_done(i > 0);
   sync_.poll(time_);
@@ -307,7 +307,7 @@ TEST_F(MapSyncAlone, RefusesReadsAndDeletesUntilItHasJoined) {
   sync_.poll(after(two_days));
   EXPECT_EQ(sync_.prepare_read(time_.now).error().text,
             "the KV replica is not ready: the agent has not joined its cluster");
-  EXPECT_EQ(sync_.write({.key = "k", .deletes = true}, time_).error().kind, Error::Kind::not_ready);
+  EXPECT_EQ(sync_.write({.key = "k", .deletes = true}, time_).error().code, ErrorCode::not_ready);
   sync_.set_members(2, time_.now);
   answered_bytes(true, [](Writer& out) { put_map_sums({}, out); });
   EXPECT_FALSE(sync_.ready()) << "the peer is not ready either";
@@ -324,7 +324,7 @@ TEST_F(MapSyncAlone, SingleMemberIsReadyAtOnceUnlessItsFileIsStale) {
   EXPECT_TRUE(KvReplica(single, *this, *this, {}, time_).ready());
   KvReplica stale(single, *this, *this, *MapFile::read(file_with(1, 1, Timestamp{1})), time_);
   EXPECT_FALSE(stale.needs_saving(time_.now)) << "saving would overwrite the file";
-  EXPECT_EQ(stale.write({.key = "k"}, time_).error().kind, Error::Kind::not_ready);
+  EXPECT_EQ(stale.write({.key = "k"}, time_).error().code, ErrorCode::not_ready);
   stale.poll(after(KvReplica::settle_time));
   EXPECT_TRUE(stale.ready());
   EXPECT_EQ(changed_, std::vector<std::string>{"0"});
@@ -378,7 +378,7 @@ TEST_F(MapSyncAlone, WithAPolicyTheFileSurvivesRestartsWithASlowClock) {
 TEST_F(MapSyncAlone, OutdatedSignedWriteDoesNotCountAsALimit) {
   const LwwMap::Write write{.key = "k", .value = "v", .writer = "a", .timestamp = time_.clock};
   ASSERT_TRUE(sync_.write(write, time_));
-  EXPECT_EQ(sync_.write(write, time_).error().kind, Error::Kind::denied);
+  EXPECT_EQ(sync_.write(write, time_).error().code, ErrorCode::denied);
   EXPECT_EQ(sync_.counters().writes_refused, 0U);
 }
 

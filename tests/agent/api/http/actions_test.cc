@@ -84,7 +84,7 @@ TEST(Actions, QueryStreamsResponsesWithBoundedBuffer) {
 
 TEST(Actions, MapErrorsToStatusCodes) {
   struct Refusing : FakeBackend {
-    std::string error;
+    Error error;
     EventAdmission submit_event(const EventView&, const std::shared_ptr<EventSender>&) override {
       return {EventAdmission::Status::finished, error};
     }
@@ -103,8 +103,16 @@ TEST(Actions, MapErrorsToStatusCodes) {
   EXPECT_EQ(f.post("/v1/event", R"({"name": "a"})").status, 409U);
   backend.error = "no member is called timeout-1";
   EXPECT_EQ(f.post("/v1/event", R"({"name": "a"})").status, 409U);
-  backend.error = "timed out broadcasting event";
-  EXPECT_EQ(f.post("/v1/event", R"({"name": "a"})").status, 504U);
+  using enum ErrorCode;
+  for (const auto& [code, status] : std::map<ErrorCode, unsigned>{{invalid, 400},
+                                                                  {denied, 403},
+                                                                  {not_found, 404},
+                                                                  {stopped, 503},
+                                                                  {timeout, 504},
+                                                                  {not_saved, 507}}) {
+    backend.error = {code, "text"};
+    EXPECT_EQ(f.post("/v1/event", R"({"name": "a"})").status, status);
+  }
   EXPECT_EQ(f.post("/v1/event", std::string(60'000, '[')).status, 400U);
 }
 

@@ -14,7 +14,7 @@ void default_capacity(EngineOptions& options) {
 struct EagerSender : EventSender, std::enable_shared_from_this<EagerSender> {
   EagerSender(CommandQueue& queue, std::size_t events, std::size_t payload_bytes)
       : commands(queue), left(events), payload(payload_bytes, 'x') {}
-  void on_done(std::string_view error, std::string_view) override { results.emplace_back(error); }
+  void on_done(const Error& error, std::string_view) override { results.push_back(error.text); }
   void on_space() override {
     ++turns;
     while (left > 0 && commands.user_events().submit({.name = "e", .payload = as_bytes(payload)},
