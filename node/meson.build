@@ -40,6 +40,7 @@ node_sources = files(
   'member/services/kv_service.cc',
   'member/services/order_policy.cc',
   'member/services/order_service.cc',
+  'options.cc',
   'order/api.cc',
   'order/archive.cc',
   'order/client.cc',

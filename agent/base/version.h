@@ -1,4 +1,4 @@
-// The program version and the supported Serf protocol versions.
+// The program version.
 #pragma once
 
 #include <string_view>
@@ -6,7 +6,5 @@
 namespace starling::agent {
 
 inline constexpr std::string_view program_version = STARLING_VERSION;
-inline constexpr int serf_protocol_min = 2;
-inline constexpr int serf_protocol_max = 5;
 
 }  // namespace starling::agent

@@ -1,6 +1,7 @@
 #include "agent/base/version.h"
 
 #include "agent/cli/command.h"
+#include "node/options.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -23,12 +24,12 @@ int run_version(std::span<const std::string> arguments, Console& console) {
   if (const auto error = format.validate()) return console.fail(*error);
   if (format.json()) {
     print_json(console.out, {{"version", program_version},
-                             {"protocol", serf_protocol_max},
-                             {"protocol_min", serf_protocol_min}});
+                             {"protocol", node::serf_protocol_max},
+                             {"protocol_min", node::serf_protocol_min}});
     return 0;
   }
-  console.out << program_version << "\nAgent Protocol: " << serf_protocol_max
-              << " (Understands back to: " << serf_protocol_min << ")\n";
+  console.out << program_version << "\nAgent Protocol: " << node::serf_protocol_max
+              << " (Understands back to: " << node::serf_protocol_min << ")\n";
   return 0;
 }
 

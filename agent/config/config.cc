@@ -21,7 +21,6 @@
 #include "core/swim/detect_time.h"
 #include "core/swim/tree_position.h"
 #include "node/fleet/placement.h"
-#include "node/kv/lww_map.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::agent {
@@ -86,23 +85,9 @@ std::optional<std::string> validate_node_name(std::string_view name) {
 namespace {
 
 void normalize_and_warn(Config& config, std::vector<std::string>& warnings) {
-  constexpr Duration shortest = std::chrono::seconds(1);
   if (!config.role.empty()) {
     warnings.push_back("Deprecation warning: 'Role' has been replaced with 'Tags'");
     config.tags["role"] = config.role;
-  }
-  if (config.retry_interval < shortest) {
-    warnings.push_back("Warning: 'RetryInterval' is too low. Setting to 1s");
-    config.retry_interval = shortest;
-  }
-  if (config.broadcast_timeout < shortest) {
-    warnings.push_back("Warning: 'BroadcastTimeout' is too low. Setting to 1s");
-    config.broadcast_timeout = shortest;
-  }
-  const Duration tombstones =
-      std::clamp<Duration>(config.kv_tombstone_timeout, std::chrono::minutes(1), kv::lifetime_max);
-  if (std::exchange(config.kv_tombstone_timeout, tombstones) != tombstones) {
-    warnings.push_back("Warning: 'kv_tombstone_timeout' is out of range. Using the nearest limit");
   }
   if (config.rejoin_after_leave && config.snapshot_path.empty()) {
     warnings.push_back("Warning: 'RejoinAfterLeave' enabled without snapshot file");
@@ -164,22 +149,6 @@ std::optional<std::string> validate_cell_options(const Config& config) {
   return std::nullopt;
 }
 
-// Validates a detection time. Unlike a time in a peer's tag, which is clamped, an out-of-range time
-// in the local configuration is an error.
-std::optional<std::string> validate_detect_option(std::string_view flag, std::string& text) {
-  // "off" exists because an empty value would not override an earlier file.
-  if (text == "off") text.clear();
-  if (text.empty()) return std::nullopt;
-  const std::string time = text.substr(0, text.find(','));
-  const auto within = parse_duration(time);
-  const bool possible =
-      within && *within >= DetectTime::within_min && *within <= DetectTime::within_max;
-  if (possible && detect_time_from(text)) return std::nullopt;
-  return fmt::format(
-      "{} must be off or a duration from 20ms to 1m, such as 500ms, 1s or 1s,dry-run; not {}", flag,
-      text);
-}
-
 }  // namespace
 
 std::optional<std::string> check(Config& config, std::vector<std::string>& warnings,
@@ -193,12 +162,6 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
   if (auto error = validate_services(config.services)) return error;
   if (auto error = validate_cell_options(config)) return error;
   if (auto error = validate_dns_options(config)) return error;
-  if (auto error = validate_detect_option("-detect", config.detect)) return error;
-  if (auto error = validate_detect_option("-detect-others", config.detect_others)) return error;
-  for (const std::string& tag : config.detect_exempt) {
-    if (!tag.contains('=') || tag.starts_with('='))
-      return "-detect-exempt must be key=value, such as role=consul; not " + tag;
-  }
   if (auto error = check_journal_options(config, warnings)) return error;
   if (auto error = validate_join_options(config)) return error;
   if (!config.sequencer_key.empty()) {
@@ -206,6 +169,7 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
     if (!raw || raw->size() != 32) return "A sequencer key must be 32 bytes, base64-encoded";
   }
   normalize_and_warn(config, warnings);
+  if (auto error = node::normalize(config, warnings)) return error;
   if (!log_level_from(config.log_level) && purpose == LoadFor::start) {
     return "Invalid log level: " + to_upper(config.log_level) +
            ". Valid log levels are: [TRACE DEBUG INFO WARN ERR]";
@@ -224,7 +188,6 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
   if (!config.mdns_interface.empty() && config.mdns_disable_ipv4 && config.mdns_disable_ipv6) {
     return "Invalid mDNS configuration: both IPv4 and IPv6 are disabled";
   }
-  if (!profile_from(config.profile)) return "Unknown profile: " + config.profile;
   for (const Option& option : all_options) {
     if (auto error = out_of_bounds(option, config)) return error;
   }

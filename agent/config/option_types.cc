@@ -145,10 +145,7 @@ std::string text_of(int value) {
   return std::to_string(value);
 }
 Fault fault_of(const Option& option, int value) {
-  const auto& [minimum, maximum] = std::pair(option.traits.min, option.traits.max);
-  if (maximum == 0 || (value >= minimum && value <= maximum)) return std::nullopt;
-  return fmt::format("{} must be {} to {}{}, not {}", option.key, std::max(minimum, 1), maximum,
-                     minimum == 0 ? ", or 0 for automatic" : "", value);
+  return node::bounds_error(option.key, option.traits.bounds(), value);
 }
 
 // Duration. An empty string leaves it unset.
@@ -191,10 +188,7 @@ std::string text_of(Duration value) {
   return format_duration(value);
 }
 Fault fault_of(const Option& option, Duration value) {
-  // Serf's own options (zero_is_unset) may be negative: Serf accepts such a value or raises it to a
-  // minimum.
-  if (option.traits.zero_is_unset || value >= Duration::zero()) return std::nullopt;
-  return fmt::format("{} must not be negative", option.key);
+  return node::bounds_error(option.key, option.traits.bounds(), value);
 }
 
 // String. An empty string leaves it unset.
@@ -217,9 +211,7 @@ std::string text_of(const std::string& value) {
 }
 Fault fault_of(const Option& option, const std::string& value) {
   const auto& [key, member, flag, traits] = option;
-  if (traits.max != 0 && value.size() > static_cast<std::size_t>(traits.max)) {
-    return fmt::format("{} must have at most {} bytes, not {}", key, traits.max, value.size());
-  }
+  if (auto error = node::bounds_error(key, traits.bounds(), value)) return error;
   if (!traits.choice) return std::nullopt;
   std::string choices;
   for (const auto word : std::views::split(flag.hint, '|')) {

@@ -1,4 +1,5 @@
-// The agent's options. Each has a member in Config and a row in all_options.
+// The agent's options. Each has a member in Config and a row in all_options. Those that the
+// library shares are declared in node/options.h, and get their flag and help here.
 //
 // Flags, help, man page, completion, file parsing, merging, bounds and the reload log are all
 // generated from the rows. To add an option, add a member and a row here, and a line in
@@ -6,6 +7,7 @@
 // 16.1.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <optional>
@@ -17,18 +19,13 @@
 #include "agent/base/flags.h"
 #include "node/member/base/durations.h"
 #include "node/member/mirror/info.h"
-#include "wire/label.h"
+#include "node/options.h"
 
 namespace starling::agent {
 
-struct Config {
-  std::string node_name;
-  Tags tags;
+struct Config : node::Options {
   std::string role;
   std::string tags_file;
-  std::string detect, detect_others;  // see DetectTime
-  std::string zone;                   // see core/swim/tree_position.h
-  std::vector<std::string> detect_exempt;
   std::string cell;  // empty: a flat cluster. The agent replaces "auto" with the assigned name.
   bool cell_serf = false;
   int cell_size = 1024;
@@ -37,8 +34,6 @@ struct Config {
   std::vector<std::string> subscribe;
   int directory_rows_max = 1 << 21;
   int fleet_event_rate = 4'000'000;  // bytes per second
-  std::string bind = "0.0.0.0";
-  std::string advertise;
   std::string interface;
   std::string rpc_addr = "127.0.0.1:7373";
   std::string rpc_socket_mode = "0600";  // for a UNIX socket
@@ -71,65 +66,23 @@ struct Config {
   std::string encrypt_key;
   std::string keyring_file;
   std::string policy_file;
-  // Empty only in a configuration layer that does not set them.
-  std::optional<bool> key_queries = true;
-  std::optional<bool> encrypt_verify_incoming = true;
-  std::optional<bool> encrypt_verify_outgoing = true;
-  std::string label;  // see LabelPolicy
-  bool skip_inbound_label_check = false;
-  bool disable_compression = false;
-  std::optional<bool> serf_envelope = true;
-  Duration replay_window = std::chrono::seconds(30);
-  bool disable_streams = false;
   bool enable_compression = false;  // unused, as in Serf
-  std::vector<std::string> start_join;
-  std::vector<std::string> retry_join;
-  Duration reconnect_interval = std::chrono::seconds(30);
-  Duration reconnect_timeout = std::chrono::hours(24);
-  Duration tombstone_timeout = std::chrono::hours(24);
-  Duration dead_node_reclaim_time = std::chrono::seconds(1);
-  Duration retry_interval = std::chrono::seconds(30);
   int retry_max_attempts = 0;
-  bool replay_on_join = false;
-  bool disable_auto_rejoin = false;  // see AutoRejoin
   std::string snapshot_path;
-  bool rejoin_after_leave = false;
-  std::string profile = "lan";
-  int protocol = 5;
-  Duration broadcast_timeout = std::chrono::seconds(5);  // raised for many hosted members
   bool leave_on_terminate = false;
   bool skip_leave_on_interrupt = false;
-  int query_size_limit = 1024;
-  int query_response_size_limit = 1024;
-  int user_event_size_limit = 512;
-  int packet_size = 0;  // bytes; 0: the engine's default
-  bool disable_name_resolution = false;
   bool validate_node_names = false;
-  int members_max = 131'072;
-  int streams_max = 64;
-  int sender_logs_max = 16'384;
-  int broadcast_queue_bytes = 16 << 20;
-  bool disable_coordinates = false;
-  int coordinates_max = 0;   // 0: derived from members_max, see CapacityOptions
   std::string host_members;  // see hosted_members.h
   int hosted_max = 0;        // includes the local member; 0: derived from host_members
   std::vector<std::string> event_handlers;
   Duration event_handler_timeout{};       // zero: no timeout
   std::vector<std::string> event_gossip;  // see event_rules.h
-  int event_rate_limit = 0;               // bytes per second; 0: no limit
-  int event_retention = 64 << 20;         // bytes
   bool disable_bench = false;
-  Duration order_gap_time = std::chrono::seconds(30);  // see order::OrderOptions
-  int order_retention = 16 << 20;                      // bytes
-  std::string kv_file;                                 // see KvManager
-  int kv_keys_max = 4096;
-  int kv_bytes_max = 1 << 20;
-  Duration kv_tombstone_timeout = std::chrono::hours(24);
-  std::vector<std::string> order_verified;  // topics
-  std::string sequencer;                    // see order::OrderOptions
-  std::string journal;                      // see journal_options.h
-  int journal_retention = 64 << 20;         // bytes
-  std::string journal_cluster_id;           // empty: derived from `label`
+  std::string kv_file;               // see KvManager
+  std::string sequencer;             // see order::OrderOptions
+  std::string journal;               // see journal_options.h
+  int journal_retention = 64 << 20;  // bytes
+  std::string journal_cluster_id;    // empty: derived from `label`
   std::string etcd_prefix = "/starling";
   std::string etcd_ca_file, etcd_cert_file, etcd_key_file;
   std::string etcd_user, etcd_password_file;
@@ -152,15 +105,15 @@ struct Config {
 enum class TakesEffect : std::uint8_t { at_start, at_reload, never };
 
 struct OptionTraits {
-  // The bounds of an integer, or the maximum length of a string. A maximum of 0 disables the check.
-  // With a minimum of 0, the value 0 lets the agent choose.
-  int min = 0, max = 0;
-  bool choice = false;         // the value must be one of the words in the flag's hint ("a|b|c")
-  bool zero_is_unset = false;  // for Serf's integers and durations: zero does not override
-  bool any_case = false;       // the value is case-insensitive
-  bool secret = false;         // the value is hidden in the log
-  bool objects = false;  // a list in a file may contain objects, which are stored as JSON text
+  int min = 0, max = 0;  // see node::Bounds, also for zero_is_unset
+  bool choice = false;   // the value must be one of the words in the flag's hint ("a|b|c")
+  bool zero_is_unset = false;
+  bool any_case = false;  // the value is case-insensitive
+  bool secret = false;    // the value is hidden in the log
+  bool objects = false;   // a list in a file may contain objects, which are stored as JSON text
   TakesEffect takes_effect = TakesEffect::at_start;
+
+  node::Bounds bounds() const { return {min, max, zero_is_unset}; }
 };
 
 // One option. Its type is the type of its Config member; see option_types.h.
@@ -176,56 +129,62 @@ struct Option {
   OptionTraits traits = {};
 };
 
+// Returns the row of an option of node::option_table, which has its type and bounds.
+consteval Option shared(std::string_view key, FlagText flag,
+                        TakesEffect takes_effect = TakesEffect::at_start) {
+  const node::Option& row = *std::ranges::find(node::option_table, key, &node::Option::key);
+  const auto in_config = []<class Value>(Value node::Options::*member) {
+    return Option::Member(static_cast<Value Config::*>(member));
+  };
+  return {key,
+          std::visit(in_config, row.member),
+          flag,
+          {.min = row.bounds.min,
+           .max = row.bounds.max,
+           .zero_is_unset = row.bounds.zero_is_unset,
+           .takes_effect = takes_effect}};
+}
+
 // All options, in the order of the help text. If several values are invalid, the first in this
 // order is reported, as in Serf.
 inline constexpr auto all_options = std::to_array<Option>({
     // The local member.
-    {"node_name",
-     &Config::node_name,
-     {"node", "name",
-      "Name of this member, unique in the cluster. Default: the\n"
-      "hostname."}},
-    {"tags",
-     &Config::tags,
-     {"tag", "key=value", "Tag of this member. May be repeated."},
-     {.takes_effect = TakesEffect::at_reload}},
+    shared("node_name", {"node", "name",
+                         "Name of this member, unique in the cluster. Default: the\n"
+                         "hostname."}),
+    shared("tags", {"tag", "key=value", "Tag of this member. May be repeated."},
+           TakesEffect::at_reload),
     {"role", &Config::role, {"role", "name", "Deprecated form of -tag role=name."}},
     {"tags_file",
      &Config::tags_file,
      {"tags-file", "path",
       "File that persists tags across restarts. Cannot be\n"
       "combined with -tag."}},
-    {"zone",
-     &Config::zone,
-     {"zone", "name",
-      "Network zone of this member, such as a data center. Sets\n"
-      "the tag 'zone'. An event crosses to each zone once."},
-     {.takes_effect = TakesEffect::at_reload}},
-    {"detect",
-     &Config::detect,
-     {"detect", "1s",
-      "Target time for the cluster to detect this member's\n"
-      "failure, 20ms to 1m. Sets the tag 'detect'. Pauses shorter\n"
-      "than half this time are tolerated. Append ',dry-run' to\n"
-      "only log and count detections. 'off' overrides a value\n"
-      "from a file. Default: off; 1s with an etcd journal."},
-     {.takes_effect = TakesEffect::at_reload}},
-    {"detect_others",
-     &Config::detect_others,
-     {"detect-others", "1s",
-      "Detection time for members that this agent observes and\n"
-      "that have no 'detect' tag, with the syntax of -detect.\n"
-      "Intended for a few starling agents in a Serf cluster.\n"
-      "Warning: it applies to members that did not ask for it,\n"
-      "and a pause of such a member can mark it as failed. Run\n"
-      "with ',dry-run' first and check the log. Default: off."}},
-    {"detect_exempt",
-     &Config::detect_exempt,
-     {"detect-exempt", "key=value",
-      "Exempt members with this tag from this agent's fast failure\n"
-      "detection, even if they have a 'detect' tag. role=consul\n"
-      "exempts Consul servers. Set it on every starling agent. May\n"
-      "be repeated; one matching tag is enough."}},
+    shared("zone",
+           {"zone", "name",
+            "Network zone of this member, such as a data center. Sets\n"
+            "the tag 'zone'. An event crosses to each zone once."},
+           TakesEffect::at_reload),
+    shared("detect",
+           {"detect", "1s",
+            "Target time for the cluster to detect this member's\n"
+            "failure, 20ms to 1m. Sets the tag 'detect'. Pauses shorter\n"
+            "than half this time are tolerated. Append ',dry-run' to\n"
+            "only log and count detections. 'off' overrides a value\n"
+            "from a file. Default: off; 1s with an etcd journal."},
+           TakesEffect::at_reload),
+    shared("detect_others", {"detect-others", "1s",
+                             "Detection time for members that this agent observes and\n"
+                             "that have no 'detect' tag, with the syntax of -detect.\n"
+                             "Intended for a few starling agents in a Serf cluster.\n"
+                             "Warning: it applies to members that did not ask for it,\n"
+                             "and a pause of such a member can mark it as failed. Run\n"
+                             "with ',dry-run' first and check the log. Default: off."}),
+    shared("detect_exempt", {"detect-exempt", "key=value",
+                             "Exempt members with this tag from this agent's fast failure\n"
+                             "detection, even if they have a 'detect' tag. role=consul\n"
+                             "exempts Consul servers. Set it on every starling agent. May\n"
+                             "be repeated; one matching tag is enough."}),
 
     // Cells.
     {"cell",
@@ -277,17 +236,13 @@ inline constexpr auto all_options = std::to_array<Option>({
      {.min = 10'000, .max = 1'000'000'000}},
 
     // The network.
-    {"bind",
-     &Config::bind,
-     {"bind", "0.0.0.0:7946",
-      "Address to listen on for gossip: host, host:port, [v6] or\n"
-      "[v6]:port. 0.0.0.0 and [::] listen on IPv4 and IPv6.\n"
-      "Default: 0.0.0.0:7946."}},
-    {"advertise",
-     &Config::advertise,
-     {"advertise", "host:port",
-      "Address to advertise to other members. Default: the bind\n"
-      "address, or an address of this host if that is a wildcard."}},
+    shared("bind", {"bind", "0.0.0.0:7946",
+                    "Address to listen on for gossip: host, host:port, [v6] or\n"
+                    "[v6]:port. 0.0.0.0 and [::] listen on IPv4 and IPv6.\n"
+                    "Default: 0.0.0.0:7946."}),
+    shared("advertise", {"advertise", "host:port",
+                         "Address to advertise to other members. Default: the bind\n"
+                         "address, or an address of this host if that is a wildcard."}),
     {"interface",
      &Config::interface,
      {"iface", "name",
@@ -475,144 +430,117 @@ inline constexpr auto all_options = std::to_array<Option>({
      {"", "",
       "File that lists the public keys that may send commands\n"
       "and act as sequencers. SIGHUP rereads the file."}},
-    {"key_queries",
-     &Config::key_queries,
-     {"", "",
-      "Let members list and change this agent's keys. If false,\n"
-      "keys change only through the keyring file."},
-     {.takes_effect = TakesEffect::at_reload}},
-    {"encrypt_verify_incoming",
-     &Config::encrypt_verify_incoming,
-     {"", "",
-      "With a key, reject unencrypted gossip. Set it to false only\n"
-      "while enabling encryption on a running cluster."}},
-    {"encrypt_verify_outgoing",
-     &Config::encrypt_verify_outgoing,
-     {"", "",
-      "With a key, encrypt outgoing gossip. Set it to false only\n"
-      "while enabling encryption on a running cluster."}},
-    {"label",
-     &Config::label,
-     {"label", "text",
-      "Cluster label sent in every packet, at most 255 bytes.\n"
-      "Members with different labels cannot communicate. Serf\n"
-      "agents have no label. Default: none."},
-     {.max = label_bytes_max}},
-    {"skip_inbound_label_check",
-     &Config::skip_inbound_label_check,
-     {"", "",
-      "Skip the label check on incoming traffic, because a proxy\n"
-      "in front of the agent checks and removes labels."}},
-    {"",
-     &Config::disable_compression,
-     {"disable-compression", "", "Do not compress outgoing messages."}},
-    {"serf_envelope",
-     &Config::serf_envelope,
-     {"", "",
-      "Use Serf's encryption format, which has no replay protection,\n"
-      "with the peers that need it. If false, they cannot be members."}},
-    {"replay_window",
-     &Config::replay_window,
-     {"", "30s",
-      "Age above which an encrypted message from a starling peer\n"
-      "is dropped, 2s to 1h."}},
-    {"disable_streams",
-     &Config::disable_streams,
-     {"disable-streams", "",
-      "Use only UDP between members. Joining then requires a\n"
-      "starling peer. For hosts whose packets bypass the kernel's\n"
-      "TCP stack."}},
+    shared("key_queries",
+           {"", "",
+            "Let members list and change this agent's keys. If false,\n"
+            "keys change only through the keyring file."},
+           TakesEffect::at_reload),
+    shared("encrypt_verify_incoming",
+           {"", "",
+            "With a key, reject unencrypted gossip. Set it to false only\n"
+            "while enabling encryption on a running cluster."}),
+    shared("encrypt_verify_outgoing", {"", "",
+                                       "With a key, encrypt outgoing gossip. Set it to false only\n"
+                                       "while enabling encryption on a running cluster."}),
+    shared("label", {"label", "text",
+                     "Cluster label sent in every packet, at most 255 bytes.\n"
+                     "Members with different labels cannot communicate. Serf\n"
+                     "agents have no label. Default: none."}),
+    shared("skip_inbound_label_check",
+           {"", "",
+            "Skip the label check on incoming traffic, because a proxy\n"
+            "in front of the agent checks and removes labels."}),
+    shared("disable_compression",
+           {"disable-compression", "", "Do not compress outgoing messages."}),
+    shared("serf_envelope", {"", "",
+                             "Use Serf's encryption format, which has no replay protection,\n"
+                             "with the peers that need it. If false, they cannot be members."}),
+    shared("replay_window", {"", "30s",
+                             "Age above which an encrypted message from a starling peer\n"
+                             "is dropped, 2s to 1h."}),
+    shared("disable_streams", {"disable-streams", "",
+                               "Use only UDP between members. Joining then requires a\n"
+                               "starling peer. For hosts whose packets bypass the kernel's\n"
+                               "TCP stack."}),
     {"enable_compression",
      &Config::enable_compression,
      {"", "", "Has no effect, as in Serf. See -disable-compression."},
      {.takes_effect = TakesEffect::never}},
 
     // The cluster.
-    {"start_join",
-     &Config::start_join,
-     {"join", "address",
-      "Address of a member to join at startup, or a DNS SRV name\n"
-      "such as _serf._tcp.example.com. May be repeated. The agent\n"
-      "exits if no address can be reached."}},
-    {"retry_join",
-     &Config::retry_join,
-     {"retry-join", "address",
-      "Like -join, but retries until a join succeeds. Names are\n"
-      "resolved on each attempt. exec=COMMAND runs a shell command\n"
-      "that prints addresses. May be repeated."}},
-    {"reconnect_interval",
-     &Config::reconnect_interval,
-     {"", "",
-      "Interval between attempts to reconnect to a failed member.\n"
-      "Default: 30s."},
-     {.zero_is_unset = true}},
-    {"reconnect_timeout",
-     &Config::reconnect_timeout,
-     {"", "",
-      "Time to keep and retry a failed member before it is\n"
-      "reaped. Default: 24h."},
-     {.zero_is_unset = true}},
-    {"tombstone_timeout",
-     &Config::tombstone_timeout,
-     {"", "",
-      "Time to keep a member that has left before it is reaped.\n"
-      "Default: 24h."},
-     {.zero_is_unset = true}},
-    {"dead_node_reclaim_time",
-     &Config::dead_node_reclaim_time,
-     {"", "",
-      "Time after a member's failure until this agent accepts its\n"
-      "name at a new address. 0s selects Serf's delay, which is\n"
-      "also the maximum: 30s in the lan profile. Default: 1s."}},
-    {"retry_interval",
-     &Config::retry_interval,
-     {"retry-interval", "30s",
-      "Interval between -retry-join attempts, at least 1s.\n"
-      "Default: 30s."},
-     {.zero_is_unset = true}},
+    shared("start_join", {"join", "address",
+                          "Address of a member to join at startup, or a DNS SRV name\n"
+                          "such as _serf._tcp.example.com. May be repeated. The agent\n"
+                          "exits if no address can be reached."}),
+    shared("retry_join", {"retry-join", "address",
+                          "Like -join, but retries until a join succeeds. Names are\n"
+                          "resolved on each attempt. exec=COMMAND runs a shell command\n"
+                          "that prints addresses. May be repeated."}),
+    shared("reconnect_interval", {"", "",
+                                  "Interval between attempts to reconnect to a failed member.\n"
+                                  "Default: 30s."}),
+    shared("reconnect_timeout", {"", "",
+                                 "Time to keep and retry a failed member before it is\n"
+                                 "reaped. Default: 24h."}),
+    shared("tombstone_timeout", {"", "",
+                                 "Time to keep a member that has left before it is reaped.\n"
+                                 "Default: 24h."}),
+    shared("dead_node_reclaim_time", {"", "",
+                                      "Time after a member's failure until this agent accepts its\n"
+                                      "name at a new address. 0s selects Serf's delay, which is\n"
+                                      "also the maximum: 30s in the lan profile. Default: 1s."}),
+    shared("retry_interval", {"retry-interval", "30s",
+                              "Interval between -retry-join attempts, at least 1s.\n"
+                              "Default: 30s."}),
     {"retry_max_attempts",
      &Config::retry_max_attempts,
      {"retry-max", "0",
       "Maximum number of -retry-join retries before the agent\n"
       "exits. Default: 0 (unlimited)."},
      {.zero_is_unset = true}},
-    {"replay_on_join",
-     &Config::replay_on_join,
-     {"replay", "",
-      "When joining at startup, also deliver user events that\n"
-      "were sent before the join."}},
-    {"disable_auto_rejoin",
-     &Config::disable_auto_rejoin,
-     {"", "",
-      "Do not rejoin automatically through known addresses after\n"
-      "losing all peers."}},
+    shared("replay_on_join", {"replay", "",
+                              "When joining at startup, also deliver user events that\n"
+                              "were sent before the join."}),
+    shared("disable_auto_rejoin", {"", "",
+                                   "Do not rejoin automatically through known addresses after\n"
+                                   "losing all peers."}),
     {"snapshot_path",
      &Config::snapshot_path,
      {"snapshot", "path",
       "File that persists clocks and known members, so that the\n"
       "agent rejoins its cluster after a restart."}},
-    {"rejoin_after_leave",
-     &Config::rejoin_after_leave,
-     {"rejoin", "",
-      "Rejoin from the snapshot even after a graceful leave.\n"
-      "Requires -snapshot."}},
-    // Validated in config.cc, with Serf's error message.
-    {"profile",
-     &Config::profile,
-     {"profile", "lan|wan|local",
-      "Timing profile for failure detection and gossip. Default:\n"
-      "lan."}},
-    {"protocol",
-     &Config::protocol,
-     {"protocol", "5", "Serf protocol version, 2 to 5. Default: 5."},
-     {.zero_is_unset = true}},
-    {"broadcast_timeout",
-     &Config::broadcast_timeout,
-     {"broadcast-timeout", "5s",
-      "Time that a leave waits for its broadcast, at least 1s.\n"
-      "Raised to 40 ms per hosted member if that is longer.\n"
-      "Default: 5s."},
-     {.zero_is_unset = true}},
+    shared("rejoin_after_leave", {"rejoin", "",
+                                  "Rejoin from the snapshot even after a graceful leave.\n"
+                                  "Requires -snapshot."}),
+    shared("profile", {"profile", "lan|wan|local",
+                       "Timing profile for failure detection and gossip. Default:\n"
+                       "lan."}),
+    shared("probe_interval", {"", "",
+                              "Time between SWIM probes.\n"
+                              "Default: that of -profile."}),
+    shared("probe_timeout", {"", "",
+                             "Wait for the direct ack of a probe.\n"
+                             "Default: that of -profile."}),
+    shared("suspicion_mult", {"", "",
+                              "Factor of the suspicion timeout, 1 to 10.\n"
+                              "Default: that of -profile."}),
+    shared("gossip_interval", {"", "",
+                               "Time between gossip rounds.\n"
+                               "Default: that of -profile."}),
+    shared("gossip_nodes", {"", "",
+                            "Peers per gossip round, 1 to 14.\n"
+                            "Default: that of -profile."}),
+    shared("push_pull_interval", {"", "",
+                                  "Time between anti-entropy exchanges.\n"
+                                  "Default: that of -profile."}),
+    shared("tcp_timeout", {"", "",
+                           "Limit for one TCP exchange with a peer.\n"
+                           "Default: that of -profile."}),
+    shared("protocol", {"protocol", "5", "Serf protocol version, 2 to 5. Default: 5."}),
+    shared("broadcast_timeout", {"broadcast-timeout", "5s",
+                                 "Time that a leave waits for its broadcast, at least 1s.\n"
+                                 "Raised to 40 ms per hosted member if that is longer.\n"
+                                 "Default: 5s."}),
     {"leave_on_terminate",
      &Config::leave_on_terminate,
      {"", "", "Leave the cluster gracefully on SIGTERM."},
@@ -621,71 +549,44 @@ inline constexpr auto all_options = std::to_array<Option>({
      &Config::skip_leave_on_interrupt,
      {"", "", "Exit on SIGINT without leaving the cluster."},
      {.takes_effect = TakesEffect::at_reload}},
-    {"query_size_limit",
-     &Config::query_size_limit,
-     {"", "", "Maximum size of a query in bytes. Default: 1024."},
-     {.zero_is_unset = true}},
-    {"query_response_size_limit",
-     &Config::query_response_size_limit,
-     {"", "", "Maximum size of a query response in bytes. Default: 1024."},
-     {.zero_is_unset = true}},
-    {"user_event_size_limit",
-     &Config::user_event_size_limit,
-     {"", "",
-      "Maximum size in bytes of a user event for Serf members, or\n"
-      "with a stop rule or an order, up to 9216. Default: 512."},
-     {.zero_is_unset = true}},
-    {"packet_size",
-     &Config::packet_size,
-     {"packet-size", "bytes",
-      "Maximum UDP payload, 1200 to 1452: the path MTU minus 28\n"
-      "for IPv4, or minus 48 for IPv6. Set it on every member.\n"
-      "Default: 1232, or up to Serf's 1400 while a query or an\n"
-      "event for Serf members needs more."}},
-    {"disable_name_resolution",
-     &Config::disable_name_resolution,
-     {"", "",
-      "Disable the vote that resolves a name conflict between two\n"
-      "members."}},
+    shared("query_size_limit", {"", "", "Maximum size of a query in bytes. Default: 1024."}),
+    shared("query_response_size_limit",
+           {"", "", "Maximum size of a query response in bytes. Default: 1024."}),
+    shared("user_event_size_limit", {"", "",
+                                     "Maximum size in bytes of a user event for Serf members, or\n"
+                                     "with a stop rule or an order, up to 9216. Default: 512."}),
+    shared("packet_size", {"packet-size", "bytes",
+                           "Maximum UDP payload, 1200 to 1452: the path MTU minus 28\n"
+                           "for IPv4, or minus 48 for IPv6. Set it on every member.\n"
+                           "Default: 1232, or up to Serf's 1400 while a query or an\n"
+                           "event for Serf members needs more."}),
+    shared("disable_name_resolution",
+           {"", "",
+            "Disable the vote that resolves a name conflict between two\n"
+            "members."}),
     {"validate_node_names",
      &Config::validate_node_names,
      {"", "",
       "Reject local and hosted member names that exceed 128\n"
       "characters or contain anything but letters, digits, dashes\n"
       "and dots."}},
-    {"members_max",
-     &Config::members_max,
-     {"members-max", "131072",
-      "Capacity of the member table, 1 to 16777216. Unused rows\n"
-      "take only address space. A full table evicts departed\n"
-      "members, then refuses new ones. Default: 131072."},
-     {.min = 1, .max = 1 << 24}},
-    {"streams_max",
-     &Config::streams_max,
-     {"", "", "Concurrent TCP streams with peers, 4 to 4096. Default: 64."},
-     {.min = 4, .max = 4096}},
-    {"sender_logs_max",
-     &Config::sender_logs_max,
-     {"", "",
-      "Senders of user events that each shard tracks, 16 to\n"
-      "1048576. Default: 16384."},
-     {.min = 16, .max = 1 << 20}},
-    {"broadcast_queue_bytes",
-     &Config::broadcast_queue_bytes,
-     {"", "",
-      "Storage for each shard's queued membership updates, 1 MiB\n"
-      "to 1 GiB, in bytes. Default: 16777216."},
-     {.min = 1 << 20, .max = 1 << 30}},
-    {"disable_coordinates",
-     &Config::disable_coordinates,
-     {"", "", "Disable network coordinates, which 'starling rtt' needs."}},
-    {"coordinates_max",
-     &Config::coordinates_max,
-     {"", "",
-      "Maximum number of network coordinates to store, up to\n"
-      "16777216. Default: 0, which means the smaller of\n"
-      "members_max and 16384."},
-     {.max = 1 << 24}},
+    shared("members_max", {"members-max", "131072",
+                           "Capacity of the member table, 1 to 16777216. Unused rows\n"
+                           "take only address space. A full table evicts departed\n"
+                           "members, then refuses new ones. Default: 131072."}),
+    shared("streams_max", {"", "", "Concurrent TCP streams with peers, 4 to 4096. Default: 64."}),
+    shared("sender_logs_max", {"", "",
+                               "Senders of user events that each shard tracks, 16 to\n"
+                               "1048576. Default: 16384."}),
+    shared("broadcast_queue_bytes", {"", "",
+                                     "Storage for each shard's queued membership updates, 1 MiB\n"
+                                     "to 1 GiB, in bytes. Default: 16777216."}),
+    shared("disable_coordinates",
+           {"", "", "Disable network coordinates, which 'starling rtt' needs."}),
+    shared("coordinates_max", {"", "",
+                               "Maximum number of network coordinates to store, up to\n"
+                               "16777216. Default: 0, which means the smaller of\n"
+                               "members_max and 16384."}),
     {"host_members",
      &Config::host_members,
      {"host-members", "FILE|PREFIX:COUNT",
@@ -729,66 +630,43 @@ inline constexpr auto all_options = std::to_array<Option>({
       "event -help' for the rules. May be repeated; the first\n"
       "match wins."},
      {.takes_effect = TakesEffect::at_reload}},
-    {"event_rate_limit",
-     &Config::event_rate_limit,
-     {"event-rate-limit", "bytes",
-      "Maximum bytes per second of the user events sent through\n"
-      "this agent. Further events wait. Default: 0 (no limit)."},
-     {.min = 0, .max = 1'000'000'000}},
-    {"event_retention",
-     &Config::event_retention,
-     {"event-retention", "bytes",
-      "Memory per shard for recent user events, which serves repair\n"
-      "and slow consumers, 256 KiB to 1 GiB. Default: 64 MiB."},
-     {.min = 256 << 10, .max = 1 << 30}},
+    shared("event_rate_limit", {"event-rate-limit", "bytes",
+                                "Maximum bytes per second of the user events sent through\n"
+                                "this agent. Further events wait. Default: 0 (no limit)."}),
+    shared("event_retention", {"event-retention", "bytes",
+                               "Memory per shard for recent user events, which serves repair\n"
+                               "and slow consumers, 256 KiB to 1 GiB. Default: 64 MiB."}),
     {"disable_bench",
      &Config::disable_bench,
      {"disable-bench", "",
       "Refuse to send the test load of 'starling bench', and stop\n"
       "any run that samples this agent from starting."}},
-    {"order_gap_time",
-     &Config::order_gap_time,
-     {"order-gap-time", "30s",
-      "Time that ordered events wait for a missing predecessor\n"
-      "before a gap is reported. Default: 30s."}},
-    {"order_retention",
-     &Config::order_retention,
-     {"order-retention", "bytes",
-      "Memory for recent ordered events, per sequencer group,\n"
-      "64 KiB to 1 GiB. Consumers read older total order events\n"
-      "from the journal. Default: 16 MiB."},
-     {.min = 64 << 10, .max = 1 << 30}},
+    shared("order_gap_time", {"order-gap-time", "30s",
+                              "Time that ordered events wait for a missing predecessor\n"
+                              "before a gap is reported. Default: 30s."}),
+    shared("order_retention", {"order-retention", "bytes",
+                               "Memory for recent ordered events, per sequencer group,\n"
+                               "64 KiB to 1 GiB. Consumers read older total order events\n"
+                               "from the journal. Default: 16 MiB."}),
     {"kv_file",
      &Config::kv_file,
      {"kv-file", "path",
       "File that persists the KV store, so that it survives a\n"
       "restart of the whole cluster."}},
-    {"kv_keys_max",
-     &Config::kv_keys_max,
-     {"", "",
-      "This agent refuses new keys once the KV store holds this\n"
-      "many, 1 to 65536. Default: 4096."},
-     {.min = 1, .max = 65'536}},
-    // Remote writes can grow the store to twice this size, and a full listing must still fit into
-    // one RPC response.
-    {"kv_bytes_max",
-     &Config::kv_bytes_max,
-     {"", "",
-      "This agent refuses new data once the KV store holds this\n"
-      "many bytes of keys, values and writer names, 4 KiB to\n"
-      "4 MiB. Default: 1 MiB."},
-     {.min = 4 << 10, .max = 4 << 20}},
-    {"kv_tombstone_timeout",
-     &Config::kv_tombstone_timeout,
-     {"", "",
-      "How long the KV store remembers a deleted or expired key,\n"
-      "1m to 87600h. A longer partition can bring the key back.\n"
-      "Default: 24h."}},
-    {"order_verified",
-     &Config::order_verified,
-     {"order-verified", "topic",
-      "Topic on which only events ordered by a sequencer are\n"
-      "delivered. May be repeated."}},
+    shared("kv_keys_max", {"", "",
+                           "This agent refuses new keys once the KV store holds this\n"
+                           "many, 1 to 65536. Default: 4096."}),
+    shared("kv_bytes_max", {"", "",
+                            "This agent refuses new data once the KV store holds this\n"
+                            "many bytes of keys, values and writer names, 4 KiB to\n"
+                            "4 MiB. Default: 1 MiB."}),
+    shared("kv_tombstone_timeout", {"", "",
+                                    "How long the KV store remembers a deleted or expired key,\n"
+                                    "1m to 87600h. A longer partition can bring the key back.\n"
+                                    "Default: 24h."}),
+    shared("order_verified", {"order-verified", "topic",
+                              "Topic on which only events ordered by a sequencer are\n"
+                              "delivered. May be repeated."}),
     {"sequencer",
      &Config::sequencer,
      {"sequencer", "topics",

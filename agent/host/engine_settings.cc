@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "agent/base/text_file.h"
-#include "agent/base/version.h"
 #include "agent/config/keyring_file.h"
 #include "agent/config/service_tag.h"
 #include "agent/config/services.h"
@@ -13,8 +12,6 @@
 #include "agent/config/tag_space.h"
 #include "agent/config/tags_file.h"
 #include "agent/host/hosting.h"
-#include "core/event_gossip/event_gossip.h"
-#include "core/serf/event_limits.h"
 #include "core/swim/tree_position.h"
 #include "io/environment.h"
 #include "node/fleet/topology.h"
@@ -50,28 +47,6 @@ std::optional<std::string> add_hosted(const EngineInputs& in, EngineOptions& opt
                                                  .protocol = options.versions.delegate_current});
   if (!hosted) return hosted.error();
   options.hosted = std::move(*hosted);
-  return std::nullopt;
-}
-
-std::optional<std::string> limit_packet_size(const Config& config, EngineOptions& options) {
-  if (config.packet_size == 0) return std::nullopt;
-  // Any two sizes in this range are within the 256 bytes by which starling peers may differ.
-  if (config.packet_size < 1200 || config.packet_size > 1452)
-    return fmt::format("packet_size must be 1200 to 1452, not {}", config.packet_size);
-  // As in memberlist, the engine counts neither the checksum nor the length of a ping.
-  constexpr int uncounted_bytes = 7;
-  constexpr int header_bytes = 64;  // including encryption, but not the label
-  const int message_bytes = std::max(
-      {config.query_size_limit, config.query_response_size_limit, int{event_list_bytes_max}});
-  const int space = config.packet_size - header_bytes - static_cast<int>(options.label.size());
-  if (message_bytes > space) {
-    return fmt::format(
-        "packet_size={} leaves {} bytes for messages of up to {}; raise it, shorten the label, or "
-        "lower query_size_limit and query_response_size_limit",
-        config.packet_size, space, message_bytes);
-  }
-  options.swim.udp_buffer_bytes = static_cast<std::size_t>(config.packet_size - uncounted_bytes);
-  options.swim.udp_excess_bytes = 0;
   return std::nullopt;
 }
 
@@ -159,31 +134,21 @@ Duration broadcast_timeout(const Config& config, std::size_t hosted) {
 }
 
 std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in) {
-  if (in.config.protocol < serf_protocol_min || in.config.protocol > serf_protocol_max) {
-    return std::unexpected(fmt::format("Protocol version '{}' too {}. Must be in range: [{}, {}]",
-                                       in.config.protocol,
-                                       in.config.protocol < serf_protocol_min ? "low" : "high",
-                                       serf_protocol_min, serf_protocol_max));
-  }
-  if (in.config.user_event_size_limit > static_cast<int>(user_event_bytes_sane)) {
-    return std::unexpected(
-        fmt::format("user event size limit exceeds limit of {} bytes", user_event_bytes_sane));
-  }
-  EngineOptions options;
-  options.name = in.config.node_name;
+  fleet::Labels labels{.cell = in.config.label};
+  if (!in.config.cell.empty())
+    labels =
+        fleet::labels_of(in.config.label, {.cell = in.config.cell, .serf = in.config.cell_serf});
+  auto common = node::engine_options(in.config, labels.cell);
+  if (!common) return common;
+  EngineOptions options = std::move(*common);
+  options.fleet_label = labels.fleet;
   options.advertise = in.advertise;
   options.bind_port_or_zero = in.bind_port;
   options.seed = in.seed;
   options.clock_incarnation = in.clock_incarnation;
   options.entropy = in.entropy;
   options.environment = io::system_environment();
-  options.serf_envelope = *in.config.serf_envelope;
-  options.replay_window = in.config.replay_window;
-  options.versions.delegate_current = static_cast<std::uint8_t>(in.config.protocol);
-  options.compress = !in.config.disable_compression;
   options.ungrouped = in.config.io == "dpdk";
-  options.verify_incoming = *in.config.encrypt_verify_incoming;
-  options.verify_outgoing = *in.config.encrypt_verify_outgoing;
   options.keyring = in.files.keyring;
   if (!in.config.encrypt_key.empty()) {
     const auto key = decode_key(in.config.encrypt_key);
@@ -192,31 +157,8 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
   }
   options.shards =
       shard_count(in.config.shards, in.config.shards == "auto" ? in.cores : 1).value_or(1);
-  options.label = in.config.label;
-  if (!in.config.cell.empty()) {
-    const fleet::Labels labels =
-        fleet::labels_of(in.config.label, {.cell = in.config.cell, .serf = in.config.cell_serf});
-    options.label = labels.cell;
-    options.fleet_label = labels.fleet;
-  }
-  options.skip_inbound_label_check = in.config.skip_inbound_label_check;
-  options.swim = SwimOptions::of(*profile_from(in.config.profile));
-  if (auto invalid = limit_packet_size(in.config, options)) return std::unexpected(*invalid);
-  options.swim.dead_node_reclaim_time = in.config.dead_node_reclaim_time;
-  options.swim.streams = !in.config.disable_streams;
-  options.swim.detect_others = detect_time_from(in.config.detect_others).value_or(DetectTime());
-  options.swim.detect_exempt = in.config.detect_exempt;
-  options.capacity.members_max = static_cast<std::uint32_t>(in.config.members_max);
   options.capacity.reserve_largest_rows = true;
-  options.capacity.streams_max = static_cast<std::uint32_t>(in.config.streams_max);
-  options.capacity.logs_max = static_cast<std::uint32_t>(in.config.sender_logs_max);
-  options.capacity.queue_slab_bytes = static_cast<std::size_t>(in.config.broadcast_queue_bytes);
   options.serf.broadcast_timeout = broadcast_timeout(in.config, in.files.hosted.size());
-  options.serf.reconnect_interval = in.config.reconnect_interval;
-  options.serf.reconnect_timeout = in.config.reconnect_timeout;
-  options.serf.tombstone_timeout = in.config.tombstone_timeout;
-  options.serf.coordinates = !in.config.disable_coordinates;
-  options.capacity.coordinates_max = static_cast<std::uint32_t>(in.config.coordinates_max);
   if (in.earlier != nullptr) {
     const Recovered& earlier = *in.earlier;
     options.serf.member_clock = LamportTime{earlier.clock};
@@ -227,12 +169,6 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
     options.serf.query_minimum = LamportTime{earlier.query_clock + 1};
     options.earlier_incarnation = Incarnation{earlier.incarnation};
   }
-  options.serf.query_bytes_max = static_cast<std::size_t>(in.config.query_size_limit);
-  options.serf.query_response_bytes_max =
-      static_cast<std::size_t>(in.config.query_response_size_limit);
-  options.serf.user_event_bytes_max = static_cast<std::size_t>(in.config.user_event_size_limit);
-  options.events.bytes_per_second_max = static_cast<std::uint64_t>(in.config.event_rate_limit);
-  options.capacity.log_store_bytes = static_cast<std::size_t>(in.config.event_retention);
 
   if (!in.config.sequencer.empty()) {
     Tags later = in.files.tags;

@@ -9,38 +9,32 @@
 namespace starling::capi {
 namespace {
 
-// A managed node has the agent's capacities. A polled node typically has a small cluster and little
-// memory.
-Settings defaults_for(NodeKind kind) {
+// A polled node typically has a small cluster and little memory.
+Settings polled_defaults() {
   Settings settings;
-  EngineOptions& engine = settings.engine;
+  settings.members_max = 1'024;
+  settings.broadcast_queue_bytes = 1 << 19;
+  settings.event_retention = 2 << 20;
+  settings.message_size_limit = 1u << 20;
+  settings.disable_coordinates = true;
+  settings.reserve_largest_rows = false;
+  return settings;
+}
+
+void derive_polled_capacity(const starling_config& config, EngineOptions& engine) {
   CapacityOptions& capacity = engine.capacity;
-  engine.environment = io::system_environment();
-  capacity.hosted_max = 1;
-  engine.messages.bytes_max = 4u << 20;
-  capacity.reserve_largest_rows = kind == NodeKind::managed;
-  if (kind == NodeKind::managed) return settings;
-  engine.serf.coordinates = false;
-  engine.messages.bytes_max = 1u << 20;
-  capacity.members_max = 1'024;
-  capacity.queue_slab_bytes = 1u << 19;
   capacity.event_slab_bytes = 1u << 18;
   capacity.event_ring_bytes = 1u << 17;  // all of a ring becomes resident over time
   capacity.command_ring_bytes = 1u << 17;
-  capacity.log_store_bytes = 2u << 20;
   capacity.log_ring_bytes = 1u << 17;
   capacity.stream_compress_bytes_max = 1u << 16;
   capacity.relays_max = 128;
   capacity.open_queries_max = 16;
   capacity.answerable_queries_max = 64;
-  return settings;
-}
-
-void derive_polled_capacity(EngineOptions& engine) {
-  CapacityOptions& capacity = engine.capacity;
   // One log per member, and one for its previous run.
-  capacity.logs_max = std::clamp(2 * capacity.members_max, 16u, capacity.logs_max);
-  capacity.streams_max = engine.swim.streams ? 8 : 4;
+  if (!config.values.contains("sender_logs_max"))
+    capacity.logs_max = std::clamp(2 * capacity.members_max, 16u, capacity.logs_max);
+  if (!config.values.contains("streams_max")) capacity.streams_max = engine.swim.streams ? 8 : 4;
   // An encrypted push/pull state or message must be buffered completely before it can be decrypted.
   const std::size_t frame =
       (std::size_t{capacity.members_max} + 256) * 1'024 + engine.messages.bytes_max;
@@ -65,16 +59,16 @@ void restore(const SavedState& saved, Settings& settings) {
   settings.earlier_peers = saved.peers;
 }
 
-Result<void> apply_option(const Option& option, std::string_view value, Settings& settings) {
-  const std::string error = option.apply(settings, value);
+Result<void> apply_option(std::string_view key, std::string_view value, Settings& settings) {
+  const std::string error = set_option(settings, key, value);
   if (error.empty()) return {};
-  return invalid(member::format_text("invalid value for \"{}\": {}", option.key, error));
+  return invalid(member::format_text("invalid value for \"{}\": {}", key, error));
 }
 
 Result<std::string> initial_meta(const starling_config& config, const Settings& settings) {
   if (settings.engine.plain_memberlist()) {
     if (config.kv != nullptr || config.ordering != nullptr || !settings.tags.empty() ||
-        !settings.option_tags.empty() || settings.engine.swim.detect_others) {
+        !settings.zone.empty() || !settings.detect.empty() || settings.engine.swim.detect_others) {
       return invalid("memberlist mode has no tags, zone, detection time, KV store or ordering");
     }
     return config.meta.value_or("");
@@ -88,7 +82,8 @@ Result<std::string> initial_meta(const starling_config& config, const Settings& 
 }  // namespace
 
 Result<std::string> encode_own_tags(member::Tags tags, const Settings& settings) {
-  tags.insert(settings.option_tags.begin(), settings.option_tags.end());
+  if (!settings.zone.empty()) tags.emplace("zone", settings.zone);
+  if (!settings.detect.empty()) tags.emplace(detect_tag, settings.detect);
   auto meta = member::metadata_of(tags, settings.engine.versions.delegate_current);
   if (!meta) return std::unexpected(Failure{STARLING_ETOOLARGE, meta.error()});
   return std::move(*meta);
@@ -96,19 +91,30 @@ Result<std::string> encode_own_tags(member::Tags tags, const Settings& settings)
 
 Result<Settings> settings_of(const starling_config& config, NodeKind kind) {
   if (config.first_failure) return std::unexpected(*config.first_failure);
-  Settings settings = defaults_for(kind);
-  for (const auto& [option, value] : config.values) {
-    const Result<void> applied = apply_option(*option, value, settings);
+  Settings settings = kind == NodeKind::polled ? polled_defaults() : Settings();
+  for (const auto& [key, value] : config.values) {
+    const Result<void> applied = apply_option(key, value, settings);
     if (!applied) return std::unexpected(applied.error());
   }
+  auto common = node::engine_options(settings, settings.label);
+  if (!common) return invalid(common.error());
+  EngineOptions& engine = settings.engine = std::move(*common);
+  engine.environment = io::system_environment();
+  engine.keyring = settings.keyring;
+  engine.protocol = settings.cluster_protocol;
+  engine.memberlist = settings.memberlist;
+  engine.shards = settings.shards;
+  engine.ungrouped = settings.disable_grouped_sends;
+  engine.messages.bytes_max = settings.message_size_limit;
+  engine.capacity.hosted_max = 1;
+  engine.capacity.reserve_largest_rows = settings.reserve_largest_rows;
   if (config.saved) restore(*config.saved, settings);
   const Result<std::string> meta = initial_meta(config, settings);
   if (!meta) return std::unexpected(meta.error());
-  EngineOptions& engine = settings.engine;
   engine.meta = *meta;
   engine.services = {.kv = config.kv != nullptr, .ordering = config.ordering != nullptr};
   engine.memberlist.state_bytes_max = engine.messages.bytes_max;
-  if (kind == NodeKind::polled) derive_polled_capacity(engine);
+  if (kind == NodeKind::polled) derive_polled_capacity(config, engine);
   return settings;
 }
 
@@ -129,7 +135,7 @@ starling_config* starling_config_new(void) {
 
 void starling_config_free(starling_config* config) {
   if (config == nullptr) return;
-  for (auto& [option, value] : config->values) wipe(std::as_writable_bytes(std::span(value)));
+  for (auto& [key, value] : config->values) wipe(std::as_writable_bytes(std::span(value)));
   delete config;
 }
 
@@ -137,15 +143,14 @@ int starling_config_set(starling_config* config, const char* key, const char* va
   if (config == nullptr) return fail_null();
   const int code = guarded([&]() -> int {
     const std::string name(text_or_empty(key));
-    const auto option = std::ranges::find(options(), name, &Option::key);
-    if (option == options().end()) {
+    if (std::ranges::count(option_keys(), name) == 0) {
       return config->reject({STARLING_EUNSUPPORTED, "unknown option \"" + name + "\""});
     }
     if (value == nullptr) return config->reject({.text = "the value of \"" + name + "\" is NULL"});
     Settings scratch;
-    const Result<void> applied = apply_option(*option, value, scratch);
+    const Result<void> applied = apply_option(name, value, scratch);
     if (!applied) return config->reject(applied.error());
-    config->values.emplace(&*option, value);
+    config->values.emplace(name, value);
     return STARLING_OK;
   });
   return code == STARLING_ENOMEM ? config->reject({.code = code}) : code;

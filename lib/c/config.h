@@ -45,7 +45,7 @@ struct starling_config {
   // Remembers the first failure, and returns the code.
   int reject(starling::capi::Failure failure);
 
-  std::multimap<const starling::capi::Option*, std::string> values;  // in order of application
+  std::multimap<std::string, std::string> values;  // by key
   std::optional<starling::capi::Failure> first_failure;
   std::optional<starling::capi::SavedState> saved;
   std::optional<starling::Entropy> entropy;

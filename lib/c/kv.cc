@@ -10,7 +10,9 @@ namespace {
 kv::KvReplica::Options replica_options(Node& node) {
   const Settings& settings = node.settings();
   return {.name = settings.engine.name,
-          .limits = settings.kv,
+          .limits = {.keys_max = static_cast<std::size_t>(settings.kv_keys_max),
+                     .bytes_max = static_cast<std::size_t>(settings.kv_bytes_max),
+                     .tombstone_lifetime = settings.kv_tombstone_timeout},
           .expects_join = !settings.start_join.empty() || !settings.retry_join.empty() ||
                           !settings.earlier_peers.empty(),
           .seed = node.random()};

@@ -116,10 +116,11 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
   if (!created) return invalid(created.error());
   engine_ = std::move(*created);
   members_.emplace(arena, options, random());
-  const bool votes = settings_.resolve_name_conflicts && !options.plain_memberlist();
-  member_.emplace(
-      *engine_, options, members_->mirror(), *this,
-      member::MemberOptions{.resolve_name_conflicts = votes, .key_queries = settings_.key_queries});
+  const bool votes = !settings_.disable_name_resolution && !options.plain_memberlist();
+  member_.emplace(*engine_, options, members_->mirror(), *this,
+                  member::MemberOptions{.resolve_name_conflicts = votes,
+                                        .key_queries = *settings_.key_queries});
+  for (const std::string& warning : settings_.warnings) member_->context().log.warn("{}", warning);
   if (settings_.policy) member_->set_policy(*member::Policy::parse(*settings_.policy));
   if (config.kv != nullptr) kv = config.kv(*this);
   if (config.ordering != nullptr) ordering = config.ordering(*this);
@@ -168,7 +169,7 @@ void Node::start_background_joins() {
          .seed = random()},
         [this](std::size_t reached, const std::string&) { joined_ |= reached > 0; }, {});
   }
-  if (!settings_.auto_rejoin) return;
+  if (settings_.disable_auto_rejoin) return;
   std::vector<std::string> seeds = settings_.retry_join;
   seeds.insert(seeds.end(), settings_.start_join.begin(), settings_.start_join.end());
   member_->start_auto_rejoin({.configured = std::move(seeds),

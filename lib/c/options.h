@@ -1,52 +1,39 @@
 // The option table of the C API: the keys of starling_config_set(), and the settings they change.
 //
-// A key that the agent also has means the same. docs/reference/library.md lists the keys. Values
-// and pure functions.
+// It adds the library's own keys to node::option_table. docs/reference/library.md lists them.
+// Values and pure functions.
 #pragma once
 
-#include <span>
-
-#include "core/api/options.h"
-#include "node/kv/lww_map.h"
 #include "node/member/log/level.h"
-#include "node/member/mirror/info.h"
 #include "node/member/policy/policy.h"
+#include "node/options.h"
 
 namespace starling::capi {
 
-struct Settings {
-  EngineOptions engine;
-  std::string bind, advertise;
-  member::Tags tags;
-  member::Tags option_tags;  // set by options such as "detect"; `tags` override them
-
-  std::vector<std::string> start_join, retry_join;
-  std::vector<Endpoint> earlier_peers;
-  Duration retry_interval = std::chrono::seconds(30);
-  bool replay_on_join = false;
-  bool auto_rejoin = true;
-  bool resolve_name_conflicts = true;
-  bool key_queries = true;
+struct Settings : node::Options {
+  Keyring keyring;
+  ClusterProtocol cluster_protocol = ClusterProtocol::serf;
+  MemberlistOptions memberlist;
+  std::uint32_t shards = 1;
+  std::size_t message_size_limit = 4u << 20;
+  bool reserve_largest_rows = true;
+  bool disable_grouped_sends = false;
   std::optional<std::string> policy;  // valid text
   std::shared_ptr<const Ed25519Key> sign_key;
   std::string sign_domain;
-
   member::LogLevel log_level = member::LogLevel::warn;
   std::size_t event_queue_bytes = 32u << 20;
 
-  kv::LwwMap::Limits kv;
-  std::vector<std::string> order_verified;
-  Duration order_gap_time = std::chrono::seconds(30);
-  std::size_t order_retention = 16u << 20;
+  // Derived by settings_of().
+  EngineOptions engine;
+  std::vector<Endpoint> earlier_peers;
+  std::vector<std::string> warnings;
 };
 
-struct Option {
-  std::string_view key;
-  // Returns why the value is invalid, or an empty string. The reason never contains a secret.
-  std::string (*apply)(Settings& settings, std::string_view value);
-};
-
-// Returns all options, in the order in which they must be applied.
-std::span<const Option> options();
+// Returns all keys, as static strings.
+std::vector<std::string_view> option_keys();
+// Sets one of option_keys(), or adds an element to its list. Returns why the value is invalid, or
+// an empty string. The reason never contains a secret.
+std::string set_option(Settings& settings, std::string_view key, std::string_view value);
 
 }  // namespace starling::capi

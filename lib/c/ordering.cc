@@ -46,7 +46,7 @@ order::OrderOptions order_options(Node& node) {
   order::OrderOptions options = member::default_order_options(settings.engine, node.random());
   options.verified_topics = settings.order_verified;
   options.gap_time = settings.order_gap_time;
-  options.retention_bytes = settings.order_retention;
+  options.retention_bytes = static_cast<std::size_t>(settings.order_retention);
   return options;
 }
 

@@ -24,7 +24,10 @@ consteval std::size_t members_of() {
     return sizeof...(Members);
   }
 }
-static_assert(members_of<Config>() == all_options.size(), "each member of Config needs a row");
+static_assert(members_of<node::Options>() == node::option_table.size(), "each member needs a row");
+// The base class counts as one member.
+static_assert(members_of<Config>() - 1 + node::option_table.size() == all_options.size(),
+              "each member of Config needs a row");
 
 TEST(Options, MembersKeysAndFlagsAreUnique) {
   std::set<std::string_view> keys, flags;

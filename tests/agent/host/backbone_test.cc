@@ -6,7 +6,8 @@ namespace starling::agent {
 namespace {
 
 TEST(Backbone, HoldsItsPortOnlyWhileItRuns) {
-  Config config{.node_name = "a", .cell = "east", .bind = "127.0.0.1:0"};
+  Config config{{.node_name = "a", .bind = "127.0.0.1:0"}};
+  config.cell = "east";
   const Endpoint bind{IpAddress::v4(127, 0, 0, 1), 65'000};
   EventLoop loop;
   Log log(LogLevel::err, [](std::string_view) {});

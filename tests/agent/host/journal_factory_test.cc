@@ -11,8 +11,10 @@ TEST(JournalFactory, KeysDependOnTheTopicSetAndTheClusterId) {
   EXPECT_EQ(journal_group_key({.sequencer = "all"}), "all");
   EXPECT_EQ(journal_group_key({.sequencer = "web/,db.%,web/"}), "db%2E%25,web.");
   EXPECT_EQ(journal_cluster_key({}), "default");
-  EXPECT_EQ(journal_cluster_key({.label = "eu/1"}), "eu.1");
-  EXPECT_EQ(journal_cluster_key({.label = "eu", .journal_cluster_id = "prod"}), "prod");
+  EXPECT_EQ(journal_cluster_key({{.label = "eu/1"}}), "eu.1");
+  Config config{{.label = "eu"}};
+  config.journal_cluster_id = "prod";
+  EXPECT_EQ(journal_cluster_key(config), "prod");
 }
 
 TEST(JournalFactory, SelectsTheStoreAndWarnsOfAnUnprotectedEtcd) {
