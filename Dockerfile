@@ -15,4 +15,4 @@ WORKDIR /var/lib/starling
 ENV PATH=/usr/bin
 EXPOSE 7946/tcp 7946/udp
 STOPSIGNAL SIGINT
-ENTRYPOINT ["/usr/bin/starling", "agent", "-rpc-addr=/run/starling/rpc"]
+ENTRYPOINT ["/usr/bin/starling", "agent", "-rpc-addr=/run/starling/rpc", "-data-dir=/var/lib/starling"]

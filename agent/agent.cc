@@ -9,8 +9,8 @@
 
 #include "agent/base/container_limits.h"
 #include "agent/base/dns/addresses.h"
+#include "agent/base/machine_name.h"
 #include "agent/base/random_seed.h"
-#include "agent/cell_assignment.h"
 #include "agent/config/changes.h"
 #include "agent/config/shard_choice.h"
 #include "io/errno_text.h"
@@ -64,42 +64,42 @@ int Agent::run() {
   });
   if (!start_syslog()) return 1;
   out_.info("Starting starling agent...");
-  auto files = read_named_files(config_);
-  if (!files) {
-    out_.err("Failed to setup the starling agent: " + files.error());
-    return 1;
-  }
-  files_ = std::move(*files);
-  if (!start_engine()) return 1;
-  if (const auto mdns = join_manager_->start_mdns(); !mdns) {
-    out_.err("Error starting mDNS listener: " + mdns.error());
-    shut_down();
-    return 1;
-  }
-  out_.info("Starting starling agent RPC...");
-  if (!start_rpc()) {
-    shut_down();
-    return 1;
-  }
-  if (!start_servers()) {
-    shut_down();
-    return 1;
-  }
-  print_banner();
-  if (!start_join()) {
-    shut_down();
-    return stopping_ ? status_ : 1;
-  }
-  out_.info("");
-  out_.info("Log data will now stream in as it occurs:");
-  out_.info("");
-  log_.open_gate();
-  join_manager_->start_retry_join([this] { stop_with(1); });
-  join_manager_->when_tried([this] { health_.joins_tried(); });
-  health_.started(EventLoop::now());
+  if (!read_files() || !open_transports() || !choose_cell()) stop_with(1);
   loop_.run();
   shut_down();
   return status_;
+}
+
+bool Agent::failed(const std::string& why) {
+  out_.err("Failed to start the starling agent: " + why);
+  return false;
+}
+
+bool Agent::read_files() {
+  auto lock = io::lock_data_directory(config_.data_dir);
+  auto files = lock ? read_named_files(config_) : std::unexpected(lock.error());
+  if (!files) {
+    out_.err("Failed to setup the starling agent: " + files.error());
+    return false;
+  }
+  files_ = std::move(*files);
+  const io::StatePaths paths = state_paths(config_);
+  if (const auto key = decode_key(config_.encrypt_key);
+      key && !files_.keyring.empty() && !files_.keyring.contains(*key))
+    out_.warn("Warning: ignoring -encrypt, because the keys were rotated; they are in " +
+              paths.keyring);
+  storage_ = std::make_unique<io::FileStorage>(
+      paths, [this] { loop_.post([this] { storage_->complete(); }); }, std::move(*lock));
+  return true;
+}
+
+bool Agent::start_node() {
+  if (!start_engine() || !start_mdns()) return false;
+  out_.info("Starting starling agent RPC...");
+  if (!start_rpc() || !start_servers()) return false;
+  print_banner();
+  start_joins();
+  return true;
 }
 
 bool Agent::start_syslog() {
@@ -121,22 +121,19 @@ std::expected<EngineOptions, std::string> Agent::settings(const Endpoint& advert
   if (::getentropy(entropy.data(), entropy.size()) != 0) {
     return std::unexpected("getentropy failed: " + io::errno_text(errno));
   }
-  return engine_options({.config = config_,
-                         .files = files_,
-                         .earlier = snapshot_ ? &snapshot_->recovered() : nullptr,
-                         .advertise = advertise,
-                         .bind_port = addresses_.bind.port,
-                         .seed = random_seed(),
-                         .entropy = entropy,
-                         .cores = usable_cores(),
-                         .clock_incarnation = clock_incarnation()});
+  return engine_options(
+      {.config = config_,
+       .files = files_,
+       .earlier = storage_->path(node::StateFile::snapshot).empty() ? nullptr : &earlier_,
+       .advertise = advertise,
+       .bind_port = addresses_.bind.port,
+       .seed = random_seed(),
+       .entropy = entropy,
+       .cores = usable_cores(),
+       .clock_incarnation = clock_incarnation()});
 }
 
-bool Agent::start_engine() {
-  const auto failed = [&](const std::string& why) {
-    out_.err("Failed to start the starling agent: " + why);
-    return false;
-  };
+bool Agent::open_transports() {
   // Validate before opening sockets, so that a port in use does not hide an invalid option.
   const auto checked = settings(addresses_.bind);
   if (!checked) return failed(checked.error());
@@ -157,19 +154,24 @@ bool Agent::start_engine() {
   const auto advertise = advertised(addresses_, addresses_.bind, io::interface_addresses());
   if (!advertise) return failed(advertise.error());
   if (!advertise->warning.empty()) out_.warn(advertise->warning);
-  if (const auto snapshot = open_snapshot(); !snapshot) return failed(snapshot.error());
   advertise_ = advertise->endpoint;
-  if (const auto cell = choose_cell(); !cell) return failed(cell.error());
+  for (io::Opened& each : *opened) transports_.push_back(std::move(each.transport));
+  auto earlier = storage_->open_snapshot(config_, clock_incarnation(), random_seed());
+  if (!earlier) return failed(earlier.error());
+  earlier_ = std::move(*earlier);
+  return true;
+}
+
+bool Agent::start_engine() {
+  if (!config_.cell.empty()) files_.tags[fleet::cell_tag] = config_.cell;
   const auto options = settings(advertise_);
   if (!options) return failed(options.error());
   memory_ = budget_of(*options);
   shards_ = static_cast<unsigned>(options->shards);
 
   log_.info("agent: starling agent starting");
-  std::vector<std::unique_ptr<io::Transport>> transports;
-  for (io::Opened& each : *opened) transports.push_back(std::move(each.transport));
   auto engine = EngineRunner::start(
-      *options, std::move(transports),
+      *options, std::move(transports_),
       {.loop = loop_,
        .log = log_,
        .members = members_,
@@ -186,31 +188,34 @@ bool Agent::start_engine() {
   return true;
 }
 
-std::expected<void, std::string> Agent::choose_cell() {
-  if (!config_.cell.empty()) {
-    backbone_ = std::make_unique<Backbone>(
-        Backbone::Parts{.config = config_,
-                        .loop = loop_,
-                        .log = log_,
-                        .bind = addresses_.bind,
-                        .cell_options = [this] { return settings(advertise_); }});
-    if (const auto free = backbone_->check_port(); !free) return free;
-    if (config_.cell == "auto") {
-      const auto cell =
-          assigned_cell({.config = config_,
-                         .backbone = *backbone_,
-                         .bind = addresses_.bind,
-                         .advertise = advertise_,
-                         .earlier = snapshot_ ? snapshot_->recovered().cell : "",
-                         .stopping = stopping_,
-                         .warn = [this](const std::string& line) { out_.warn(line); }});
-      if (!cell) return std::unexpected(cell.error());
-      config_.cell = *cell;
-    }
-    files_.tags[fleet::cell_tag] = config_.cell;
-  }
-  if (snapshot_) snapshot_->set_cell(config_.cell_serf ? "" : config_.cell);
-  return {};
+bool Agent::choose_cell() {
+  if (config_.cell.empty()) return start_node();
+  backbone_ = std::make_unique<Backbone>(
+      Backbone::Parts{.config = config_,
+                      .loop = loop_,
+                      .log = log_,
+                      .bind = addresses_.bind,
+                      .cell_options = [this] { return settings(advertise_); }});
+  if (const auto free = backbone_->check_port(); !free) return failed(free.error());
+  if (config_.cell == "auto" && fleet::is_valid_cell_name(earlier_.cell) &&
+      fleet::is_assigned_in(earlier_.cell, config_.zone))
+    config_.cell = earlier_.cell;
+  if (config_.cell != "auto") return start_node();
+  const auto engine = backbone_->start({}, nullptr);
+  if (!engine) return failed(engine.error());
+  const auto assigned = [this](const CellAssignment::Result& cell) {
+    assignment_.reset();
+    backbone_->stop_backbone();
+    if (cell) config_.cell = *cell;
+    if (!stopping_ && !(cell ? start_node() : failed(cell.error()))) stop_with(1);
+  };
+  assignment_ = std::make_unique<CellAssignment>(
+      CellAssignment::Parts{.config = config_,
+                            .engine = **engine,
+                            .own = {addresses_.bind, advertise_},
+                            .warn = [this](const std::string& line) { out_.warn(line); },
+                            .done = assigned});
+  return true;
 }
 
 // Creates the components above the engine. No engine event is delivered until the loop runs.
@@ -220,39 +225,40 @@ void Agent::start_components(const EngineOptions& options) {
     if (servers_) servers_->on_event(event);
   };
   engine_->hooks().on_query = [this](SeenQuery query) { router_->on_query(std::move(query)); };
+  node_ =
+      std::make_unique<node::Node>(node::Node::Parts{.member = engine_->member(),
+                                                     .options = config_,
+                                                     .advertise = advertise_,
+                                                     .storage = storage_.get(),
+                                                     .earlier = earlier_,
+                                                     .cell = config_.cell_serf ? "" : config_.cell,
+                                                     .discovers = !config_.discover.empty(),
+                                                     .seed = random_seed()});
+  health_.emplace(*node_, EventLoop::now());
   if (backbone_) {
     cells_ = std::make_unique<Cells>(
         Cells::Parts{.config = config_,
                      .log = log_,
                      .engine = *engine_,
                      .backbone = *backbone_,
-                     .snapshot = snapshot_.get(),
+                     .node = *node_,
                      .bind = addresses_.bind,
                      .advertise = advertise_,
                      .on_subscribed = [this](const events::Member& row, MemberStatus before) {
                        router_->on_remote_member(row, before);
                      }});
-    health_.set_remote_view([this] { return cells_->view(); });
   }
-  join_manager_ = std::make_unique<JoinManager>(JoinManager::Parts{.config = config_,
-                                                                   .log = log_,
-                                                                   .engine = *engine_,
-                                                                   .snapshot = snapshot_.get(),
-                                                                   .bind = addresses_.bind,
-                                                                   .advertise = options.advertise,
-                                                                   .seed = random_seed()});
-  join_manager_->report_to(health_);
   member_services_ = std::make_unique<MemberServices>(
       MemberServices::Parts{
           .config = config_,
           .engine = *engine_,
+          .node = *node_,
           .log = log_,
           .on_ordered = [this](const HandlerEvent& event) { router_->on_ordered(event); },
           .on_change =
               [this](const KvChange& change) {
                 if (rpc_) rpc_->publish(change);
               },
-          .rejoins = join_manager_->rejoins(),
           .seed = random_seed()},
       options, std::exchange(files_.map, std::nullopt));
   const auto add_stats = [this](Tags& numbers) {
@@ -262,10 +268,6 @@ void Agent::start_components(const EngineOptions& options) {
     if (cells_) cells_->add_stats(numbers);
     numbers["handler_events_dropped"] = std::to_string(router_->handler_stats().dropped);
   };
-  const auto on_leave = [this] {
-    health_.leaving();
-    if (snapshot_) snapshot_->leave();
-  };
   backend_ = std::make_unique<AgentBackend>(
       AgentBackend::Parts{
           .config = config_,
@@ -274,9 +276,9 @@ void Agent::start_components(const EngineOptions& options) {
           .members = members_,
           .history = history_,
           .engine = *engine_,
+          .node = *node_,
           .member_services = *member_services_,
           .add_stats = add_stats,
-          .on_leave = on_leave,
           .on_end = [this](bool lost) { stop_with(lost || leave_refused_ ? 1 : 0); },
           .discovery = [this] { return servers_ ? &servers_->discovery() : nullptr; },
           .cells = cells_.get()},
@@ -291,7 +293,7 @@ void Agent::start_components(const EngineOptions& options) {
                          .query_manager = engine_->member().queries(),
                          .member_services = *member_services_,
                          .bench_tally = backend_->bench_tally(),
-                         .snapshot = snapshot_.get(),
+                         .snapshot = node_->snapshot(),
                          .tags = [this]() -> const Tags& { return backend_->tags(); }});
   stats_poller_ = std::make_unique<StatsPoller>(
       StatsPoller::Parts{.config = config_,
@@ -300,30 +302,47 @@ void Agent::start_components(const EngineOptions& options) {
                          .metrics = metrics_,
                          .engine = *engine_,
                          .resolver = engine_->resolver(),
-                         .snapshot = snapshot_.get(),
+                         .snapshot = node_->snapshot(),
                          .on_stats = [this](const starling::Stats& stats) {
                            const Instant now = EventLoop::now();
-                           health_.shards_responded(now);
+                           health_->shards_responded(now);
                            transport_monitor_.check(now, log_);
-                           service_manager_.alive(now, health_.readiness_error(now), stats,
-                                                  health_.startup_error(now).empty());
+                           service_manager_.alive(now, health_->readiness_error(now), stats,
+                                                  health_->has_started(now));
                            if (servers_) servers_->on_stats(stats);
                          }});
 }
 
-std::expected<void, std::string> Agent::open_snapshot() {
-  if (config_.snapshot_path.empty() || config_.snapshot_path == "/dev/null") return {};
-  Snapshot::Options options;
-  options.path = config_.snapshot_path;
-  options.incarnation_min = to_number(clock_incarnation());
-  options.recovery.rejoin_after_leave = config_.rejoin_after_leave;
-  options.recovery.names_max =
-      std::max(std::size_t{1} << 16, 2 * static_cast<std::size_t>(config_.members_max));
-  options.recovery.seed = random_seed();
-  auto snapshot = Snapshot::open(loop_, log_, members_, options);
-  if (!snapshot) return std::unexpected(snapshot.error());
-  snapshot_ = std::move(*snapshot);
-  return {};
+bool Agent::start_mdns() {
+  if (config_.discover.empty()) return true;
+  const std::string& interface =
+      config_.mdns_interface.empty() ? config_.interface : config_.mdns_interface;
+  auto started = Mdns::start(
+      loop_, log_,
+      [this](std::vector<std::string> addresses) {
+        node_->join(std::move(addresses), config_.replay_on_join,
+                    [this](std::size_t count, const std::string& error) {
+                      if (error.empty())
+                        return log_.routine("mdns-join").info("agent.mdns: Joined {} hosts", count);
+                      log_.refused("mdns-join-failed").err("agent.mdns: Failed to join: {}", error);
+                    });
+      },
+      {.instance = {.service = mdns_service(config_.discover),
+                    .instance = config_.node_name,
+                    .host = machine_name() + ".",
+                    .address = unmapped(advertise_.address),
+                    .port = advertise_.port,
+                    .text = fmt::format("Serf '{}' cluster", config_.discover)},
+       .interface = interface,
+       .ipv4 = !config_.mdns_disable_ipv4,
+       .ipv6 = !config_.mdns_disable_ipv6,
+       .seed = random_seed()});
+  if (!started) {
+    out_.err("Error starting mDNS listener: " + started.error());
+    return false;
+  }
+  mdns_ = std::move(*started);
+  return true;
 }
 
 bool Agent::start_rpc() {
@@ -339,18 +358,12 @@ bool Agent::start_rpc() {
 }
 
 bool Agent::start_servers() {
-  health_.set_progress([this] {
-    const kv::KvReplica& replica = member_services_->map().replica();
-    return Health::Progress{.kv_ready = replica.ready(),
-                            .kv_loading = replica.loading(),
-                            .expects_fleet = cells_ && cells_->expects_fleet(),
-                            .joined_fleet = cells_ && cells_->joined_fleet()};
-  });
   auto servers =
       Servers::open({.config = config_,
                      .loop = loop_,
                      .log = log_,
-                     .health = health_,
+                     .node = *node_,
+                     .health = *health_,
                      .backend = *backend_,
                      .kv = member_services_->map(),
                      .history = history_,
@@ -401,7 +414,8 @@ void Agent::print_banner() {
   info("Encrypted", bool_text(!config_.encrypt_key.empty() || !files_.keyring.empty()));
   if (!config_.label.empty()) info("Label", quoted(config_.label));
   if (cells_) info("Cell", quoted(config_.cell));
-  info("Snapshot", bool_text(snapshot_ != nullptr));
+  info("Snapshot", bool_text(node_->snapshot() != nullptr));
+  if (!config_.data_dir.empty()) info("Data dir", quoted(config_.data_dir));
   info("Profile", config_.profile);
   info("Message Compression Enabled", bool_text(!config_.disable_compression));
   if (!config_.discover.empty()) info("mDNS cluster", config_.discover);
@@ -416,28 +430,31 @@ void Agent::print_banner() {
   if (backend_->hosted() > 0) info("Hosted members", std::to_string(backend_->hosted()));
 }
 
-bool Agent::start_join() {
-  if (config_.start_join.empty()) return true;
-  out_.info(fmt::format("Joining cluster...(replay: {})", config_.replay_on_join));
-  // Shared, because the callback can run after this function has stopped waiting.
-  struct Outcome {
-    bool done = false;
-    std::size_t reached = 0;
-    std::string error;
+void Agent::start_joins() {
+  engine_->join_commands().allow(config_.start_join);
+  engine_->join_commands().allow(config_.retry_join);
+  if (!config_.start_join.empty())
+    out_.info(fmt::format("Joining cluster...(replay: {})", config_.replay_on_join));
+  const auto started = [this](std::size_t reached, const Error& error) {
+    if (stopping_) return;
+    if (!error.empty()) {
+      out_.err(error.text);
+      return stop_with(1);
+    }
+    if (!config_.start_join.empty())
+      out_.detail(fmt::format("Join completed. Synced with {} initial agents", reached));
+    out_.info("");
+    out_.info("Log data will now stream in as it occurs:");
+    out_.info("");
+    log_.open_gate();
   };
-  const auto outcome = std::make_shared<Outcome>();
-  engine_->member().joiner().join(config_.start_join, config_.replay_on_join,
-                                  [outcome](std::size_t count, const std::string& error) {
-                                    *outcome = {.done = true, .reached = count, .error = error};
-                                  });
-  while (!outcome->done && !stopping_) loop_.run_once(std::chrono::seconds(1));
-  if (!outcome->done) return false;
-  if (!outcome->error.empty()) {
-    out_.err(outcome->error);
-    return false;
-  }
-  out_.detail(fmt::format("Join completed. Synced with {} initial agents", outcome->reached));
-  return true;
+  const auto is_own = [this](const Endpoint& endpoint) {
+    return io::listens_at(addresses_.bind, endpoint, io::interface_addresses());
+  };
+  node_->start({.retries_max = config_.retry_max_attempts,
+                .is_own = is_own,
+                .on_started = started,
+                .on_exhausted = [this] { stop_with(1); }});
 }
 
 void Agent::log_suppressed() {
@@ -468,7 +485,7 @@ void Agent::on_signal(int signal) {
   }
   out_.info(fmt::format("Caught signal: {}", signal_text(signal)));
   if (leaving_for_signal_) return stop_with(1);
-  if (signal == SIGHUP && !backend_) return out_.warn("Not reloading: the agent is starting");
+  if (signal == SIGHUP && !servers_) return out_.warn("Not reloading: the agent is starting");
   if (signal == SIGHUP) return service_manager_.reload(EventLoop::now(), [this] { reload(); });
   const bool gracefully =
       signal == SIGINT ? !config_.skip_leave_on_interrupt : config_.leave_on_terminate;
@@ -534,23 +551,33 @@ void Agent::stop_with(int status) {
   stopping_ = true;
   service_manager_.stopping();
   status_ = status;
-  loop_.stop();
+  if (!node_) return loop_.stop();
+  const auto end = [this](bool received) {
+    if (!received)
+      log_.warn("agent: Shutting down before all peers have received this agent's events");
+    loop_.stop();
+  };
+  // The drain and each engine have this limit of their own, unless a shard hangs.
+  const Duration limit = broadcast_timeout(config_, backend_->hosted());
+  loop_.after(2 * limit, std::bind_front(end, false));
+  node_->stop(config_.broadcast_timeout, [this, end](const Error& error) {
+    if (!error.empty() || !backbone_) return end(error.empty());
+    backbone_->finish_events(
+        [end](const events::Done& done) { end(done.result == CommandResult::ok); });
+  });
 }
 
 void Agent::shut_down() {
-  if (!engine_) return;
-  if (!engine_->finish_events(broadcast_timeout(config_, backend_->hosted())) ||
-      (backbone_ && !backbone_->finish_events())) {
-    log_.warn("agent: Shutting down before all peers have received this agent's events");
-  }
+  if (!node_) return;
   router_->ordered_handlers().stop(last_handlers_max);
   router_->flush();
-  if (backend_->left() && status_ == 0) router_->start_queued_handlers(last_handlers_max);
+  if (node_->has_left() && status_ == 0) router_->start_queued_handlers(last_handlers_max);
   servers_.reset();
   log_.info("agent: requesting serf shutdown");
-  if (!backend_->left()) log_.warn("serf: Shutdown without a Leave");
-  if (snapshot_) snapshot_->stop();
-  member_services_->stop();
+  if (!node_->has_left()) log_.warn("serf: Shutdown without a Leave");
+  node_->close();
+  if (const std::string error = storage_->finish(node::SavedFile::write_timeout); !error.empty())
+    log_.err("agent: Failed to save the state at shutdown: {}", error);
   engine_->stop();
   router_->handlers().stop();
   log_.info("agent: shutdown complete");

@@ -14,6 +14,7 @@
 
 #include "agent/agent_backend.h"
 #include "agent/api/rpc/server.h"
+#include "agent/base/dns/mdns.h"
 #include "agent/base/event_loop.h"
 #include "agent/base/log/async_output.h"
 #include "agent/base/log/log.h"
@@ -21,14 +22,13 @@
 #include "agent/base/log/syslog.h"
 #include "agent/base/service_manager.h"
 #include "agent/base/signals.h"
+#include "agent/cell_assignment.h"
 #include "agent/config/config.h"
 #include "agent/config/node_addresses.h"
 #include "agent/event_router.h"
 #include "agent/host/backbone.h"
 #include "agent/host/engine_runner.h"
 #include "agent/host/engine_settings.h"
-#include "agent/host/snapshot/snapshot.h"
-#include "agent/join_manager.h"
 #include "agent/member_services.h"
 #include "agent/servers.h"
 #include "agent/status/health.h"
@@ -37,6 +37,7 @@
 #include "agent/status/stats_poller.h"
 #include "agent/status/transport_monitor.h"
 #include "core/engine/memory_budget.h"
+#include "io/storage/file_storage.h"
 #include "node/member/log/limiter.h"
 #include "node/member/mirror/mirror.h"
 
@@ -56,15 +57,19 @@ class Agent {
  private:
   // Startup steps, in call order. A step that returns false has already printed its error.
   bool start_syslog();
-  bool start_engine();
+  bool read_files();
+  bool open_transports();
   std::expected<EngineOptions, std::string> settings(const Endpoint& advertise) const;
-  std::expected<void, std::string> open_snapshot();
-  std::expected<void, std::string> choose_cell();
+  bool choose_cell();  // continues with start_node(), at once or from the event loop
+  bool start_node();
+  bool start_engine();
   void start_components(const EngineOptions& options);
+  bool start_mdns();
   bool start_rpc();
   bool start_servers();
   void print_banner();
-  bool start_join();
+  void start_joins();
+  bool failed(const std::string& why);
 
   void log_suppressed();
   void on_signal(int signal);
@@ -95,15 +100,19 @@ class Agent {
   std::string io_reason_;
   TransportMonitor transport_monitor_;
   MemoryBudget memory_;
-  Health health_{EventLoop::now()};
   ServiceManager service_manager_{ServiceManager::settings_from_environment()};
 
   // Each component depends only on those above it.
+  std::unique_ptr<io::FileStorage> storage_;
+  node::Recovered earlier_;
+  std::vector<std::unique_ptr<io::Transport>> transports_;  // until the engine starts
   std::unique_ptr<EngineRunner> engine_;
-  std::unique_ptr<Snapshot> snapshot_;  // null if no snapshot is configured
+  std::unique_ptr<node::Node> node_;
+  std::optional<Health> health_;
   std::unique_ptr<Backbone> backbone_;  // null in a flat cluster, like cells_
+  std::unique_ptr<CellAssignment> assignment_;
   std::unique_ptr<Cells> cells_;
-  std::unique_ptr<JoinManager> join_manager_;
+  std::unique_ptr<Mdns> mdns_;
   std::unique_ptr<MemberServices> member_services_;
   std::unique_ptr<AgentBackend> backend_;
   std::unique_ptr<EventRouter> router_;

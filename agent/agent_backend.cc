@@ -10,14 +10,13 @@
 #include "agent/base/version.h"
 #include "agent/config/changes.h"
 #include "agent/config/event_rules.h"
-#include "agent/config/keyring_file.h"
 #include "agent/config/tag_space.h"
-#include "agent/config/tags_file.h"
 #include "agent/discovery/discovery.h"
 #include "agent/status/event_trace.h"
 #include "agent/status/explain.h"
 #include "core/serf/event_limits.h"
 #include "core/swim/scaling.h"
+#include "io/storage/state_files.h"
 #include "node/member/base/go_text.h"
 #include "node/member/commands/command_error.h"
 #include "node/member/mirror/tag_text.h"
@@ -31,6 +30,8 @@ constexpr const char* go_architecture = "arm64";
 constexpr const char* go_architecture = "amd64";
 #endif
 
+// A leave on a signal has three seconds in all. The shutdown waits for what remains.
+constexpr Duration leave_drain_max = std::chrono::milliseconds(250);
 constexpr std::size_t suspicions_shown_max = 32;
 constexpr unsigned event_request_lines_max = 50;  // per second
 constexpr std::size_t logged_payload_bytes_max = 512;
@@ -81,16 +82,17 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
         "agent: Encryption is not enforced; set encrypt_verify_outgoing and "
         "encrypt_verify_incoming once all members have the key");
   }
-  if (!parts_.config.keyring_file.empty()) {
-    hooks.on_keyring = std::bind_front(write_keyring_file, parts_.config.keyring_file);
-  }
+  saved_tags_ = tags_file_content();
+  // A change that the configuration has overridden must not return with an older configuration.
+  if (files.runtime_tags != node::RuntimeTags{} && files.runtime_tags.text() != saved_tags_)
+    parts_.node.tags_file.save(saved_tags_);
   parts_.engine.commands().user_events().on_warning([this](std::string_view warning) {
     if (event_warnings_.add()) parts_.log.warn("agent: {}", warning);
   });
   parts_.member_services.on_advertise([this](const TagsRequest& change) {
-    change_tags(change, [this](const std::string& error) {
-      if (error.empty()) return;
-      parts_.log.err("agent: Failed to update sequencer tag: {}", error);
+    change_tags(change, [this](const Error& error) {
+      if (error.empty() || error.code == ErrorCode::stopped) return;
+      parts_.log.err("agent: Failed to update sequencer tag: {}", error.text);
     });
   });
 }
@@ -109,18 +111,15 @@ void AgentBackend::reload_keys() {
     if (!error.empty()) return log.err("agent: Keyring reload failed, keys unchanged: {}", error);
     log.info("agent: Keyring reloaded: keys={}", member::key_fingerprints(keys.keyring()));
   };
-  const auto keyring = read_keyring_file(parts_.config.keyring_file);
+  if (parts_.node.keyring_file.pending()) return done("the last key change is not yet on disk");
+  const auto keyring = io::read_keyring_file(parts_.config.keyring_file);
   keyring ? keys.replace_local(*keyring, done) : done(keyring.error());
 }
 
 void AgentBackend::leave_cluster(Done done) {
   parts_.log.routine("leave").info("agent: requesting graceful leave from Serf");
-  parts_.on_leave();
-  member_.leave([this, done = std::move(done)](const events::Done& answer) {
-    const Error error = command_error(answer, "timeout while waiting for graceful leave");
-    left_ = left_ || error.empty();
-    done(error);
-  });
+  if (parts_.node.is_leaving() && !parts_.node.has_left()) return done("Leave already in progress");
+  parts_.node.leave(leave_drain_max, std::move(done));
 }
 
 void AgentBackend::leave(Done done) {
@@ -135,12 +134,7 @@ void AgentBackend::leave(Done done) {
 
 void AgentBackend::force_leave(const ForceLeaveRequest& request, Done done) {
   parts_.log.routine("force-leave").info("agent: Force leaving node: {}", request.node);
-  if (parts_.cells != nullptr && !parts_.cells->removes_locally(request.node))
-    return parts_.cells->requests().force_leave(request.node, request.prune, std::move(done));
-  const commands::ForceLeave command{.name = request.node, .prune = request.prune};
-  parts_.engine.commands().send(command, [done = std::move(done)](const events::Done& answer) {
-    done(command_error(answer, "timed out broadcasting node removal"));
-  });
+  parts_.node.force_leave(request.node, request.prune, std::move(done));
 }
 
 EventAdmission AgentBackend::submit_event(const EventView& event,
@@ -148,10 +142,6 @@ EventAdmission AgentBackend::submit_event(const EventView& event,
   using Status = EventAdmission::Status;
   if (event.benchmark && parts_.config.disable_bench) {
     return {Status::finished, "benchmark events are disabled: the agent runs with -disable-bench"};
-  }
-  if (member::Gate& gate = member_.context().gate; gate.enabled()) {
-    std::string denial = gate.check({member::CommandKind::event, event.name, {}, event.payload});
-    if (!denial.empty()) return {Status::finished, {ErrorCode::denied, std::move(denial)}};
   }
   const auto rule = rule_for(event.name, event.gossip);
   if (!rule) return {Status::finished, {ErrorCode::invalid, rule.error()}};
@@ -161,11 +151,13 @@ EventAdmission AgentBackend::submit_event(const EventView& event,
                                     .gossip = *rule,
                                     .starling_only = event.starling_only,
                                     .benchmark = event.benchmark};
-  FleetLink* const fleet = event.cell_only || event.benchmark ? nullptr : member_.context().fleet;
-  if (fleet != nullptr && !event.gossip.empty() && *rule != StopRule{})
-    return {Status::finished, "a stop rule applies within one cell; add -scope=cell"};
-  if (!(fleet ? fleet->submit(command, sender) : member_.user_events().submit(command, sender)))
-    return {Status::full};
+  const auto scope = event.cell_only || event.benchmark ? node::Scope::cell : node::Scope::fleet;
+  if (parts_.cells != nullptr && scope == node::Scope::fleet && !event.gossip.empty() &&
+      *rule != StopRule{})
+    return {Status::finished,
+            {ErrorCode::invalid, "a stop rule applies within one cell; add -scope=cell"}};
+  EventAdmission admission = parts_.node.submit_event(command, scope, sender);
+  if (admission.status != Status::queued) return admission;
   if (!event.benchmark && event_requests_.add()) {
     parts_.log.debug("agent: Requesting user event send: {}. Coalesced: {}. Payload: {}",
                      event.name.substr(0, user_event_bytes_sane), event.coalesce,
@@ -190,36 +182,24 @@ QueryTicket AgentBackend::send_query(const QueryRequest& request, QueryCallbacks
                      .timeout = Duration(request.timeout_ns),
                      .want_acks = request.want_acks,
                      .relay_factor = static_cast<std::uint8_t>(request.relay_factor)};
-  if (const std::string invalid = validate_query_name(params); !invalid.empty()) {
-    done({ErrorCode::invalid, invalid});
-    return 0;
-  }
-  parts_.log.routine("query-request")
-      .debug("agent: Requesting query send: {}. Payload: {}", params.name,
-             go_quote(params.payload));
+  // The payload of an internal query, which the node refuses, may be a key.
+  if (!params.name.starts_with(internal_query_prefix))
+    parts_.log.routine("query-request")
+        .debug("agent: Requesting query send: {}. Payload: {}", params.name,
+               go_quote(params.payload));
   const auto started = [this, done = std::move(done)](const Error& error) {
     if (!error.empty())
       parts_.log.refused("query-request-failed")
           .warn("agent: failed to start user query: {}", error.text);
     done(error);
   };
-  if (parts_.cells != nullptr && !request.cell_only)
-    return parts_.cells->requests().send_query(params, std::move(callbacks), started);
-  return member_.queries().send_query(std::move(params), std::move(callbacks), started);
-}
-
-void AgentBackend::forget_query(QueryTicket ticket) {
-  parts_.cells ? parts_.cells->requests().forget(ticket) : member_.queries().forget(ticket);
+  return parts_.node.send_query(std::move(params),
+                                request.cell_only ? node::Scope::cell : node::Scope::fleet,
+                                std::move(callbacks), started);
 }
 
 void AgentBackend::respond_to_query(std::uint64_t query, std::string payload, Done done) {
   member_.queries().respond(query, std::move(payload), std::move(done));
-}
-
-void AgentBackend::request_keys(const fleet::CellKeyRequest& request, KeysDone done) {
-  if (parts_.cells != nullptr)
-    return parts_.cells->requests().request_keys(request, std::move(done));
-  fleet::request_keys(member_, request, std::move(done));
 }
 
 void AgentBackend::change_tags(const TagsRequest& request, Done done) {
@@ -229,7 +209,14 @@ void AgentBackend::change_tags(const TagsRequest& request, Done done) {
   set_tags(std::move(tags), std::move(done));
 }
 
+std::string AgentBackend::tags_file_content() const {
+  const Config& config = parts_.config;
+  if (!config.tags_file.empty()) return node::tags_text(tags_for_file(tags_, config));
+  return runtime_tags(tags_, tags_before_rejection_.value_or(own_tags(config)), config).text();
+}
+
 void AgentBackend::set_tags(Tags tags, Done done) {
+  if (const Error error = admit(); !error.empty()) return done(error);
   for (const std::string key : {"cell", "zone"}) {
     if (parts_.cells != nullptr && tags_.contains(key) && tags[key] != tags_[key])
       return done(
@@ -242,21 +229,14 @@ void AgentBackend::set_tags(Tags tags, Done done) {
         .warn(
             "agent: Tags are full, so peers do not see why a check fails; remove or shorten tags");
   }
-  // Do not write the tags file when only check results changed: peers must receive those even if
-  // the disk is full.
-  const Tags kept = tags_for_file(tags, parts_.config);
-  const bool should_write = tags == tags_ || kept != tags_for_file(tags_, parts_.config);
-  if (!parts_.config.tags_file.empty() && should_write) {
-    if (const auto written = write_tags_file(parts_.config.tags_file, kept); !written) {
-      parts_.log.refused("tags-file").err("agent: {}", written.error());
-      return done(written.error());
-    }
-  }
+  // A check result leaves the file as it is. A client that repeats a change waits for the disk
+  // again.
+  const bool repeated = tags == tags_;
   tags_ = std::move(tags);
-  const commands::SetMeta command{.name = {}, .meta = as_bytes(fitted->meta)};
-  parts_.engine.commands().send(command, [done = std::move(done)](const events::Done& answer) {
-    done(command_error(answer, "timeout waiting for update broadcast"));
-  });
+  const bool differs = std::exchange(saved_tags_, tags_file_content()) != saved_tags_;
+  parts_.node.set_tags(as_bytes(fitted->meta),
+                       repeated || differs ? std::optional(saved_tags_) : std::nullopt,
+                       std::move(done));
 }
 
 std::optional<std::string> AgentBackend::validate_reload(const Config& fresh) const {
@@ -292,7 +272,8 @@ void AgentBackend::reload_tags(Tags before, const Tags& now, Done done) {
 void AgentBackend::host_member(const HostMemberRequest& request, Done done) {
   const auto invalid =
       parts_.config.validate_node_names ? validate_node_name(request.name) : std::nullopt;
-  if (invalid) return done(*invalid);
+  if (invalid) return done({ErrorCode::invalid, *invalid});
+  if (const Error error = admit(); !error.empty()) return done(error);
   hosting_.host(request, std::move(done));
 }
 

@@ -1,7 +1,7 @@
 // The agent's implementation of Backend, shared by the RPC and HTTP servers.
 //
-// Translates requests into engine commands, and the results into Serf's error messages. Also owns
-// the local member's tags and the hosted members, and writes the keyring file.
+// Translates requests into operations of the node. Also owns
+// the local member's tags and the hosted members.
 //
 // Owned by the agent; control thread only.
 #pragma once
@@ -44,9 +44,9 @@ class AgentBackend : public Backend {
     MembersMirror& members;
     MemberHistory& history;
     EngineRunner& engine;
+    node::Node& node;
     MemberServices& member_services;
     std::function<void(Tags&)> add_stats;  // adds other components' counters to stats()
-    std::function<void()> on_leave;        // called when a leave starts
     // Called when the agent must exit: a client requested a leave, or the local member lost a name
     // conflict.
     std::function<void(bool name_lost)> on_end;
@@ -61,7 +61,6 @@ class AgentBackend : public Backend {
 
   // Operations that the agent also calls directly.
   void leave_cluster(Done done);
-  bool left() const { return left_; }
   void set_tags(Tags tags, Done done);
   // Applies a change of the configured tags from `before` to `now`, keeping tags set by clients. A
   // rejected change is retried on the next reload.
@@ -99,26 +98,27 @@ class AgentBackend : public Backend {
     return parts_.engine.commands().user_events().permit_large_request(sender);
   }
 
+  Error admit() const override { return parts_.node.admit(); }
   order::Ordering& ordering() override { return parts_.member_services.ordering(); }
   void on_ordering_space(std::function<void()> callback) override {
     parts_.member_services.on_ordering_space(std::move(callback));
   }
 
   void join(const JoinRequest& request, JoinDone done) override {
-    member_.joiner().join(request.existing, request.replay, std::move(done));
+    parts_.node.join(request.existing, request.replay, std::move(done));
   }
   void leave(Done done) override;
   void force_leave(const ForceLeaveRequest& request, Done done) override;
   void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) override {
-    request_keys({std::string(to_text(change)), base64_key}, std::move(done));
+    parts_.node.request_keys(change, base64_key, std::move(done));
   }
   std::uint64_t commands_denied() const override { return member_.context().gate.denied(); }
   void list_keys(const std::string& base64_proof, KeysDone done) override {
-    request_keys({"", base64_proof}, std::move(done));
+    parts_.node.request_keys(std::nullopt, base64_proof, std::move(done));
   }
 
   QueryTicket send_query(const QueryRequest& request, QueryCallbacks callbacks, Done done) override;
-  void forget_query(QueryTicket ticket) override;
+  void forget_query(QueryTicket ticket) override { parts_.node.forget_query(ticket); }
   void respond_to_query(std::uint64_t query, std::string payload, Done done) override;
 
   void change_tags(const TagsRequest& request, Done done) override;
@@ -139,8 +139,8 @@ class AgentBackend : public Backend {
  private:
   std::expected<StopRule, std::string> rule_for(std::string_view event,
                                                 std::string_view requested) const;
+  std::string tags_file_content() const;
   Stats stats_from(const starling::Stats& engine) const;
-  void request_keys(const fleet::CellKeyRequest& request, KeysDone done);
   // Scans all members in batches, yielding to the event loop between batches, then calls `then`.
   void search(const std::shared_ptr<NameSearch>& names, std::function<void()> then);
   // Returns the paths that `explain` shows. Only the local member's entry has a report.
@@ -167,10 +167,10 @@ class AgentBackend : public Backend {
                                        .participant = bench_participant_}};
   const SwimOptions swim_;
   Tags tags_;
+  std::string saved_tags_;  // the latest tags_file_content() that the node has received
   // Set after a reload's tag change was rejected: the configured tags from before that reload.
   std::optional<Tags> tags_before_rejection_;
   const std::vector<EventScript> scripts_;
-  bool left_ = false;
 };
 
 }  // namespace starling::agent

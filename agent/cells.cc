@@ -3,7 +3,6 @@
 #include "agent/base/random_seed.h"
 #include "agent/config/service_tag.h"
 #include "agent/discovery/remote/member_lookup.h"
-#include "agent/host/snapshot/rejoin.h"
 #include "io/advertise.h"
 #include "node/member/base/address_text.h"
 #include "node/member/base/go_text.h"
@@ -57,11 +56,12 @@ Cells::Cells(Parts parts)
       answer ? redirect(*answer, original) : original.done(answer);
     };
   };
-  if (parts_.snapshot == nullptr) return;
-  for (const std::string& address : split(parts_.snapshot->recovered().contacts, ' ')) {
-    if (const auto contact = snapshot_endpoint(address)) node_.topology.add_seed(*contact);
+  parts_.node.set_fleet(*this);
+  if (parts_.node.snapshot() == nullptr) return;
+  for (const std::string& address : split(parts_.node.snapshot()->recovered().contacts, ' ')) {
+    if (const auto contact = numeric_endpoint(address)) node_.topology.add_seed(*contact);
   }
-  expects_fleet_ = !parts_.snapshot->recovered().contacts.empty();
+  expects_fleet_ = !parts_.node.snapshot()->recovered().contacts.empty();
   save_contacts_.after({});
 }
 
@@ -79,7 +79,7 @@ void Cells::save_contacts() {
   if (cells.size() <= cells_saved_) return;
   cells_saved_ = cells.size();
   contacts_saved_at_ = EventLoop::now();
-  parts_.snapshot->set_contacts(addresses);
+  parts_.node.snapshot()->set_contacts(addresses);
 }
 
 // Replaces the addresses of seeds with those of members of this cell.
@@ -172,7 +172,7 @@ bool Cells::removes_locally(std::string_view name) {
   return row && !fleet::find_tag(row->tags, order::sequencer_tag);
 }
 
-ViewStatus Cells::view() {
+node::ViewStatus Cells::view() {
   if (node_.topology.options().directory && !node_.view.complete())
     return {.incomplete = "the directory lacks members of other cells",
             .loading = node_.view.loading(),
@@ -180,7 +180,7 @@ ViewStatus Cells::view() {
   return {.stale = node_.view.stale()};
 }
 
-bool Cells::joined_fleet() {
+bool Cells::is_joined() {
   joined_fleet_ |= node_.topology.connected() && node_.topology.has_cell_table() &&
                    node_.channels.context().fleet->has_remote_peers();
   return joined_fleet_;

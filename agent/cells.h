@@ -7,8 +7,7 @@
 #include "agent/config/config.h"
 #include "agent/discovery/remote/directories.h"
 #include "agent/host/engine_runner.h"
-#include "agent/host/snapshot/snapshot.h"
-#include "agent/status/view_status.h"
+#include "node/node.h"
 
 namespace starling::agent {
 
@@ -23,7 +22,7 @@ bool remove_own_addresses(std::vector<Endpoint>& endpoints, const OwnAddresses& 
 // Adds the likely causes to the error of a fleet::request_placement() that no seed has accepted.
 std::string placement_error(const fleet::Call& call, const std::string& error);
 
-class Cells {
+class Cells final : private node::Fleet {
  public:
   // All references must outlive this object.
   struct Parts {
@@ -31,7 +30,7 @@ class Cells {
     Log& log;
     EngineRunner& engine;
     fleet::BackboneHost& backbone;
-    Snapshot* snapshot;  // nullptr if not configured
+    node::Node& node;
     Endpoint bind, advertise;
     // Receives the changes of the remote members that match a subscription.
     std::function<void(const events::Member&, MemberStatus before)> on_subscribed;
@@ -40,24 +39,32 @@ class Cells {
   explicit Cells(Parts parts);
 
   MembersMirror& members() { return node_.view.members(); }
-  fleet::Requests& requests() { return node_.requests; }
   Directories& directories() { return directories_; }
 
   // See Backend.
   std::unique_ptr<ChunkSource> remote_members(const MembersFilteredRequest& request);
   void list(Backend::CellsDone done);
-  // Returns whether a forced leave of `name` concerns only this cell.
-  bool removes_locally(std::string_view name);
-  // Returns the state of the remote members that the agent stores.
-  ViewStatus view();
-  // Returns true if a seed or the snapshot has named another cell.
-  bool expects_fleet() const { return expects_fleet_; }
-  // Returns true from the first call at which the agent has its cell's table and reaches a peer on
-  // the backbone.
-  bool joined_fleet();
   void add_stats(Tags& numbers);
 
  private:
+  bool is_expected() const override { return expects_fleet_; }
+  bool is_joined() override;
+  node::ViewStatus view() override;
+  bool removes_locally(std::string_view name) override;
+  void force_leave(const std::string& name, bool prune, node::Done done) override {
+    node_.requests.force_leave(name, prune, std::move(done));
+  }
+  QueryTicket send_query(const QueryParams& params, QueryCallbacks callbacks,
+                         node::Done asked) override {
+    return node_.requests.send_query(params, std::move(callbacks), std::move(asked));
+  }
+  void forget_query(QueryTicket ticket) override { node_.requests.forget(ticket); }
+  void request_keys(std::optional<KeyChange> change, const std::string& argument,
+                    KeyManager::Done done) override {
+    node_.requests.request_keys({change ? std::string(to_text(*change)) : "", argument},
+                                std::move(done));
+  }
+
   void save_contacts();
   void redirect(JoinTarget target, const Lookup& lookup);
   void on_placement(const fleet::Placement& placement, const Endpoint& seed);
@@ -68,7 +75,7 @@ class Cells {
   Directories directories_{node_};
   std::list<std::unique_ptr<fleet::Call>> placements_;
   CallbackHandle remote_changes_;
-  fleet::Timer save_contacts_{node_.channels.context(), [this] { save_contacts(); }};
+  member::Timer save_contacts_{node_.channels.context(), [this] { save_contacts(); }};
   std::size_t cells_saved_ = 0;
   Instant contacts_saved_at_{};
   bool expects_fleet_ = false, joined_fleet_ = false;

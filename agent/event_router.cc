@@ -72,17 +72,18 @@ EventRouter::EventRouter(Parts parts)
     : parts_(std::move(parts)),
       detect_others_(detect_time_from(parts_.config.detect_others).value_or(DetectTime())),
       handlers_(handler_options()),
-      ordered_handlers_(
-          {.loop = parts_.loop,
-           .log = parts_.log,
-           .ordering = parts_.member_services.ordering(),
-           .runner = handlers_,
-           .self = std::bind_front(&EventRouter::handler_self, this),
-           .store =
-               [this](const std::string& key, const std::string& cursor) {
-                 if (parts_.snapshot != nullptr) parts_.snapshot->set_cursor(key, cursor);
-               }},
-          parts_.snapshot != nullptr ? parts_.snapshot->recovered().cursors : HandlerCursors()),
+      ordered_handlers_({.loop = parts_.loop,
+                         .log = parts_.log,
+                         .ordering = parts_.member_services.ordering(),
+                         .runner = handlers_,
+                         .self = std::bind_front(&EventRouter::handler_self, this),
+                         .store =
+                             [this](const std::string& key, const std::string& cursor) {
+                               if (parts_.snapshot != nullptr)
+                                 parts_.snapshot->set_cursor(key, cursor);
+                             }},
+                        parts_.snapshot != nullptr ? parts_.snapshot->recovered().cursors
+                                                   : node::HandlerCursors()),
       delayed_(
           parts_.loop,
           {.still_applies = [this](MemberEventKind change,
@@ -204,7 +205,6 @@ void EventRouter::on_member(const events::Member& event, bool was_failed) {
   const auto line = member_line(event, was_failed);
   if (line) parts_.log.routine("member-event").write(line->level, line->text);
   if (!is_live_status(event.status)) path_log_.forget(event.name);
-  if (parts_.snapshot != nullptr) parts_.snapshot->on_member(event);
   if (!event.change) return;
   if (event.change == MemberEventKind::join || event.change == MemberEventKind::update) {
     if (const std::string value = invalid_detect_tag(event.meta); !value.empty()) {

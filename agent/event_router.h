@@ -15,7 +15,6 @@
 #include "agent/handlers/handlers.h"
 #include "agent/handlers/ordered_handlers.h"
 #include "agent/handlers/pipeline.h"
-#include "agent/host/snapshot/snapshot.h"
 #include "agent/member_services.h"
 #include "agent/status/burst_counter.h"
 #include "agent/status/history.h"
@@ -24,6 +23,7 @@
 #include "core/swim/detect_time.h"
 #include "node/member/mirror/mirror.h"
 #include "node/member/query/query_manager.h"
+#include "node/state/snapshot.h"
 
 namespace starling::agent {
 
@@ -45,7 +45,7 @@ class EventRouter {
     QueryManager& query_manager;
     MemberServices& member_services;
     BenchTally& bench_tally;
-    Snapshot* snapshot;                 // nullptr if not configured
+    node::Snapshot* snapshot;           // nullptr if not configured
     std::function<const Tags&()> tags;  // the local member's current tags
   };
   explicit EventRouter(Parts parts);

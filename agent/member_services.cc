@@ -41,14 +41,7 @@ MemberServices::MemberServices(Parts parts, const EngineOptions& engine,
              order_options(parts_.config, engine, journal_.get(), parts_.seed),
              {.deliver = std::bind_front(&MemberServices::deliver, this),
               .advertise = std::bind_front(&MemberServices::advertise, this)}),
-      map_({.config = parts_.config,
-            .loop = parts_.engine.loop(),
-            .log = parts_.log,
-            .member = parts_.engine.member(),
-            .on_change = parts_.on_change,
-            .rejoins = parts_.rejoins,
-            .seed = Rng(parts_.seed).next()},
-           std::move(map)) {}
+      map_(parts_.node, parts_.on_change, std::move(map), Rng(parts_.seed).next()) {}
 
 void MemberServices::add_stats(Tags& numbers) const {
   map_.add_stats(numbers);

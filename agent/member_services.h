@@ -7,6 +7,7 @@
 #include <functional>
 #include <optional>
 
+#include "agent/config/options.h"
 #include "agent/handlers/event.h"
 #include "agent/host/engine_runner.h"
 #include "agent/host/kv_manager.h"
@@ -20,11 +21,11 @@ class MemberServices {
   struct Parts {
     const Config& config;
     EngineRunner& engine;
+    node::Node& node;
     Log& log;
     // Receives each ordered event once, for the clients and handlers of ordinary user events.
     std::function<void(const HandlerEvent& event)> on_ordered;
     KvManager::OnChange on_change;
-    bool rejoins = false;  // see KvManager::Parts
     std::uint64_t seed = 0;
   };
   MemberServices(Parts parts, const EngineOptions& engine, std::optional<kv::MapFile> map);
@@ -42,8 +43,6 @@ class MemberServices {
   }
   KvManager& map() { return map_; }
   void add_stats(Tags& numbers) const;
-  // Flushes the KV store to disk. Idempotent.
-  void stop() { map_.stop(); }
 
  private:
   void advertise(std::string_view topics, std::uint64_t since);

@@ -1,5 +1,4 @@
 re2 = dependency('re2')
-json = dependency('nlohmann_json')
 # Optional: without it, the agent reports an error when it is configured to listen for HTTP.
 microhttpd = dependency('libmicrohttpd', version: '>=0.9.71', required: get_option('http'))
 # Optional: without it, `starling render` reports an error.
@@ -49,7 +48,6 @@ agent_sources = files(
   'base/dns/resolver.cc',
   'base/dns/srv_lookup.cc',
   'base/event_loop.cc',
-  'base/file_saver.cc',
   'base/flags.cc',
   'base/histogram.cc',
   'base/humanize.cc',
@@ -62,7 +60,6 @@ agent_sources = files(
   'base/service_manager.cc',
   'base/shell.cc',
   'base/signals.cc',
-  'base/text_file.cc',
   'bench/coordinator.cc',
   'bench/generator.cc',
   'bench/messages.cc',
@@ -79,7 +76,6 @@ agent_sources = files(
   'config/file.cc',
   'config/hosted_members.cc',
   'config/journal_options.cc',
-  'config/keyring_file.cc',
   'config/line_numbers.cc',
   'config/node_addresses.cc',
   'config/option_types.cc',
@@ -87,7 +83,6 @@ agent_sources = files(
   'config/services.cc',
   'config/shard_choice.cc',
   'config/tag_space.cc',
-  'config/tags_file.cc',
   'discovery/address_index.cc',
   'discovery/case_index.cc',
   'discovery/check_probe.cc',
@@ -122,12 +117,6 @@ agent_sources = files(
   'host/journal_factory.cc',
   'host/kv_manager.cc',
   'host/process_watch.cc',
-  'host/snapshot/file.cc',
-  'host/snapshot/recovery.cc',
-  'host/snapshot/rejoin.cc',
-  'host/snapshot/snapshot.cc',
-  'host/snapshot/writer.cc',
-  'join_manager.cc',
   'member_services.cc',
   'servers.cc',
   'status/accusations.cc',
@@ -136,7 +125,6 @@ agent_sources = files(
   'status/degraded_paths.cc',
   'status/event_trace.cc',
   'status/explain.cc',
-  'status/health.cc',
   'status/history.cc',
   'status/limit_monitor.cc',
   'status/limit_table.cc',

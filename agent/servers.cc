@@ -8,9 +8,9 @@
 #include "agent/api/http/order_metrics.h"
 #include "agent/api/http/order_routes.h"
 #include "agent/api/http/topics.h"
-#include "agent/base/text_file.h"
 #include "agent/base/version.h"
 #include "agent/discovery/remote/member_lookup.h"
+#include "io/storage/text_file.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::agent {
@@ -23,12 +23,6 @@ HttpResponse health_response(std::string_view reason, std::string_view ok_text) 
   return {.status = reason.empty() ? 200U : 503U,
           .body = std::string(reason.empty() ? ok_text : reason) + "\n",
           .type = plain_type};
-}
-
-// Not part of Health, because systemd restarts an agent that does not become ready.
-std::string journal_error(const order::Ordering& ordering) {
-  if (ordering.sequencer_state() != order::SequencerState::failing) return "";
-  return "journal is failing: " + printable(ordering.status(EventLoop::now()).sequencer_detail);
 }
 
 struct ClosedByServer {
@@ -73,12 +67,11 @@ Servers::Servers(const Parts& parts)
 
 std::expected<std::unique_ptr<Servers>, std::string> Servers::open(const Parts& parts) {
   std::unique_ptr<Servers> servers(new Servers(parts));
-  auto discovery = Discovery::open(
-      {.config = parts.config,
-       .loop = parts.loop,
-       .backend = parts.backend,
-       .advertise = parts.advertise,
-       .table = [&health = parts.health] { return health.table(EventLoop::now()); }});
+  auto discovery = Discovery::open({.config = parts.config,
+                                    .loop = parts.loop,
+                                    .backend = parts.backend,
+                                    .advertise = parts.advertise,
+                                    .table = [&node = parts.node] { return node.table(); }});
   if (!discovery) return std::unexpected(discovery.error());
   servers->discovery_ = std::move(*discovery);
   servers->add_routes();
@@ -94,8 +87,9 @@ void Servers::on_stats(const starling::Stats& stats) {
   inputs.path_reports_dropped = parts_.history.degraded_paths().reports_dropped();
   inputs.stream_events_missed = parts_.backend.backpressure().missed();
   inputs.metric_names_dropped = parts_.metrics.dropped();
+  inputs.storage_errors = parts_.node.storage_errors();
   limits_.check(EventLoop::now(), stats, inputs);
-  parts_.health.set_limit_error(limits_.error());
+  parts_.node.set_limit_error(limits_.error());
   stats_history_.add(EventLoop::now(), stats);
   discovery_->on_stats(stats);
 }
@@ -182,14 +176,15 @@ void Servers::add_metrics() {
 }
 
 std::string Servers::readiness_error() const {
-  const std::string_view error = parts_.health.readiness_error(EventLoop::now());
-  return error.empty() ? journal_error(parts_.backend.ordering()) : std::string(error);
+  return parts_.health.readiness_error(EventLoop::now());
 }
 
 void Servers::add_stats(Tags& stats) const {
   if (http_) stats["http_clients"] = std::to_string(http_->clients());
   if (const std::string error = readiness_error(); !error.empty()) stats["not_ready"] = error;
-  const ViewStatus view = discovery_->view();
+  if (const std::string fault = parts_.node.storage_fault(); !fault.empty())
+    stats["storage_error"] = fault;
+  const node::ViewStatus view = discovery_->view();
   stats["members_incomplete"] = std::to_string(view.incomplete.empty() ? 0 : 1);
   stats["discovery_stale"] = std::to_string(view.stale ? 1 : 0);
 }
@@ -200,7 +195,7 @@ void Servers::add_health() {
                .description = "Liveness check: returns ok, or 503 with the reason.",
                .handler = [this](const HttpRequest&, const HttpDone& done) {
                  // A restart does not repair a journal, so its error does not change the status.
-                 const std::string journal = journal_error(parts_.backend.ordering());
+                 const std::string journal = parts_.node.service_fault();
                  done(health_response(parts_.health.liveness_error(EventLoop::now()),
                                       journal.empty() ? "ok" : "ok\n" + journal));
                }});
@@ -223,9 +218,9 @@ std::expected<void, std::string> Servers::open_http() {
     return std::unexpected("http_tls_cert and http_tls_key must be set together");
   }
   if (!config.http_tls_cert.empty()) {
-    auto certificate = read_text_file(config.http_tls_cert);
+    auto certificate = io::read_text_file(config.http_tls_cert);
     if (!certificate) return std::unexpected("http_tls_cert: " + certificate.error());
-    auto key = read_text_file(config.http_tls_key);
+    auto key = io::read_text_file(config.http_tls_key);
     if (!key) return std::unexpected("http_tls_key: " + key.error());
     options.tls_certificate = std::move(*certificate);
     options.tls_key = std::move(*key);

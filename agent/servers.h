@@ -41,6 +41,7 @@ class Servers {
     const Config& config;
     EventLoop& loop;
     Log& log;
+    node::Node& node;
     Health& health;
     Backend& backend;
     KvManager& kv;

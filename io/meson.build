@@ -1,6 +1,7 @@
 threads = dependency('threads')
+json = dependency('nlohmann_json')
 
-# The part of io/ that libstarling contains. It needs only the C library.
+# The part of io/ that libstarling contains. It links no further library.
 io_base_sources = files(
   'address.cc',
   'advertise.cc',
@@ -14,14 +15,18 @@ io_base_sources = files(
   'sockets/datagrams.cc',
   'sockets/streams.cc',
   'sockets/transport.cc',
+  'storage/file_storage.cc',
+  'storage/snapshot_file.cc',
+  'storage/state_files.cc',
+  'storage/text_file.cc',
   'stream_rows.cc',
   'thread/doorbell.cc',
   'thread/thread.cc',
   'transport_options.cc',
 )
 io_base_lib = static_library('starling_io_base', io_base_sources, include_directories: root,
-  dependencies: [xxhash, threads], cpp_args: engine_arguments)
-io_base = declare_dependency(link_with: io_base_lib, include_directories: root, dependencies: [core, threads])
+  dependencies: [xxhash, threads, json], cpp_args: engine_arguments)
+io_base = declare_dependency(link_with: io_base_lib, include_directories: root, dependencies: [node, threads])
 if not get_option('agent')
   subdir_done()
 endif

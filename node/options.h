@@ -46,6 +46,7 @@ struct Options {
   Duration retry_interval = std::chrono::seconds(30);
   bool replay_on_join = false;
   bool disable_auto_rejoin = false;  // see JoinLoop
+  std::string data_dir;
   bool rejoin_after_leave = false;
   std::string profile = "lan";
   int protocol = 5;
@@ -127,6 +128,7 @@ inline constexpr auto option_table = std::to_array<Option>({
     {"retry_interval", &Options::retry_interval, {.zero_is_unset = true}},
     {"replay_on_join", &Options::replay_on_join},
     {"disable_auto_rejoin", &Options::disable_auto_rejoin},
+    {"data_dir", &Options::data_dir},
     {"rejoin_after_leave", &Options::rejoin_after_leave},
     {"profile", &Options::profile},
     {"protocol", &Options::protocol, {.zero_is_unset = true}},

@@ -74,7 +74,8 @@ class Backend {
   virtual std::shared_ptr<void> permit_large_request(
       const std::shared_ptr<EventSender>& sender) = 0;
 
-  // Ordered events.
+  // Ordered events. Call admit() before a publication or a commit; see node::Node.
+  virtual Error admit() const { return {}; }
   virtual order::Ordering& ordering() = 0;
   // Calls `callback` once, when Ordering::has_space() is true again and the callbacks that were
   // registered earlier have run. Call only after has_space() has returned false.

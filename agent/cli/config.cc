@@ -3,11 +3,11 @@
 #include "agent/api/access/tokens.h"
 #include "agent/base/dns/addresses.h"
 #include "agent/base/listen_socket.h"
-#include "agent/base/text_file.h"
 #include "agent/cli/command.h"
 #include "agent/config/file.h"
 #include "agent/config/node_addresses.h"
 #include "agent/host/engine_settings.h"
+#include "io/storage/text_file.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -39,7 +39,7 @@ std::vector<std::string> startup_errors(const Config& config) {
     if (record_error(key, parts)) record_error(key, io::resolve_port(parts->port));
   };
   const auto file = [&](const std::string& key, const std::string& path) {
-    if (!path.empty()) record_error(key, read_text_file(path));
+    if (!path.empty()) record_error(key, io::read_text_file(path));
   };
   address("bind", io::split_with_default(config.bind, gossip_port));
   if (!config.advertise.empty()) {

@@ -1,8 +1,8 @@
-#include "agent/base/text_file.h"
 #include "agent/cli/command.h"
 #include "agent/cli/scope_flag.h"
 #include "agent/cli/sign_flags.h"
 #include "agent/config/event_rules.h"
+#include "io/storage/text_file.h"
 #include "node/member/base/durations.h"
 #include "node/member/base/go_text.h"
 #include "node/member/services/order_policy.h"
@@ -175,7 +175,8 @@ int run_event(std::span<const std::string> arguments, Console& console) {
     return console.fail("-order cannot be combined with -scope=cell");
   if (!options.file.empty()) {
     if (request.payload) return console.fail("-file cannot be combined with a payload argument");
-    auto payload = options.file == "-" ? read_standard_input() : read_text_file(options.file);
+    auto payload =
+        options.file == "-" ? io::read_standard_input() : io::read_text_file(options.file);
     if (!payload) return console.fail("Error reading payload: " + payload.error());
     request.payload = std::move(*payload);
   }

@@ -7,15 +7,15 @@
 
 #include "agent/api/http/server.h"
 #include "agent/base/humanize.h"
-#include "agent/base/text_file.h"
 #include "agent/cli/columns.h"
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
 #include "agent/config/config.h"
-#include "agent/config/keyring_file.h"
 #include "agent/inspect/inspector.h"
 #include "agent/inspect/output.h"
 #include "agent/inspect/site.h"
+#include "io/storage/state_files.h"
+#include "io/storage/text_file.h"
 #include "node/member/base/go_text.h"
 #include "wire/base/check.h"
 
@@ -96,10 +96,10 @@ std::expected<Keyring, std::string> inspect_keyring(const InspectFlags& options)
   std::string text = options.key, source = "-encrypt";
   if (!options.keyring_file.empty()) {
     source = options.keyring_file;
-    const auto content = read_text_file(source);
+    const auto content = io::read_text_file(source);
     if (!content) return std::unexpected("Failed to read keyring file: " + content.error());
     text = trim_space(*content);
-    if (text.starts_with('[')) return decode_keyring(text, source);
+    if (text.starts_with('[')) return io::decode_keyring(text, source);
   } else if (text.empty()) {
     source = "STARLING_ENCRYPT_KEY";
     if (const char* const value = std::getenv(source.c_str())) text = value;
@@ -246,7 +246,7 @@ class Inspection {
 
   // The file may be incomplete while its owner rewrites it. The previous keys then remain in use.
   void reload_keys() {
-    if (is_special_file(options_.keyring_file)) return;  // a pipe can be read only once
+    if (io::is_special_file(options_.keyring_file)) return;  // a pipe can be read only once
     if (const auto keyring = inspect_keyring(options_)) inspector_.rekey(*keyring);
   }
 

@@ -7,7 +7,6 @@
 #include "agent/api/member_filter.h"
 #include "agent/base/dns/addresses.h"
 #include "agent/base/event_loop.h"
-#include "agent/base/text_file.h"
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/services.h"
@@ -16,6 +15,7 @@
 #include "agent/discovery/render/swap.h"
 #include "agent/discovery/render/template.h"
 #include "core/base/endpoint.h"
+#include "io/storage/text_file.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
@@ -131,7 +131,7 @@ std::expected<void, std::string> render_file(const RenderFlags& options, const R
     return std::unexpected("No instance of " + options.service + " is up; leaving " +
                            options.file.path + " unchanged (see -allow-empty)");
   }
-  const auto text = read_text_file(options.template_path);
+  const auto text = io::read_text_file(options.template_path);
   if (!text) return std::unexpected(text.error());
   const auto content = render_template(*text, options.service, instances, input.stale);
   if (!content) return std::unexpected(options.template_path + ": " + content.error());

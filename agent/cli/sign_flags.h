@@ -4,8 +4,8 @@
 #include <cstdlib>
 
 #include "agent/base/random_seed.h"
-#include "agent/base/text_file.h"
 #include "agent/cli/command.h"
+#include "io/storage/text_file.h"
 #include "node/member/base/go_text.h"
 #include "node/member/policy/signed_command.h"
 
@@ -30,7 +30,7 @@ class SignFlags {
       if (const char* text = std::getenv(name); text != nullptr && value->empty()) *value = text;
     }
     if (key_file_.empty()) return std::nullopt;
-    const auto text = read_text_file(key_file_);
+    const auto text = io::read_text_file(key_file_);
     if (!text) return "Error reading -sign-key: " + text.error();
     const auto secret = member::base64_decode(text->substr(0, text->find_first_of("\r\n")));
     key_ = Ed25519Key::from_secret(as_bytes(secret.value_or("")));

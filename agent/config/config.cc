@@ -84,12 +84,8 @@ std::optional<std::string> validate_node_name(std::string_view name) {
 
 namespace {
 
-void normalize_and_warn(Config& config, std::vector<std::string>& warnings) {
-  if (!config.role.empty()) {
-    warnings.push_back("Deprecation warning: 'Role' has been replaced with 'Tags'");
-    config.tags["role"] = config.role;
-  }
-  if (config.rejoin_after_leave && config.snapshot_path.empty()) {
+void warn_of_useless_options(const Config& config, std::vector<std::string>& warnings) {
+  if (config.rejoin_after_leave && config.snapshot_path.empty() && config.data_dir.empty()) {
     warnings.push_back("Warning: 'RejoinAfterLeave' enabled without snapshot file");
   }
   if (config.sequencer.contains('*')) {
@@ -162,14 +158,20 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
   if (auto error = validate_services(config.services)) return error;
   if (auto error = validate_cell_options(config)) return error;
   if (auto error = validate_dns_options(config)) return error;
+  if (!config.sequencer.empty() && config.journal.empty() && !config.data_dir.empty())
+    config.journal = config.data_dir + "/journal";
   if (auto error = check_journal_options(config, warnings)) return error;
   if (auto error = validate_join_options(config)) return error;
   if (!config.sequencer_key.empty()) {
     const auto raw = base64_decode(config.sequencer_key);
     if (!raw || raw->size() != 32) return "A sequencer key must be 32 bytes, base64-encoded";
   }
-  normalize_and_warn(config, warnings);
+  if (!config.role.empty()) {
+    warnings.push_back("Deprecation warning: 'Role' has been replaced with 'Tags'");
+    config.tags["role"] = config.role;
+  }
   if (auto error = node::normalize(config, warnings)) return error;
+  warn_of_useless_options(config, warnings);
   if (!log_level_from(config.log_level) && purpose == LoadFor::start) {
     return "Invalid log level: " + to_upper(config.log_level) +
            ". Valid log levels are: [TRACE DEBUG INFO WARN ERR]";

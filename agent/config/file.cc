@@ -11,9 +11,9 @@
 #include <fmt/ranges.h>
 #include <nlohmann/json.hpp>
 
-#include "agent/base/text_file.h"
 #include "agent/config/line_numbers.h"
 #include "io/errno_text.h"
+#include "io/storage/text_file.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::agent {
@@ -160,7 +160,7 @@ std::expected<std::vector<std::string>, std::string> files_of(const ConfigPath& 
 }
 
 std::expected<PartialConfig, std::string> read_config_file(const std::string& file) {
-  const auto text = read_text_file(file);
+  const auto text = io::read_text_file(file);
   if (!text) return std::unexpected("Error reading '" + file + "': " + text.error());
   auto config = decode_config(*text, file);
   if (!config) return std::unexpected("Error decoding '" + file + "': " + config.error());

@@ -9,7 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/base/dns/addresses.h"
-#include "agent/base/text_file.h"
+#include "io/storage/text_file.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::agent {
@@ -111,7 +111,7 @@ std::expected<Endpoint, std::string> hosted_endpoint(std::string_view advertise,
 
 std::expected<std::vector<HostedSpec>, std::string> read_hosted_members(const std::string& text) {
   if (auto members = expand_prefix_count(text)) return std::move(*members);
-  const auto content = read_text_file(text);
+  const auto content = io::read_text_file(text);
   if (!content) return std::unexpected(content.error());
   const Json array = Json::parse(*content, nullptr, false);
   const auto wrong = [&](std::string_view why) {

@@ -4,8 +4,8 @@
 
 #include <unistd.h>
 
-#include "agent/base/text_file.h"
 #include "io/journal/server_url.h"
+#include "io/storage/text_file.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::agent {
@@ -41,7 +41,7 @@ std::optional<std::string> check_etcd_options(const Config& config,
   for (const std::string& path : {config.etcd_ca_file, config.etcd_cert_file, config.etcd_key_file,
                                   config.etcd_password_file}) {
     if (!path.empty() && access(path.c_str(), R_OK) != 0) {
-      return "Cannot read a file for etcd: " + file_failure("open", path, errno).error();
+      return "Cannot read a file for etcd: " + io::file_failure("open", path, errno).error();
     }
   }
   if (plain > 0 && passwords > 0) {

@@ -504,6 +504,11 @@ inline constexpr auto all_options = std::to_array<Option>({
     shared("disable_auto_rejoin", {"", "",
                                    "Do not rejoin automatically through known addresses after\n"
                                    "losing all peers."}),
+    shared("data_dir", {"data-dir", "path",
+                        "Directory for all that survives a restart: peers, clocks,\n"
+                        "rotated keys, tags set at run time, the KV store and a\n"
+                        "sequencer's journal. Created if missing, and locked.\n"
+                        "Options that name a file take precedence. Default: none."}),
     {"snapshot_path",
      &Config::snapshot_path,
      {"snapshot", "path",

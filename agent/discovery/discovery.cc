@@ -102,8 +102,8 @@ void Discovery::on_stats(const starling::Stats& stats) {
       "this agent's network");
 }
 
-ViewStatus Discovery::view() const {
-  ViewStatus status = parts_.table();
+node::ViewStatus Discovery::view() const {
+  node::ViewStatus status = parts_.table();
   status.stale |= contact_.stale();
   return status;
 }

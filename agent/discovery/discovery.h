@@ -25,7 +25,7 @@ class Discovery {
     EventLoop& loop;
     Backend& backend;
     Endpoint advertise = {};
-    ViewSource table = complete_view;
+    node::ViewSource table = node::complete_view;
   };
   // Returns an error if the DNS server cannot listen.
   static std::expected<std::unique_ptr<Discovery>, std::string> open(const Parts& parts);
@@ -48,7 +48,7 @@ class Discovery {
   // Call for each engine event, and with the statistics once per second.
   void on_event(const Event& event) { contact_.apply(event); }
   void on_stats(const starling::Stats& stats);
-  ViewStatus view() const;
+  node::ViewStatus view() const;
   // Returns whether the member `name` has failed and is still served; see ContactMonitor.
   bool retains(std::string_view name) const;
   // See ServiceChecks::update().

@@ -93,7 +93,7 @@ std::vector<std::byte> DnsAnswers::answer(Bytes packet, const Requester& request
   } else if (all && question->type == DnsType::soa) {
     answer.add_authority(options_.domain, true);
   } else {
-    const ViewStatus view = options_.view();
+    const node::ViewStatus view = options_.view();
     if (view.stale) answer.set_extended_error(DnsExtendedError::stale_answer);
     // A balancer would take the first few instances for all of them.
     const bool partial = view.loading && inside && inside->ends_with(".service");

@@ -20,9 +20,9 @@
 #include "agent/discovery/case_index.h"
 #include "agent/discovery/dns_message.h"
 #include "agent/discovery/service_index.h"
-#include "agent/status/view_status.h"
 #include "core/base/rng.h"
 #include "node/member/mirror/mirror.h"
+#include "node/view_status.h"
 
 namespace starling::agent {
 
@@ -35,7 +35,7 @@ class DnsAnswers {
     // clients on different machines get different ones although all connect from 127.0.0.1.
     std::string own_name;
     std::uint64_t seed = 0;
-    ViewSource view = complete_view;
+    node::ViewSource view = node::complete_view;
     ContactMonitor* contact = nullptr;  // if set, must outlive this object
   };
   struct Requester {

@@ -274,7 +274,7 @@ void ServiceChecks::publish(const std::vector<std::string>& names) {
   change_tags_(change, [this, here = std::weak_ptr(lifetime_), names](const Error& error) {
     if (here.expired()) return;
     --changes_in_flight_;
-    if (error.empty()) return;
+    if (error.empty() || error.code == ErrorCode::stopped) return;
     const bool refused = error.code != ErrorCode::timeout && error.code != ErrorCode::not_saved;
     if (refused && names.size() > 1) {
       // A change is rejected as a whole. Retry singly, so that one oversized tag blocks no other.

@@ -177,7 +177,7 @@ class TargetsBody : public HttpBody {
 
 HttpHandler ServicePages::guarded(HttpHandler handler) const {
   return [this, handler = std::move(handler)](const HttpRequest& request, HttpDone done) {
-    const ViewStatus view = view_();
+    const node::ViewStatus view = view_();
     if (!view.incomplete.empty()) return done(http_busy(view.incomplete));
     handler(request, [stale = view.stale, done = std::move(done)](HttpResponse response) {
       if (stale) response.headers.emplace_back("Starling-Stale", "true");

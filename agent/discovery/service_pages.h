@@ -7,8 +7,8 @@
 
 #include "agent/api/http/routes.h"
 #include "agent/discovery/service_index.h"
-#include "agent/status/view_status.h"
 #include "node/member/mirror/mirror.h"
+#include "node/view_status.h"
 
 namespace starling::agent {
 
@@ -19,7 +19,7 @@ class ServicePages {
 
   // The references must outlive this object.
   ServicePages(const MembersMirror& members, const ServiceIndex& services,
-               ViewSource view = complete_view)
+               node::ViewSource view = node::complete_view)
       : members_(members), services_(services), view_(std::move(view)) {}
   void add_to(HttpRoutes& routes);
 
@@ -32,7 +32,7 @@ class ServicePages {
 
   const MembersMirror& members_;
   const ServiceIndex& services_;
-  const ViewSource view_;
+  const node::ViewSource view_;
 };
 
 }  // namespace starling::agent

@@ -100,9 +100,10 @@ void Backbone::stop_backbone() {
   members_.reset();
 }
 
-bool Backbone::finish_events() {
+void Backbone::finish_events(CommandQueue::OnDone done) {
   finishing_ = true;
-  return !engine_ || engine_->finish_events(parts_.config.broadcast_timeout);
+  if (!engine_) return done({.result = CommandResult::ok});
+  engine_->commands().send(commands::FinishEvents{}, std::move(done));
 }
 
 }  // namespace starling::agent

@@ -31,8 +31,8 @@ class Backbone final : public fleet::BackboneHost {
   // Starts the engine, which is valid until stop_backbone(). `keyring` replaces the configured one.
   // Without tags, the engine only exchanges messages with the fleet label.
   std::expected<EngineRunner*, std::string> start(const Tags& tags, const Keyring* keyring);
-  // See EngineRunner::finish_events(). The engine then runs until this object is destroyed.
-  bool finish_events();
+  // Executes commands::FinishEvents. The engine then runs until this object is destroyed.
+  void finish_events(CommandQueue::OnDone done);
 
   member::Member* start_backbone(const Tags& tags, const Keyring& keyring) override;
   void stop_backbone() override;

@@ -37,16 +37,6 @@ EngineRunner::~EngineRunner() {
   stop();
 }
 
-bool EngineRunner::finish_events(Duration limit) {
-  const auto result = std::make_shared<std::optional<CommandResult>>();
-  commands().send(commands::FinishEvents{},
-                  [result](const events::Done& done) { *result = done.result; });
-  for (const Instant until = EventLoop::now() + limit; !*result && EventLoop::now() < until;) {
-    loop_.run_once(std::chrono::milliseconds(10));
-  }
-  return *result == CommandResult::ok;
-}
-
 void EngineRunner::stop() {
   if (threads_) threads_->stop();
   if (bell_.open()) loop_.forget(bell_.descriptor());

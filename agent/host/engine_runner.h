@@ -41,8 +41,6 @@ class EngineRunner final : private member::Host {
     std::function<void(const Event&, MemberStatus before)> on_event = [](const Event&,
                                                                          MemberStatus) {};
     std::function<void(SeenQuery)> on_query = [](const SeenQuery&) {};
-    std::function<std::expected<void, std::string>(const Keyring&)> on_keyring =
-        [](const Keyring&) { return std::expected<void, std::string>(); };
     std::function<void(const std::string&)> on_name_lost = [](const std::string&) {};
     std::function<std::vector<std::string>()> hosted = [] { return std::vector<std::string>(); };
     std::function<bool(std::string_view)> hosts = [](std::string_view) { return false; };
@@ -69,9 +67,6 @@ class EngineRunner final : private member::Host {
   EventLoop& loop() { return loop_; }
   // Returns the transport of shard 0.
   io::Transport& transport() { return *transport_.front(); }
-  // Executes commands::FinishEvents, and runs the event loop until it completes, for at most
-  // `limit`. Returns false if peers may lack acknowledged events.
-  bool finish_events(Duration limit);
   // Stops the threads. Idempotent. The sockets stay open until the runner is destroyed.
   void stop();
 
@@ -93,9 +88,6 @@ class EngineRunner final : private member::Host {
     hooks_.on_event(event, before);
   }
   void on_query(SeenQuery query) override { hooks_.on_query(std::move(query)); }
-  std::expected<void, std::string> on_keyring(const Keyring& keyring) override {
-    return hooks_.on_keyring(keyring);
-  }
   void on_name_lost(const std::string& name) override { hooks_.on_name_lost(name); }
   TagCompiler tag_compiler() override { return regex_tag_compiler(); }
   std::vector<std::string> hosted() override { return hooks_.hosted(); }
@@ -104,8 +96,8 @@ class EngineRunner final : private member::Host {
   EventLoop& loop_;
   Log& log_;
   Hooks hooks_;
-  Resolver resolver_{loop_};
-  Resolver background_resolver_{loop_, AutoRejoin::concurrent_lookups};
+  Resolver resolver_{loop_, JoinLoop::concurrent_lookups};
+  Resolver background_resolver_{loop_, JoinLoop::concurrent_lookups};
   JoinCommands join_commands_{loop_, log_};
   std::vector<std::unique_ptr<io::Transport>> transport_;  // by shard
   io::MappedMemory memory_;

@@ -4,17 +4,17 @@
 
 #include <fmt/format.h>
 
-#include "agent/base/text_file.h"
-#include "agent/config/keyring_file.h"
 #include "agent/config/service_tag.h"
 #include "agent/config/services.h"
 #include "agent/config/shard_choice.h"
 #include "agent/config/tag_space.h"
-#include "agent/config/tags_file.h"
 #include "agent/host/hosting.h"
 #include "core/swim/tree_position.h"
 #include "io/environment.h"
+#include "io/storage/state_files.h"
+#include "io/storage/text_file.h"
 #include "node/fleet/topology.h"
+#include "node/member/keys/key_change.h"
 #include "node/member/mirror/tag_text.h"
 #include "node/member/services/order_policy.h"
 #include "node/order/host.h"
@@ -54,38 +54,47 @@ std::optional<std::string> add_hosted(const EngineInputs& in, EngineOptions& opt
 
 std::expected<std::optional<std::string>, std::string> read_policy_file(const Config& config) {
   if (config.policy_file.empty()) return std::nullopt;
-  const auto text = read_text_file(config.policy_file);
+  const auto text = io::read_text_file(config.policy_file);
   if (!text) return std::unexpected("policy_file: " + text.error());
   const auto policy = member::Policy::parse(*text);
   if (!policy) return std::unexpected("policy_file: " + policy.error());
   return *text;
 }
 
+io::StatePaths state_paths(const Config& config) {
+  io::StatePaths paths = io::in_data_directory(config.data_dir, {.snapshot = config.snapshot_path,
+                                                                 .keyring = config.keyring_file,
+                                                                 .tags = config.tags_file,
+                                                                 .kv = config.kv_file});
+  if (paths.snapshot == "/dev/null") paths.snapshot.clear();
+  return paths;
+}
+
 std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
-  NamedFiles files{.tags = own_tags(config), .keyring = {}, .hosted = {}};
+  // Serf's files have their own formats and errors.
+  io::StatePaths paths = state_paths(config);
+  if (!config.tags_file.empty()) paths.tags.clear();
+  if (!config.keyring_file.empty()) paths.keyring.clear();
+  auto saved = io::read_state_files(paths);
+  if (!saved) return std::unexpected(saved.error());
+  NamedFiles files{.tags = saved->tags.applied_to(own_tags(config)),
+                   .keyring = saved->keyring,
+                   .hosted = {},
+                   .map = std::move(saved->kv),
+                   .runtime_tags = saved->tags};
   if (!config.tags_file.empty()) {
     if (!config.tags.empty()) {
       return std::unexpected("Tags config not allowed while using tag files");
     }
-    auto tags = read_tags_file(config.tags_file);
+    auto tags = io::read_tags_file(config.tags_file);
     if (!tags) return std::unexpected(tags.error());
     tags->merge(files.tags);  // on conflict the file's value wins
     files.tags = std::move(*tags);
   }
   if (!config.keyring_file.empty()) {
-    auto keyring = read_keyring_file(config.keyring_file);
+    auto keyring = io::read_keyring_file(config.keyring_file);
     if (!keyring) return std::unexpected(keyring.error());
     files.keyring = *keyring;
-  }
-  if (!config.kv_file.empty() && file_exists(config.kv_file)) {
-    auto content = read_text_file(config.kv_file);
-    if (!content) return std::unexpected("kv_file: " + content.error());
-    auto map = kv::MapFile::read(std::move(*content));
-    if (!map) {
-      return std::unexpected("kv_file: " + config.kv_file + " is " + map.error() +
-                             "; move the file aside to start without it");
-    }
-    files.map = std::move(*map);
   }
   auto policy = read_policy_file(config);
   if (!policy) return std::unexpected(policy.error());
@@ -123,6 +132,15 @@ Tags tags_for_file(Tags tags, const Config& config) {
   return tags;
 }
 
+node::RuntimeTags runtime_tags(const Tags& tags, Tags configured, const Config& config) {
+  if (!config.cell.empty()) configured.erase(fleet::cell_tag);
+  Tags current = tags_for_file(tags, config);
+  for (const auto& [key, value] : configured) {
+    if (tags.contains(key)) current.try_emplace(key, value);  // a generated value is no change
+  }
+  return {std::move(configured), std::move(current)};
+}
+
 Incarnation clock_incarnation() {
   const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
   return incarnation_at(static_cast<std::uint64_t>(since_1970 / std::chrono::microseconds(1)));
@@ -150,7 +168,7 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
   options.environment = io::system_environment();
   options.ungrouped = in.config.io == "dpdk";
   options.keyring = in.files.keyring;
-  if (!in.config.encrypt_key.empty()) {
+  if (!in.config.encrypt_key.empty() && options.keyring.empty()) {
     const auto key = decode_key(in.config.encrypt_key);
     if (!key) return std::unexpected(key.error());
     static_cast<void>(options.keyring.add(*key));
@@ -159,16 +177,7 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
       shard_count(in.config.shards, in.config.shards == "auto" ? in.cores : 1).value_or(1);
   options.capacity.reserve_largest_rows = true;
   options.serf.broadcast_timeout = broadcast_timeout(in.config, in.files.hosted.size());
-  if (in.earlier != nullptr) {
-    const Recovered& earlier = *in.earlier;
-    options.serf.member_clock = LamportTime{earlier.clock};
-    options.serf.event_clock = LamportTime{earlier.event_clock};
-    options.serf.query_clock = LamportTime{earlier.query_clock};
-    // Do not deliver events and queries from the previous run again.
-    options.serf.event_minimum = LamportTime{earlier.event_clock + 1};
-    options.serf.query_minimum = LamportTime{earlier.query_clock + 1};
-    options.earlier_incarnation = Incarnation{earlier.incarnation};
-  }
+  if (in.earlier != nullptr) restore(*in.earlier, options);
 
   if (!in.config.sequencer.empty()) {
     Tags later = in.files.tags;

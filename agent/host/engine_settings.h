@@ -8,20 +8,24 @@
 
 #include "agent/config/config.h"
 #include "agent/config/hosted_members.h"
-#include "agent/host/snapshot/recovery.h"
 #include "core/api/options.h"
+#include "io/storage/state_files.h"
 #include "node/kv/kv_file_format.h"
+#include "node/state/recovery.h"
 
 namespace starling::agent {
 
 // Settings that are, or can be, loaded from files named in the configuration.
 struct NamedFiles {
   Tags tags;
-  Keyring keyring;                         // excludes the configured encrypt_key
+  Keyring keyring;                         // if not empty, replaces the configured encrypt_key
   std::vector<HostedSpec> hosted;          // excludes the local member
   std::optional<kv::MapFile> map = {};     // the saved KV store, if any
   std::optional<std::string> policy = {};  // valid text
+  node::RuntimeTags runtime_tags = {};     // as found in the data directory
 };
+// Returns the files that the agent writes.
+io::StatePaths state_paths(const Config& config);
 // Returns the validated text of `policy_file`, nullopt if it is not set, or an error.
 std::expected<std::optional<std::string>, std::string> read_policy_file(const Config& config);
 // The error is a message for the user.
@@ -33,7 +37,7 @@ Incarnation clock_incarnation();
 struct EngineInputs {
   const Config& config;
   const NamedFiles& files;
-  const Recovered* earlier = nullptr;  // state recovered from the snapshot, if any
+  const node::Recovered* earlier = nullptr;  // state recovered from the snapshot, if any
   Endpoint advertise;
   std::uint16_t bind_port = 0;
   std::uint64_t seed = 0;
@@ -51,5 +55,7 @@ Duration broadcast_timeout(const Config& config, std::size_t hosted);
 
 // Returns the tags to persist, omitting those that the agent generates itself.
 Tags tags_for_file(Tags tags, const Config& config);
+// The same for the data directory. `configured` is from own_tags().
+node::RuntimeTags runtime_tags(const Tags& tags, Tags configured, const Config& config);
 
 }  // namespace starling::agent

@@ -2,11 +2,11 @@
 
 #include <set>
 
-#include "agent/base/text_file.h"
 #include "agent/config/journal_options.h"
 #include "io/journal/etcd_store.h"
 #include "io/journal/file_store.h"
 #include "io/journal/journal_thread.h"
+#include "io/storage/text_file.h"
 #include "node/member/base/go_text.h"
 #include "node/order/directory.h"
 
@@ -36,7 +36,7 @@ order::EtcdClient::Options etcd_client_options(const Config& config) {
       .password = [password = config.etcd_password,
                    path = config.etcd_password_file]() -> std::expected<std::string, std::string> {
         if (path.empty()) return password;
-        const auto text = read_text_file(path);
+        const auto text = io::read_text_file(path);
         if (!text) return std::unexpected("cannot read the etcd password: " + text.error());
         return text->substr(0, text->find_first_of("\r\n"));
       }};

@@ -1,7 +1,5 @@
-// The agent's replica of the KV store.
-//
-// The protocol is in node/member/services/kv_service.h. This class adds client requests and file
-// I/O: a separate thread rewrites the whole `kv_file`. Owned by the agent; control thread only.
+// Serves the requests of clients from the agent's node::Store. Owned by the agent; control thread
+// only.
 #pragma once
 
 #include <expected>
@@ -9,33 +7,19 @@
 #include <optional>
 #include <string>
 
-#include "agent/base/event_loop.h"
-#include "agent/base/file_saver.h"
-#include "agent/base/log/log.h"
-#include "agent/config/options.h"
 #include "agent/host/requests.h"
 #include "node/member/base/callback_list.h"
-#include "node/member/services/kv_service.h"
+#include "node/store.h"
 
 namespace starling::agent {
 
 class KvManager {
  public:
-  static constexpr Duration save_interval = std::chrono::seconds(2);
-
+  // Called for each change, and with KvChange::live on becoming ready.
   using OnChange = std::function<void(const KvChange& change)>;
-  // All references must outlive the manager. `config` is read at construction.
-  struct Parts {
-    const Config& config;
-    EventLoop& loop;
-    Log& log;
-    member::Member& member;
-    OnChange on_change;    // called for each change, and with KvChange::live on becoming ready
-    bool rejoins = false;  // the snapshot names other members
-    std::uint64_t seed = 0;
-  };
-  KvManager(Parts parts, std::optional<kv::MapFile> file);
-  ~KvManager() { stop(); }
+  // See node::Store.
+  KvManager(node::Node& node, OnChange on_change, std::optional<kv::MapFile> file,
+            std::uint64_t seed);
   KvManager(const KvManager&) = delete;
   KvManager& operator=(const KvManager&) = delete;
 
@@ -47,31 +31,21 @@ class KvManager {
   // is not ready.
   std::vector<KvEntry> list(std::string_view prefix, std::string_view after,
                             std::size_t count) const;
-  // Receives the same calls as Parts::on_change.
+  // Receives the same calls as `on_change`.
   CallbackList<const KvChange&>& changes() { return changes_; }
 
-  const kv::KvReplica& replica() const { return service_.replica(); }
-  std::uint64_t file_errors() const { return file_errors_; }
+  const kv::KvReplica& replica() const { return store_.replica(); }
+  std::uint64_t file_errors() const { return node_.kv_file.errors(); }
   // Adds statistics for `starling info`.
   void add_stats(Tags& numbers) const;
 
-  // Saves pending changes. Idempotent.
-  void stop();
-
  private:
-  void on_file_discarded();
   void notify(const KvChange& change);
-  void save();
-  void check_save();
 
-  const Parts parts_;
-  const std::string path_;
+  node::Node& node_;
+  const OnChange on_change_;
   CallbackList<const KvChange&> changes_;
-  KvService service_;
-
-  FileSaver saver_;
-  EventLoop::TimerId save_timer_ = 0;
-  std::uint64_t file_errors_ = 0;
+  node::Store store_;
 };
 
 }  // namespace starling::agent

@@ -20,6 +20,7 @@ struct LimitInputs : Counters {
   std::uint64_t path_reports_dropped = 0;
   std::uint64_t stream_events_missed = 0;
   std::uint64_t metric_names_dropped = 0;
+  std::uint64_t storage_errors = 0;
 };
 
 struct LimitRow {

@@ -86,7 +86,7 @@ void Meter::read_engine(const starling::Stats& stats) {
   counters_ = stats.counters;
 }
 
-void Meter::read_snapshot(const SnapshotWriter::Timings& timings) {
+void Meter::read_snapshot(const node::Snapshot::Timings& timings) {
   metrics_.sample("serf.snapshot.appendLine",
                   {.sum = milliseconds(timings.appending - timings_.appending),
                    .times = timings.lines - timings_.lines});

@@ -1,16 +1,16 @@
 // Converts cumulative counters into Serf's metrics once per second.
 //
 // Serf emits a metric for every message, probe and snapshot line. Here the packet path has no
-// metrics calls: the engine and the snapshot writer keep cumulative counts and sums, and Meter
+// metrics calls: the engine and the snapshot keep cumulative counts and sums, and Meter
 // reports the difference from the previous reading. Owned by the agent; control thread only.
 #pragma once
 
 #include <cstdint>
 #include <string_view>
 
-#include "agent/host/snapshot/writer.h"
 #include "agent/status/metrics.h"
 #include "core/api/counters.h"
+#include "node/state/snapshot.h"
 
 namespace starling::agent {
 
@@ -21,7 +21,7 @@ class Meter {
   explicit Meter(Metrics& metrics) : metrics_(metrics) {}
 
   void read_engine(const starling::Stats& stats);
-  void read_snapshot(const SnapshotWriter::Timings& timings);
+  void read_snapshot(const node::Snapshot::Timings& timings);
   // Reports the memory use of this process.
   void read_process();
 
@@ -36,7 +36,7 @@ class Meter {
 
   Metrics& metrics_;
   Counters counters_;  // values at the previous reading
-  SnapshotWriter::Timings timings_;
+  node::Snapshot::Timings timings_;
   unsigned process_readings_ = 0;
   double allocated_bytes_ = 0;
 };

@@ -18,7 +18,6 @@ StatsPoller::StatsPoller(const Parts& parts) : parts_(parts), meter_(parts.metri
   add(StatsSink::Kind::statsite, parts_.config.statsite_addr);
   add(StatsSink::Kind::statsd, parts_.config.statsd_addr);
   timer_ = parts_.loop.after(Meter::interval, [this] { measure(); });
-  if (parts_.snapshot != nullptr) parts_.snapshot->start([this] { poll_for_snapshot(); });
 }
 
 void StatsPoller::measure() {
@@ -31,19 +30,6 @@ void StatsPoller::measure() {
     if (stats == nullptr) return;
     meter_.read_engine(*stats);
     if (parts_.on_stats) parts_.on_stats(*stats);
-  });
-}
-
-void StatsPoller::poll_for_snapshot() {
-  if (std::exchange(snapshot_pending_, true)) return;
-  parts_.engine.commands().request_stats([this](const starling::Stats* stats) {
-    snapshot_pending_ = false;
-    if (stats == nullptr) return;
-    parts_.snapshot->on_numbers({.member_time = stats->member_time,
-                                 .event_time = stats->event_time,
-                                 .query_time = stats->query_time,
-                                 .incarnation = stats->incarnation_max,
-                                 .members_alive = stats->members_alive});
   });
 }
 

@@ -1,7 +1,5 @@
-// Periodically requests the engine's statistics and passes them to their consumers.
-//
-// Once per second the statistics go to the metrics and their sinks. The poller also fetches the
-// Lamport clocks whenever the snapshot requests them. Owned by the agent; control thread only.
+// Reads the engine's statistics once per second, and passes them to the metrics and their sinks.
+// Owned by the agent; control thread only.
 #pragma once
 
 #include <functional>
@@ -12,10 +10,10 @@
 #include "agent/base/log/log.h"
 #include "agent/config/config.h"
 #include "agent/host/engine_runner.h"
-#include "agent/host/snapshot/snapshot.h"
 #include "agent/status/meter.h"
 #include "agent/status/metrics.h"
 #include "agent/status/stats_sink.h"
+#include "node/state/snapshot.h"
 
 namespace starling::agent {
 
@@ -29,7 +27,7 @@ class StatsPoller {
     Metrics& metrics;
     EngineRunner& engine;
     Resolver& resolver;
-    Snapshot* snapshot;  // nullptr if not configured
+    node::Snapshot* snapshot;  // nullptr if not configured
     // Receives the engine's statistics once all shards have responded.
     std::function<void(const starling::Stats&)> on_stats = {};
   };
@@ -40,14 +38,13 @@ class StatsPoller {
 
  private:
   void measure();
-  void poll_for_snapshot();
 
   const Parts parts_;
   Meter meter_;
   std::vector<std::unique_ptr<StatsSink>> sinks_;
   EventLoop::TimerId timer_ = 0;
   // True while the corresponding request to the engine is in flight.
-  bool measuring_ = false, snapshot_pending_ = false;
+  bool measuring_ = false;
 };
 
 }  // namespace starling::agent

@@ -1,5 +1,6 @@
 #include "io/thread/thread.h"
 
+#include <csignal>
 #include <memory>
 #include <utility>
 
@@ -45,6 +46,16 @@ void Thread::join() {
 
 void Thread::detach() {
   if (std::exchange(running_, false)) ::pthread_detach(thread_);
+}
+
+// A thread inherits its creator's signal mask.
+std::expected<Thread, std::string> Thread::start_without_signals(std::function<void()> body) {
+  sigset_t all, before;
+  sigfillset(&all);
+  pthread_sigmask(SIG_SETMASK, &all, &before);
+  auto thread = start(std::move(body));
+  pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  return thread;
 }
 
 }  // namespace starling::io

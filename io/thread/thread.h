@@ -18,6 +18,8 @@ class Thread {
   // Runs `body` on a new thread, which owns and destroys it. On failure, `body` is not called, and
   // the error gives the cause: "create thread: resource temporarily unavailable".
   static std::expected<Thread, std::string> start(std::function<void()> body);
+  // Like start(), with all signals blocked on the new thread.
+  static std::expected<Thread, std::string> start_without_signals(std::function<void()> body);
 
   // Creates an object without a thread.
   Thread() = default;

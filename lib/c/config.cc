@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "io/environment.h"
+#include "node/member/base/address_text.h"
 #include "node/member/base/format.h"
 #include "node/member/mirror/tag_text.h"
 
@@ -48,15 +49,14 @@ void derive_polled_capacity(const starling_config& config, EngineOptions& engine
 }
 
 void restore(const SavedState& saved, Settings& settings) {
-  SerfOptions& serf = settings.engine.serf;
-  serf.member_clock = LamportTime{saved.member_time};
-  serf.event_clock = LamportTime{saved.event_time};
-  serf.query_clock = LamportTime{saved.query_time};
-  serf.event_minimum = LamportTime{saved.event_time + 1};
-  serf.query_minimum = LamportTime{saved.query_time + 1};
-  settings.engine.earlier_incarnation = Incarnation{saved.incarnation};
+  settings.earlier = {.clock = saved.member_time,
+                      .event_clock = saved.event_time,
+                      .query_clock = saved.query_time,
+                      .incarnation = saved.incarnation};
+  for (const Endpoint& peer : saved.peers)
+    settings.earlier.nodes.push_back({.address = member::format_endpoint(peer)});
+  node::restore(settings.earlier, settings.engine);
   if (!saved.keyring.empty()) settings.engine.keyring = saved.keyring;
-  settings.earlier_peers = saved.peers;
 }
 
 Result<void> apply_option(std::string_view key, std::string_view value, Settings& settings) {
@@ -96,6 +96,8 @@ Result<Settings> settings_of(const starling_config& config, NodeKind kind) {
     const Result<void> applied = apply_option(key, value, settings);
     if (!applied) return std::unexpected(applied.error());
   }
+  if (!settings.data_dir.empty() && (kind == NodeKind::polled || config.saved))
+    return invalid("\"data_dir\" needs a managed node, and excludes starling_config_restore()");
   auto common = node::engine_options(settings, settings.label);
   if (!common) return invalid(common.error());
   EngineOptions& engine = settings.engine = std::move(*common);

@@ -27,6 +27,7 @@ struct Callbacks {
 class OptionalService {
  public:
   virtual ~OptionalService() = default;
+  virtual void add_counters(Pairs&) const {}
 };
 class Node;
 using ServiceFactory = std::unique_ptr<OptionalService> (*)(Node& node);

@@ -4,6 +4,7 @@
 #include "core/api/explanation.h"
 #include "core/serf/coordinate.h"
 #include "lib/c/node.h"
+#include "node/member/base/address_text.h"
 #include "wire/ping_payload.h"
 
 using namespace starling;
@@ -11,9 +12,6 @@ using namespace starling::capi;
 using namespace std::chrono_literals;
 
 namespace {
-
-// The refutations and tag changes that may follow a save without reaching the saved incarnation.
-constexpr std::uint32_t incarnation_reserve = 64;
 
 Pairs explain(const Explanation& known, const MemberList& members) {
   Pairs pairs;
@@ -80,13 +78,14 @@ OwnedEvent counters_event(Node& node, const Stats& stats) {
   add("direct_messages_dropped", node.member().commands().best_effort_dropped());
   add("commands_denied", node.member().context().gate.denied());
   add("event_queue_dropped", node.pending.dropped());
+  add("storage_errors", node.inner().storage_errors());
+  if (node.kv) node.kv->add_counters(event.pairs);
   return event;
 }
 
 OwnedEvent state_event(Node& node, const Stats& stats) {
   const auto seen = [](std::uint64_t clock) { return clock > 0 ? clock - 1 : 0; };
-  const std::uint32_t highest = earlier_incarnation_max - incarnation_reserve;
-  SavedState state{.incarnation = std::min(stats.incarnation, highest) + incarnation_reserve,
+  SavedState state{.incarnation = node::incarnation_bound_above(stats.incarnation),
                    .member_time = seen(stats.member_time),
                    .event_time = seen(stats.event_time),
                    .query_time = seen(stats.query_time),
@@ -101,7 +100,12 @@ OwnedEvent state_event(Node& node, const Stats& stats) {
     const std::uint64_t place = node.random() % candidates;
     if (place < state.peers.size()) state.peers[place] = peer.endpoint;
   });
-  if (state.peers.empty()) state.peers = node.settings().earlier_peers;
+  if (state.peers.empty()) {
+    for (const node::SnapshotNode& peer : node.settings().earlier.nodes) {
+      const auto endpoint = member::numeric_endpoint(peer.address);
+      if (endpoint && state.peers.size() < SavedState::peers_max) state.peers.push_back(*endpoint);
+    }
+  }
   return {.payload = encode_state(state)};
 }
 
@@ -123,6 +127,14 @@ starling_request starling_explain(starling_node* node, const char* name) {
     };
     node->member().commands().send(commands::Explain{.name = name}, done);
     return STARLING_OK;
+  });
+}
+
+int starling_ready(starling_node* node) {
+  return call_node(node, [&]() -> int {
+    if (const int code = node->admit()) return code;
+    const std::string reason = node->inner().status().not_ready;
+    return reason.empty() ? STARLING_OK : fail(STARLING_ENOTREADY, reason);
   });
 }
 

@@ -1,22 +1,11 @@
 // The functions of lib/include/starling/kv.h.
 #include "lib/c/node.h"
-#include "node/member/services/kv_service.h"
+#include "node/store.h"
 
 using namespace starling;
 using namespace starling::capi;
 
 namespace {
-
-kv::KvReplica::Options replica_options(Node& node) {
-  const Settings& settings = node.settings();
-  return {.name = settings.engine.name,
-          .limits = {.keys_max = static_cast<std::size_t>(settings.kv_keys_max),
-                     .bytes_max = static_cast<std::size_t>(settings.kv_bytes_max),
-                     .tombstone_lifetime = settings.kv_tombstone_timeout},
-          .expects_join = !settings.start_join.empty() || !settings.retry_join.empty() ||
-                          !settings.earlier_peers.empty(),
-          .seed = node.random()};
-}
 
 void report_change(Node* node, const kv::MapEntry& entry) {
   node->report({.fields = {.kind = entry.deleted ? STARLING_KV_DELETED : STARLING_KV_SET},
@@ -27,12 +16,16 @@ void report_change(Node* node, const kv::MapEntry& entry) {
 
 struct Store final : OptionalService {
   explicit Store(Node& node)
-      : service(node.member(), replica_options(node),
-                {.on_change = std::bind_front(report_change, &node)}) {}
-  member::KvService service;
+      : service(node.inner(), {.on_change = std::bind_front(report_change, &node)},
+                std::exchange(node.saved_kv, std::nullopt), node.random()) {}
+  void add_counters(Pairs& pairs) const override {
+    for (const auto& [name, value] : service.counters())
+      pairs.emplace_back(name, std::to_string(value));
+  }
+  node::Store service;
 };
 
-int call_store(starling_node* node, Body<member::KvService&> body) {
+int call_store(starling_node* node, Body<node::Store&> body) {
   return call_node(node, [&]() -> std::int64_t {
     if (node->kv) return body(static_cast<Store&>(*node->kv).service);
     return fail(STARLING_EUNSUPPORTED, "the KV store is off; call starling_config_enable_kv()");
@@ -40,8 +33,8 @@ int call_store(starling_node* node, Body<member::KvService&> body) {
 }
 
 int write_store(starling_node* node, kv::LwwMap::Write write) {
-  return call_store(node, [&](member::KvService& store) -> int {
-    if (node->leaving()) return fail(STARLING_ESTOPPED);
+  return call_store(node, [&](node::Store& store) -> int {
+    if (const int code = node->admit()) return code;
     std::string signed_value;
     if (const auto signer = node->signer()) {
       const auto kind =
@@ -55,7 +48,7 @@ int write_store(starling_node* node, kv::LwwMap::Write write) {
 }
 
 int read_store(starling_node* node, Body<const kv::LwwMap&> body) {
-  return call_store(node, [&](member::KvService& store) {
+  return call_store(node, [&](node::Store& store) {
     const auto ready = store.prepare_read();
     return ready ? body(store.replica().map()) : fail(ready.error());
   });

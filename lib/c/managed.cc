@@ -5,12 +5,12 @@
 #include <unistd.h>
 
 #include <condition_variable>
-#include <csignal>
 #include <mutex>
 
 #include "io/advertise.h"
 #include "io/host_names.h"
 #include "io/sockets/transport.h"
+#include "io/storage/file_storage.h"
 #include "io/thread/doorbell.h"
 #include "io/thread/run_shard.h"
 #include "io/thread/thread.h"
@@ -31,16 +31,6 @@ std::unexpected<Failure> system_failure(std::string text) {
   return std::unexpected(Failure{STARLING_ESYSTEM, std::move(text)});
 }
 
-// A thread inherits its creator's signal mask.
-std::expected<io::Thread, std::string> start_without_signals(std::function<void()> body) {
-  sigset_t all, before;
-  sigfillset(&all);
-  pthread_sigmask(SIG_SETMASK, &all, &before);
-  auto thread = io::Thread::start(std::move(body));
-  pthread_sigmask(SIG_SETMASK, &before, nullptr);
-  return thread;
-}
-
 std::vector<io::Transport*> pointers_to(const Transports& transports) {
   std::vector<io::Transport*> pointers;
   for (const auto& transport : transports) pointers.push_back(transport.get());
@@ -57,6 +47,7 @@ class ManagedNode final : public starling_node {
   Result<void> start_threads();
   Result<void> join_at_start();
   int leave_within(Duration timeout);
+  int save_and_end();
   int next_event(starling_event& event, int timeout_ms) override;
 
   // The caller holds the lock.
@@ -73,6 +64,8 @@ class ManagedNode final : public starling_node {
     bool ended = false;  // the node is being destroyed
   };
 
+  Result<node::Storage*> open_storage(Settings& settings) override;
+  void end_threads();
   void run_control();
   Instant poll_member();
   bool reader_is_behind() const { return pending.bytes() >= settings().event_queue_bytes / 32; }
@@ -103,16 +96,23 @@ class ManagedNode final : public starling_node {
   io::Doorbell readable_;  // rung while events are pending
   std::condition_variable polled_;
   std::atomic<bool> reading_ = false;
+  std::optional<io::FileStorage> storage_;
   std::vector<io::Thread> threads_;
 
   bool polling_ = false, was_readable_ = false, out_of_memory_ = false;
   Instant unread_since_{};  // the last read, or the arrival of an event in an empty queue
   Instant held_until_{};    // see starling_hold_senders()
   std::optional<std::string> join_error_;  // empty after a successful "start_join"
-  std::optional<CommandResult> leave_result_;
+  std::optional<ErrorCode> leave_result_;
+  std::optional<node::RuntimeTags> restored_tags_;  // set if they differ from their file
 };
 
 ManagedNode::~ManagedNode() {
+  end_threads();
+  destroy_member();
+}
+
+void ManagedNode::end_threads() {
   {
     const std::lock_guard guard(shared_->mutex);
     shared_->ended = stopped_ = true;
@@ -120,7 +120,39 @@ ManagedNode::~ManagedNode() {
   wake_shards();
   work_.ring();
   threads_.clear();
-  destroy_member();
+}
+
+Result<node::Storage*> ManagedNode::open_storage(Settings& settings) {
+  if (settings.data_dir.empty()) return nullptr;
+  const io::StatePaths paths = io::in_data_directory(settings.data_dir);
+  auto lock = io::lock_data_directory(settings.data_dir);
+  auto files = lock ? io::read_state_files(paths) : std::unexpected(lock.error());
+  if (!files) return system_failure(files.error());
+  storage_.emplace(
+      paths, [this] { work_.ring(); }, std::move(*lock));
+  EngineOptions& engine = settings.engine;
+  auto earlier = storage_->open_snapshot(settings, engine.clock_incarnation, random());
+  if (!earlier) return system_failure(earlier.error());
+  settings.earlier = std::move(*earlier);
+  node::restore(settings.earlier, engine);
+  if (!files->keyring.empty()) engine.keyring = files->keyring;
+  if (engine.services.kv) saved_kv = std::move(files->kv);
+  if (files->tags != node::RuntimeTags{} && !engine.plain_memberlist()) {
+    const node::RuntimeTags tags{settings.tags, files->tags.applied_to(settings.tags)};
+    const auto meta = encode_own_tags(tags.current, settings);
+    if (!meta) return std::unexpected(meta.error());
+    engine.meta = *meta;
+    if (tags != files->tags) restored_tags_ = tags;
+  }
+  return &*storage_;
+}
+
+int ManagedNode::save_and_end() {
+  end_threads();
+  if (!storage_) return STARLING_OK;
+  inner().close();
+  const std::string error = storage_->finish(node::SavedFile::write_timeout);
+  return error.empty() ? STARLING_OK : fail(STARLING_ESYSTEM, error);
 }
 
 void ManagedNode::wake_shards() {
@@ -150,7 +182,7 @@ Result<void> ManagedNode::start_threads() {
   }
   threads_.reserve(bodies.size());
   for (std::function<void()>& body : bodies) {
-    auto thread = start_without_signals(std::move(body));
+    auto thread = io::Thread::start_without_signals(std::move(body));
     if (!thread) return system_failure(thread.error());
     pthread_setname_np(thread->handle(), threads_.empty() ? "starling" : "starling-shard");
     threads_.push_back(std::move(*thread));
@@ -161,14 +193,16 @@ Result<void> ManagedNode::start_threads() {
 Result<void> ManagedNode::join_at_start() {
   std::unique_lock guard(shared_->mutex);
   polled_.wait(guard, [this] { return members().mirror().size() > 0 || stopped_; });
-  if (!settings().start_join.empty()) {
-    join(settings().start_join,
-         [this](std::size_t, const auto& error) { join_error_ = error.text; });
-    polled_.wait(guard, [this] { return join_error_ || stopped_; });
-    const std::string error = join_error_.value_or(starling_strerror(STARLING_ESTOPPED));
-    if (!error.empty()) return std::unexpected(Failure{STARLING_EFAILED, error});
-  }
-  start_background_joins();
+  const auto is_own = [bound = transports_.front()->bound()](const Endpoint& endpoint) {
+    return io::listens_at(bound, endpoint, io::interface_addresses());
+  };
+  if (restored_tags_) inner().tags_file.save(restored_tags_->text());
+  inner().start({.is_own = is_own, .on_started = [this](std::size_t, const Error& error) {
+                   join_error_ = error.text;
+                 }});
+  polled_.wait(guard, [this] { return join_error_ || stopped_; });
+  const std::string error = join_error_.value_or(starling_strerror(STARLING_ESTOPPED));
+  if (!error.empty()) return std::unexpected(Failure{STARLING_EFAILED, error});
   return {};
 }
 
@@ -176,9 +210,9 @@ int ManagedNode::leave_within(Duration timeout) {
   std::unique_lock guard(shared_->mutex);
   unread_since_ = held_until_ = {};  // the application reads no more events
   work_.ring();
-  leave([this](CommandResult result) { leave_result_ = result; });
+  leave([this](const Error& error) { leave_result_ = error.code; });
   polled_.wait_for(guard, timeout, [this] { return leave_result_ || stopped_; });
-  if (stopped_ || leave_result_ == CommandResult::ok) return STARLING_OK;
+  if (stopped_ || leave_result_ == ErrorCode::ok) return STARLING_OK;
   return fail(STARLING_ETIMEOUT, "peers may not have received the leave or the last events");
 }
 
@@ -225,6 +259,7 @@ Instant ManagedNode::poll_member() {
     engine().events().pause_logs(resume_at != Instant::max());
     step = member().drain(2);
   }
+  if (storage_) storage_->complete();
   const Instant due = member().run_timers();
   member().commands().flush();
   return drained >= events_per_poll ? now() : std::min(due, resume_at);
@@ -232,8 +267,8 @@ Instant ManagedNode::poll_member() {
 
 void ManagedNode::resolve(member::Lookup lookup) {
   if (resolve_numeric(lookup)) return;
-  // The member runs one lookup for joins, and at most one per configured seed for auto-rejoin.
-  auto thread = start_without_signals([this, shared = shared_, lookup] {
+  // The member runs Joiner::steps_max() lookups for joins, and one per configured seed.
+  auto thread = io::Thread::start_without_signals([this, shared = shared_, lookup] {
     guarded([&]() -> int {
       const auto found = io::resolve_endpoints(lookup.target, lookup.default_port);
       const std::lock_guard guard(shared->mutex);
@@ -375,7 +410,11 @@ int starling_stop(starling_node* node, int leave_timeout_ms) {
   if (node == nullptr) return STARLING_OK;
   if (const int code = check_managed(node)) return code;
   const std::unique_ptr<ManagedNode> managed(static_cast<ManagedNode*>(node));
-  if (leave_timeout_ms <= 0) return STARLING_OK;
-  return guarded(
-      [&] { return managed->leave_within(std::chrono::milliseconds(leave_timeout_ms)); });
+  return guarded([&] {
+    const int left = leave_timeout_ms > 0
+                         ? managed->leave_within(std::chrono::milliseconds(leave_timeout_ms))
+                         : STARLING_OK;
+    const int saved = managed->save_and_end();
+    return saved != STARLING_OK ? saved : left;
+  });
 }

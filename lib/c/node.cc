@@ -47,7 +47,6 @@ class Node::Broadcasts final : public member::EventSender {
       node_.requests.complete(ids.front(), done);
     }
     ids.pop_front();
-    --node_.unsent_events;
     return true;
   }
   void on_done(const Error&, std::string_view) override {}
@@ -70,6 +69,7 @@ Node::~Node() = default;
 void Node::destroy_member() {
   kv.reset();
   ordering.reset();
+  node_.reset();
   member_.reset();
 }
 
@@ -85,8 +85,6 @@ Result<std::size_t> Node::footprint(EngineOptions options) {
 
 Result<void> Node::create(starling_config& config, MutableBytes memory) {
   EngineOptions& options = settings_.engine;
-  const Result<std::size_t> bytes = footprint(options);
-  if (!bytes) return std::unexpected(bytes.error());
   options.environment.context = this;
   options.environment.wall_us = [](void* node, Instant) {
     return static_cast<Node*>(node)->wall_us();
@@ -105,6 +103,10 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
   options.clock_incarnation = incarnation_at(wall_us());
   if (callbacks_.admit.function != nullptr) options.memberlist.admit = ask_admission;
   options.memberlist.admit_context = &callbacks_;
+  const Result<node::Storage*> storage = open_storage(settings_);
+  if (!storage) return std::unexpected(storage.error());
+  const Result<std::size_t> bytes = footprint(options);
+  if (!bytes) return std::unexpected(bytes.error());
   if (memory.empty()) {
     auto mapped = io::MappedMemory::map({.bytes = *bytes});
     if (!mapped) return std::unexpected(Failure{STARLING_ENOMEM, mapped.error()});
@@ -122,6 +124,12 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
                                         .key_queries = *settings_.key_queries});
   for (const std::string& warning : settings_.warnings) member_->context().log.warn("{}", warning);
   if (settings_.policy) member_->set_policy(*member::Policy::parse(*settings_.policy));
+  node_.emplace(node::Node::Parts{.member = *member_,
+                                  .options = settings_,
+                                  .advertise = options.advertise,
+                                  .storage = *storage,
+                                  .earlier = settings_.earlier,
+                                  .seed = random()});
   if (config.kv != nullptr) kv = config.kv(*this);
   if (config.ordering != nullptr) ordering = config.ordering(*this);
   return {};
@@ -160,69 +168,33 @@ bool Node::resolve_numeric(const member::Lookup& lookup) {
   return true;
 }
 
-void Node::start_background_joins() {
-  if (!settings_.retry_join.empty()) {
-    member_->start_retry_join(
-        {.targets = settings_.retry_join,
-         .replay = settings_.replay_on_join,
-         .interval = settings_.retry_interval,
-         .seed = random()},
-        [this](std::size_t reached, const std::string&) { joined_ |= reached > 0; }, {});
-  }
-  if (settings_.disable_auto_rejoin) return;
-  std::vector<std::string> seeds = settings_.retry_join;
-  seeds.insert(seeds.end(), settings_.start_join.begin(), settings_.start_join.end());
-  member_->start_auto_rejoin({.configured = std::move(seeds),
-                              .earlier = settings_.earlier_peers,
-                              .default_port = settings_.engine.bind_port(),
-                              .replay = settings_.replay_on_join,
-                              .pause_alone_max = settings_.retry_interval,
-                              .remembered_for = settings_.engine.serf.reconnect_timeout,
-                              .seed = random()});
-}
-
-void Node::join(std::vector<std::string> seeds, member::Joiner::Done done) {
-  // A later join must not skip the events that were sent since the first.
-  member_->joiner().join(std::move(seeds), joined_ || settings_.replay_on_join,
-                         [this, done = std::move(done)](std::size_t reached, const auto& error) {
-                           joined_ |= reached > 0;
-                           done(reached, error);
-                         });
-}
-
-void Node::leave(std::function<void(CommandResult)> done) {
-  leaving_ = true;
-  after_leave_.push_back(std::move(done));
-  if (after_leave_.size() == 1) leave_when_sent();
-}
-
-void Node::leave_when_sent() {
-  if (unsent_events > 0) {
-    member_->context().timers.after(std::chrono::milliseconds(10), [this] { leave_when_sent(); });
-    return;
-  }
-  member_->leave([this](const events::Done& left) {
-    const auto finish = [this, first = left.result](const events::Done& finished) {
-      const CommandResult result = first == CommandResult::ok ? finished.result : first;
-      for (const auto& done : std::exchange(after_leave_, {})) done(result);
-    };
-    member_->commands().send(commands::FinishEvents{}, finish);
+void Node::leave(node::Done done) {
+  // Every request ends by itself, and the application decides how long it waits.
+  static constexpr Duration drain_max = std::chrono::years(1);
+  node_->leave(drain_max, [this, done](const Error& left) {
+    node_->stop(drain_max, [left, done](const Error& error) { done(left.empty() ? error : left); });
   });
+}
+
+int Node::admit() const {
+  if (stopped_) return fail(STARLING_ESTOPPED);
+  const Error error = node_->admit();
+  return error.empty() ? STARLING_OK : fail(error);
 }
 
 // ---- requests -----------------------------------------------------------------------------------
 
 int Node::broadcast(starling_request id, commands::UserEvent event) {
-  if (leaving_) return fail(STARLING_ESTOPPED);
   member::CommandParts parts{member::CommandKind::event, event.name, {}, as_text(event.payload)};
   std::string signed_payload;
   if (const auto own = signer()) parts.payload = signed_payload = own->sign(parts);
   event.payload = as_bytes(parts.payload);
-  const std::string denial = member_->context().gate.check(parts);
-  if (!denial.empty()) return fail(STARLING_EFAILED, denial);
-  if (!member_->user_events().submit(event, broadcasts_)) return fail(STARLING_EBUSY);
+  using enum member::EventAdmission::Status;
+  const member::EventAdmission admission =
+      node_->submit_event(event, node::Scope::fleet, broadcasts_);
+  if (admission.status == full) return fail(STARLING_EBUSY);
+  if (admission.status == finished) return fail(admission.error);
   broadcasts_->ids.push_back(id);
-  ++unsent_events;
   return STARLING_OK;
 }
 
@@ -364,6 +336,7 @@ void Node::on_user_event(const events::User& user) {
     return report_batch(user);
   }
   if (user.benchmark || user.auxiliary || user.repeated) return;
+  if (node_->snapshot() != nullptr) node_->snapshot()->on_user_event(to_number(user.time));
   // Like Serf, the engine does not limit the size of a gossiped event, and a small compressed
   // datagram can carry a very large one.
   if (user.sender == 0 && user.name.size() + user.payload.size() > user_event_bytes_sane) {
@@ -409,6 +382,7 @@ void Node::report_batch(const events::User& user) {
 }
 
 void Node::on_query(member::SeenQuery query) {
+  if (node_->snapshot() != nullptr) node_->snapshot()->on_query(to_number(query.time));
   const auto left_ms = (query.deadline - now()) / std::chrono::milliseconds(1);
   OwnedEvent event{
       .fields = {.kind = STARLING_QUERY,
@@ -422,14 +396,13 @@ void Node::on_query(member::SeenQuery query) {
   report(std::move(event));
 }
 
-std::expected<void, std::string> Node::on_keyring(const Keyring& keyring) {
+void Node::on_keyring(const Keyring& keyring) {
   OwnedEvent event{.fields = {.kind = STARLING_KEYS_CHANGED}};
   for (const AesKey& key : keyring.keys()) {
     event.pairs.emplace_back(member::base64_encode(as_text(key.bytes())),
                              key == keyring.primary() ? "primary" : "installed");
   }
   report(std::move(event));
-  return {};
 }
 
 void Node::on_name_lost(const std::string& name) {

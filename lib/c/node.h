@@ -1,6 +1,6 @@
 // starling_node: the part that the managed and the polled node share.
 //
-// It drives a member::Member, and converts its output to the application's events.
+// It hosts a node::Node, and converts its output to the application's events.
 // A subclass supplies the clock, the lock and name resolution, and polls the shards. Unless stated
 // otherwise, callers hold the lock.
 #pragma once
@@ -9,8 +9,9 @@
 #include "lib/c/config.h"
 #include "lib/c/member_list.h"
 #include "lib/c/open_requests.h"
+#include "node/kv/kv_file_format.h"
 #include "node/member/log/limiter.h"
-#include "node/member/member.h"
+#include "node/node.h"
 
 namespace starling::capi {
 
@@ -43,19 +44,16 @@ class Node : public member::Host {
   // Creates the engine in `memory`, or in a new mapping if that is empty. Consumes the entropy of
   // `config`.
   Result<void> create(starling_config& config, MutableBytes memory);
-  // Starts "retry_join" and auto-rejoin.
-  void start_background_joins();
 
   // Runs `body` under the lock and returns its result, or an error without running it. Any thread.
   std::int64_t call(Body<> body);
   // See starling_next_event(). Takes the lock itself.
   virtual int next_event(starling_event& event, int timeout_ms) = 0;
 
-  void join(std::vector<std::string> seeds, member::Joiner::Done done);
   // Waits for unsent events, leaves, and calls `done` with the first failure, if there is one.
-  void leave(std::function<void(CommandResult)> done);
-  // Returns true if the node is leaving, has left or has lost its name.
-  bool leaving() const { return leaving_ || stopped_; }
+  void leave(node::Done done);
+  // Returns STARLING_ESTOPPED if the node is leaving, has left or has lost its name.
+  int admit() const;
   // Return a code. With STARLING_OK, the engine's result completes the request.
   int broadcast(starling_request id, commands::UserEvent event);
   int send(starling_request id, const commands::Any& command);
@@ -72,6 +70,7 @@ class Node : public member::Host {
   std::optional<member::CommandSigner> signer();
 
   member::Member& member() { return *member_; }
+  node::Node& inner() { return *node_; }
   MemberList& members() { return *members_; }
   // These need no lock.
   const Settings& settings() const { return settings_; }
@@ -82,9 +81,11 @@ class Node : public member::Host {
   PendingEvents pending;
   OpenRequests requests{pending};
   std::unique_ptr<OptionalService> kv, ordering;  // null unless enabled
-  std::size_t unsent_events = 0;                  // broadcasts and publications without a result
+  std::optional<kv::MapFile> saved_kv;            // until the store takes it
 
  protected:
+  // Applies the data directory to `settings`, before the engine exists. Returns null without one.
+  virtual Result<node::Storage*> open_storage(Settings&) { return nullptr; }
   // Returns false instead of waiting if the node does not allow concurrent calls.
   virtual bool lock() = 0;
   virtual void unlock() = 0;
@@ -109,7 +110,7 @@ class Node : public member::Host {
   void on_event(const Event& event) override;
   void on_member(const Event& event, MemberStatus before) override;
   void on_query(member::SeenQuery query) override;
-  std::expected<void, std::string> on_keyring(const Keyring& keyring) override;
+  void on_keyring(const Keyring& keyring) override;
   member::TagCompiler tag_compiler() override;
 
   TraceSet wanted_traces() const;
@@ -117,7 +118,6 @@ class Node : public member::Host {
   void on_user_event(const events::User& user);
   void report_batch(const events::User& user);
   void log_suppressed_later();
-  void leave_when_sent();
 
   Settings settings_;
   std::uint64_t signed_us_ = 0;  // the last issue time
@@ -129,11 +129,10 @@ class Node : public member::Host {
   std::optional<Engine> engine_;
   std::optional<MemberList> members_;
   std::optional<member::Member> member_;
+  std::optional<node::Node> node_;
 
   std::shared_ptr<Broadcasts> broadcasts_;
   std::size_t borrowed_bytes_ = 0;
-  bool joined_ = false, leaving_ = false;
-  std::vector<std::function<void(CommandResult)>> after_leave_;
 };
 
 }  // namespace starling::capi

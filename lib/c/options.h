@@ -7,6 +7,7 @@
 #include "node/member/log/level.h"
 #include "node/member/policy/policy.h"
 #include "node/options.h"
+#include "node/state/recovery.h"
 
 namespace starling::capi {
 
@@ -26,7 +27,7 @@ struct Settings : node::Options {
 
   // Derived by settings_of().
   EngineOptions engine;
-  std::vector<Endpoint> earlier_peers;
+  node::Recovered earlier;
   std::vector<std::string> warnings;
 };
 

@@ -35,6 +35,8 @@ OwnedEvent event_of(const order::Delivery& delivery, starling_event_kind kind) {
 // The node itself reports the gaps of sender logs.
 void report_as_user_event(Node* node, const order::Delivery& delivery) {
   if (delivery.kind == Kind::event && !delivery.already_delivered) {
+    if (node::Snapshot* const snapshot = node->inner().snapshot())
+      snapshot->on_user_event(to_number(delivery.time));
     node->report(event_of(delivery, STARLING_USER_EVENT));
   } else if (delivery.kind == Kind::gap && delivery.sequenced()) {
     node->report(event_of(delivery, STARLING_USER_EVENT_GAP));
@@ -66,7 +68,6 @@ class Outcomes final : public order::OutcomeListener {
                         .timestamp = outcome.timestamp},
                        event.id);
     }
-    --node_.unsent_events;
     node_.requests.complete(
         static_cast<starling_request>(tag),
         {outcome.uncertain ? ErrorCode::timeout : ErrorCode::failed, std::string(outcome.error)},
@@ -123,12 +124,11 @@ class OrderedEvents final : public OptionalService {
   };
 
   int check_space() {
-    if (node_.leaving()) return fail(STARLING_ESTOPPED);
+    if (const int code = node_.admit()) return code;
     return service_.ordering().has_space() ? STARLING_OK : fail(STARLING_EBUSY);
   }
   int accepted(const std::expected<void, std::string>& result) {
     if (!result) return fail(STARLING_EINVAL, result.error());
-    ++node_.unsent_events;
     return STARLING_OK;
   }
   // `read_bytes` is the size of the event that the application has just read.

@@ -2,6 +2,7 @@
 // introspection.cc.
 #include "lib/c/node.h"
 #include "node/member/base/go_text.h"
+#include "node/state/formats.h"
 
 using namespace starling;
 using namespace starling::capi;
@@ -37,6 +38,10 @@ member::QueryCallbacks query_callbacks(Node* node, starling_request id) {
     node->requests.complete(id, OwnedEvent{.fields = {.count = *responses}});
   };
   return callbacks;
+}
+
+node::Done completion(Node* node, starling_request id) {
+  return [=](const Error& error) { node->requests.complete(id, error); };
 }
 
 member::KeyManager::Done key_completion(Node* node, starling_request id) {
@@ -76,18 +81,19 @@ void list_local_keys(const Keyring& keyring, const member::KeyManager::Done& don
 starling_request starling_join(starling_node* node, const char* seed) {
   if (seed == nullptr) return fail_null();
   return request(node, [&](starling_request id) -> int {
-    if (node->leaving()) return fail(STARLING_ESTOPPED);
-    node->join({seed}, [=, text = std::string(seed)](std::size_t reached, const auto& error) {
-      node->requests.complete(id, error, {.fields = {.count = reached}, .sender = text});
-    });
+    if (const int code = node->admit()) return code;
+    node->inner().join({seed}, node->settings().replay_on_join,
+                       [=, text = std::string(seed)](std::size_t reached, const auto& error) {
+                         node->requests.complete(id, error,
+                                                 {.fields = {.count = reached}, .sender = text});
+                       });
     return STARLING_OK;
   });
 }
 
 starling_request starling_leave(starling_node* node) {
   return request(node, [&](starling_request id) {
-    node->leave(
-        [=](CommandResult result) { node->requests.complete(id, events::Done{.result = result}); });
+    node->leave(completion(node, id));
     return STARLING_OK;
   });
 }
@@ -95,16 +101,21 @@ starling_request starling_leave(starling_node* node) {
 starling_request starling_force_leave(starling_node* node, const char* name, int prune) {
   if (name == nullptr) return fail_null();
   return request(node, serf, [&](starling_request id) {
-    return node->send(id, commands::ForceLeave{.name = name, .prune = prune != 0});
+    node->inner().force_leave(name, prune != 0, completion(node, id));
+    return STARLING_OK;
   });
 }
 
 starling_request starling_set_tags(starling_node* node, const char* const* keys_and_values,
                                    size_t count) {
   if (has_null(keys_and_values, 2 * count)) return fail_null();
-  return request(node, serf, [&](starling_request id) {
-    const auto meta = encode_own_tags(tags_from(keys_and_values, count), node->settings());
-    return meta ? node->send(id, commands::SetMeta{.meta = as_bytes(*meta)}) : fail(meta.error());
+  return request(node, serf, [&](starling_request id) -> int {
+    const node::RuntimeTags tags{.configured = node->settings().tags,
+                                 .current = tags_from(keys_and_values, count)};
+    const auto meta = encode_own_tags(tags.current, node->settings());
+    if (!meta) return fail(meta.error());
+    node->inner().set_tags(as_bytes(*meta), tags.text(), completion(node, id));
+    return STARLING_OK;
   });
 }
 
@@ -153,7 +164,7 @@ starling_request starling_query(starling_node* node, const char* name, const voi
   return request(node, serf, [&](starling_request id) -> int {
     const std::size_t bytes_max = node->settings().engine.serf.query_bytes_max;
     if (const int code = check_payload(payload, bytes, bytes_max)) return code;
-    if (node->leaving()) return fail(STARLING_ESTOPPED);
+    if (const int code = node->admit()) return code;
     member::QueryParams params{.name = name,
                                .payload = std::string(as_text(bytes_at(payload, bytes))),
                                .tags = tags_from(given.tags, given.tag_count),
@@ -169,10 +180,11 @@ starling_request starling_query(starling_node* node, const char* name, const voi
     if (queries.open() + 1 >= node->settings().engine.capacity.open_queries_max) {
       return fail(STARLING_EBUSY, "too many open queries");
     }
-    queries.send_query(std::move(params), query_callbacks(node, id), [=](const auto& error) {
-      if (error.empty()) return;
-      node->requests.complete(id, error);
-    });
+    node->inner().send_query(std::move(params), node::Scope::fleet, query_callbacks(node, id),
+                             [=](const auto& error) {
+                               if (error.empty()) return;
+                               node->requests.complete(id, error);
+                             });
     return STARLING_OK;
   });
 }
@@ -193,10 +205,11 @@ starling_request starling_keys(starling_node* node, int operation, const char* k
   if (number > STARLING_KEYS_REMOVE) return fail(STARLING_EINVAL, "unknown key operation");
   const auto start = [&](starling_request id) -> int {
     member::KeyManager& keys = node->member().keys();
+    if (const int code = local ? STARLING_OK : node->admit()) return code;
     const member::KeyManager::Done done = key_completion(node, id);
     if (number == STARLING_KEYS_LIST) {
       local ? list_local_keys(keys.keyring(), done)
-            : keys.list(done, key_argument(node, "list-keys", {}));
+            : node->inner().request_keys(std::nullopt, key_argument(node, "list-keys", {}), done);
       return STARLING_OK;
     }
     const auto decoded = member::decode_key(text_or_empty(key));
@@ -205,7 +218,8 @@ starling_request starling_keys(starling_node* node, int operation, const char* k
     if (local) {
       keys.change_local(change, *decoded, [=](const auto& error) { done({.num_resp = 1}, error); });
     } else {
-      keys.change(change, key_argument(node, to_text(change), decoded->bytes()), done);
+      node->inner().request_keys(change, key_argument(node, to_text(change), decoded->bytes()),
+                                 done);
     }
     return STARLING_OK;
   };

@@ -53,7 +53,7 @@ class Call {
   std::size_t attempts_ = 0;
   std::uint64_t unconsumed_ = 0;
   bool refused_ = false;
-  Timer attempt_;
+  member::Timer attempt_;
 };
 
 // The server's end of one call. It exists until the client closes its channel.

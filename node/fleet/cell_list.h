@@ -31,7 +31,7 @@ class CellList {
   Topology& topology_;
   Channels& channels_;
   CallServer server_;
-  Timer start_;
+  member::Timer start_;
   std::vector<Done> waiting_;
   std::vector<CellInfo> received_;
   std::unique_ptr<Call> call_;

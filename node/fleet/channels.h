@@ -9,7 +9,7 @@
 #include <set>
 
 #include "core/base/rng.h"
-#include "node/fleet/timer.h"
+#include "node/member/commands/timer.h"
 #include "node/member/member.h"
 #include "node/order/connection.h"
 
@@ -98,7 +98,7 @@ class Channels {
 
   member::Member& cell_;
   Rng rng_;
-  Timer flush_;
+  member::Timer flush_;
   std::map<ChannelKind, Accept> listeners_;
   std::map<Key, std::weak_ptr<Channel>> channels_;
   std::set<std::pair<Instant, Key>> due_;          // one entry for each channel

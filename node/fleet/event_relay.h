@@ -128,7 +128,7 @@ class EventRelay {
   std::list<std::pair<Instant, StoredPtr>> to_copy_;
   std::size_t held_bytes_ = 0, retained_bytes_ = 0, to_copy_bytes_ = 0;
   std::list<std::pair<Instant, std::shared_ptr<Channel>>> exchanges_;  // with their deadlines
-  Timer resume_, release_, request_, copy_, end_exchanges_;
+  member::Timer resume_, release_, request_, copy_, end_exchanges_;
   member::CallbackHandle backbone_, joins_;
 };
 

@@ -55,7 +55,7 @@ class FeedServer {
 
   member::Context& context_;
   member::MembersMirror& rows_;
-  Timer continue_;
+  member::Timer continue_;
   ClientId last_id_ = 0;
   std::map<ClientId, Client> clients_;
   std::set<ClientId> loading_, unfiltered_;

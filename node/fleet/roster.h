@@ -46,7 +46,7 @@ class Roster final : member::Service {
   bool announced_ = false;  // this agent is the first bridge, and has broadcast rows_
   CallServer server_;
   std::unique_ptr<Call> call_;
-  Timer fetch_, publish_;
+  member::Timer fetch_, publish_;
   member::CallbackHandle roles_, backbone_, backbone_rows_;
 };
 

@@ -10,7 +10,7 @@
 
 #include "core/base/rng.h"
 #include "node/fleet/messages.h"
-#include "node/fleet/timer.h"
+#include "node/member/commands/timer.h"
 #include "node/member/member.h"
 
 namespace starling::fleet {
@@ -130,7 +130,7 @@ class Topology final : member::Service {
   const Instant started_;
   Instant delayed_until_ = started_ + start_delay;
   Rng rng_;
-  Timer tick_, update_role_;
+  member::Timer tick_, update_role_;
   member::CallbackHandle backbone_rows_;
 
   std::map<NameHash, Endpoint> bridges_;

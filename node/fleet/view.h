@@ -101,7 +101,7 @@ class View {
   std::size_t feeds_loaded_ = 0;  // when the view last had all snapshots
   FeedServer cell_server_;
   std::unique_ptr<FeedServer> directory_server_;
-  Timer connect_, apply_;
+  member::Timer connect_, apply_;
   member::CallbackHandle cell_rows_, backbone_, backbone_rows_;
 };
 

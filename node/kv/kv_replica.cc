@@ -122,7 +122,7 @@ void KvReplica::set_members(std::size_t members, Instant now) {
   if (members_ <= 1 && expects_join_) settle_at_ = Instant::max();
 }
 
-void KvReplica::on_joined(Instant now) {
+void KvReplica::on_founded(Instant now) {
   if (ready_ || members_ > 1 || !std::exchange(expects_join_, false)) return;
   settle_at_ = now + settle_time;
 }

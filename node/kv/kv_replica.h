@@ -75,8 +75,8 @@ class KvReplica {
 
   // Sets the number of live members, including this one. The first peer triggers a comparison.
   void set_members(std::size_t members, Instant now);
-  // Reports a successful join. The replica then becomes ready even if it reached only itself.
-  void on_joined(Instant now);
+  // Reports that the member starts a new cluster. The replica then becomes ready without a peer.
+  void on_founded(Instant now);
   // Handles a direct message of one of the KV kinds.
   void take(const ReplyTo& from, Bytes message, Time time);
   // Handles the payload of an event with the stamp StampKind::kv.
@@ -94,15 +94,14 @@ class KvReplica {
   std::expected<void, Error> prepare_read(Instant now);
   const LwwMap& map() const { return map_; }
   bool ready() const { return ready_; }
-  // Returns true while peers may hold entries that this replica has yet to load.
-  bool loading() const { return !ready_ && members_ > 1; }
+  // Returns true if the broadcasts of all writes have completed.
+  bool drained() const { return unsent_.empty() && broadcasts_ == 0; }
 
   // Whether the file should be rewritten: after a change, and periodically, so that its age shows
   // how long the replica was offline.
   bool needs_saving(Instant now) const;
-  // Returns the content of the file. If saving it fails, call on_save_failed().
+  // Returns the content of the file.
   std::string snapshot(Time time);
-  void on_save_failed() { unsaved_ = true; }
 
   struct Counters {
     std::uint64_t direct_messages_sent = 0;

@@ -78,9 +78,8 @@ class Host {
   // Receives a query that matches the local member and is not internal. Respond with
   // QueryManager::respond().
   virtual void on_query(SeenQuery query) = 0;
-  // Reports the keyring that the engine now uses. An error is returned to the requester of the
-  // change, but does not undo it.
-  virtual std::expected<void, std::string> on_keyring(const Keyring&) { return {}; }
+  // Reports the keyring that the engine now uses.
+  virtual void on_keyring(const Keyring&) {}
   // Reports that the local or a hosted member has lost the vote on its name. The host must stop
   // that member without a leave.
   virtual void on_name_lost(const std::string& name) = 0;

@@ -31,12 +31,8 @@ Member::Member(Engine& engine, const EngineOptions& engine_options, MembersMirro
              .key_queries = options.key_queries,
              .plaintext = !engine_options.verify_incoming || !engine_options.verify_outgoing}),
       join_monitor_(context_, mirror, engine_options.swim.probe_interval),
-      joiner_(context_, engine_options.bind_port()) {
-  joiner_.on_success([this](bool reached_all) {
-    join_monitor_.on_join(reached_all);
-    for (Service* service : services_) service->on_joined();
-  });
-}
+      joiner_(context_, join_monitor_, engine_options),
+      join_loop_(context_, joiner_, engine_options.advertise) {}
 
 Member::~Member() = default;
 
@@ -131,54 +127,19 @@ void Member::route_with_policy(Instant at, events::Query query) {
 }
 
 void Member::apply(const Event& event, const events::Member& row) {
-  const MemberStatus before = mirror_.find(row.name).value_or(MemberView{}).status;
+  const MemberView earlier = mirror_.find(row.name).value_or(MemberView{});
+  const MemberStatus before = earlier.status;
+  join_loop_.on_member(row, before, earlier.endpoint);
   mirror_.apply(row);
   for (Service* service : services_) service->on_member(row);
   queries_.on_member(row.name, is_live_status(before));
   conflicts_.on_member(event.at, row);
   if (row.change == MemberEventKind::join && row.name != name_) join_monitor_.on_peer();
-  if (auto_rejoin_ && before == MemberStatus::failed && row.change == MemberEventKind::reap) {
-    auto_rejoin_->remember(context_.host.now(), row.endpoint);
-  }
   context_.host.on_member(event, before);
 }
 
-void Member::start_retry_join(RetryJoin::Options options, Joiner::Done attempted,
-                              std::function<void()> exhausted) {
-  CHECK(!retry_join_);
-  const auto join = [this, attempted](std::vector<std::string> targets, bool replay,
-                                      RetryJoin::Done done) {
-    joiner_.join(std::move(targets), replay,
-                 [attempted, done](std::size_t count, const std::string& error) {
-                   if (attempted) attempted(count, error);
-                   done(count, error);
-                 });
-  };
-  retry_join_ =
-      std::make_unique<RetryJoin>(context_, join, std::move(options), std::move(exhausted));
-  retry_join_->start();
-}
-
-void Member::start_auto_rejoin(AutoRejoin::Options options, std::function<void()> found) {
-  CHECK(!auto_rejoin_);
-  auto_rejoin_ =
-      std::make_unique<AutoRejoin>(context_, mirror_, std::move(options), std::move(found));
-  schedule_rejoin_tick();
-}
-
-// The mirror does not record which members are hosted, so the engine counts the peers.
-void Member::schedule_rejoin_tick() {
-  context_.timers.after(std::chrono::seconds(1), [this] {
-    context_.commands.request_stats([this](const starling::Stats* stats) {
-      schedule_rejoin_tick();
-      if (stats == nullptr) return;
-      auto_rejoin_->tick(context_.host.now(), stats->members_alive - stats->hosted_alive);
-    });
-  });
-}
-
 void Member::leave(CommandQueue::OnDone done) {
-  if (auto_rejoin_) auto_rejoin_->stop();
+  join_loop_.stop();
   context_.commands.send(commands::Leave{}, std::move(done));
 }
 

@@ -15,10 +15,9 @@
 #include "node/member/conflict/name_conflict.h"
 #include "node/member/direct/direct_dispatcher.h"
 #include "node/member/direct/path_responder.h"
-#include "node/member/join/auto_rejoin.h"
+#include "node/member/join/join_loop.h"
 #include "node/member/join/join_monitor.h"
 #include "node/member/join/joiner.h"
-#include "node/member/join/retry_join.h"
 #include "node/member/keys/key_manager.h"
 #include "node/member/query/query_manager.h"
 
@@ -39,8 +38,14 @@ class Service {
   // Offers a user event that has a stamp. Returns true to withhold it from the Host.
   virtual bool take(const events::User& event) = 0;
   virtual void on_gap(const events::Gap&) {}
-  // Called when a join of the Joiner has succeeded.
-  virtual void on_joined() {}
+  // Called when the member has stopped waiting for a cluster, and starts a new one.
+  virtual void on_founded() {}
+  // Returns why the service is still loading, as a static string, or "".
+  virtual std::string_view loading() const { return {}; }
+  // Returns why the service does not work, or "".
+  virtual std::string fault() const { return {}; }
+  // Returns true if the engine has taken all operations that the service has accepted.
+  virtual bool drained() const { return true; }
   virtual void on_keyring(const Keyring&) {}
   // Called after the policy has changed.
   virtual void on_policy() {}
@@ -74,14 +79,9 @@ class Member {
   // Handles one event as drain() does, for example to replay a recorded one.
   void route(const Event& event);
 
-  // Joins until an attempt succeeds; see RetryJoin. `attempted` receives the result of each
-  // attempt. Both callbacks may be empty. Call at most once.
-  void start_retry_join(RetryJoin::Options options, Joiner::Done attempted,
-                        std::function<void()> exhausted);
-  // Finds the cluster again after isolation or a partition; see AutoRejoin. `found` may be empty.
   // Call at most once.
-  void start_auto_rejoin(AutoRejoin::Options options, std::function<void()> found = {});
-  // Stops auto-rejoin and sends commands::Leave.
+  void start_joins(JoinLoop::Options options) { join_loop_.start(std::move(options), mirror_); }
+  // Stops the join loop and sends commands::Leave.
   void leave(CommandQueue::OnDone done);
 
   // Sets or replaces the policy of signed commands. The first call must precede the creation of
@@ -102,6 +102,7 @@ class Member {
   KeyManager& keys() { return keys_; }
   NameConflictResolver& conflicts() { return conflicts_; }
   Joiner& joiner() { return joiner_; }
+  const JoinLoop& join_loop() const { return join_loop_; }
   JoinMonitor& join_monitor() { return join_monitor_; }
   DirectDispatcher& direct() { return direct_; }
 
@@ -110,7 +111,6 @@ class Member {
   void route_without_fleet(Instant at, events::User user);
   void route_with_policy(Instant at, events::User user);
   void route_with_policy(Instant at, events::Query query);
-  void schedule_rejoin_tick();
 
   const std::string name_;
   EventReader& events_;
@@ -123,8 +123,7 @@ class Member {
   KeyManager keys_;
   JoinMonitor join_monitor_;
   Joiner joiner_;
-  std::unique_ptr<RetryJoin> retry_join_;
-  std::unique_ptr<AutoRejoin> auto_rejoin_;
+  JoinLoop join_loop_;
   std::vector<Service*> services_;
 };
 

@@ -314,6 +314,10 @@ Instant Ordering::poll(Now now) {
   return due;
 }
 
+bool Ordering::drained() const {
+  return impl_->state.publication_bytes == 0;
+}
+
 bool Ordering::has_space() {
   const bool full = impl_->state.publication_bytes >= publication_bytes_max;
   impl_->refused_for_space |= full;

@@ -72,6 +72,8 @@ class Ordering {
 
   // Returns false while 4 MiB of publications are pending. Host::on_space() follows.
   bool has_space();
+  // Returns true if every publication and commit of this member has its outcome.
+  bool drained() const;
   // Accepts an event, or returns why it is invalid. Call only if has_space() is true. One member's
   // total order events of one group keep the order of these calls.
   std::expected<void, std::string> publish(Now now, const Publication& publication,

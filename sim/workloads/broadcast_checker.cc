@@ -154,7 +154,7 @@ BroadcastChecker::Consumer& BroadcastChecker::consumer_of(ProcessId process) {
   return consumer;
 }
 
-void BroadcastChecker::on_joined(Instant at, ProcessId process) {
+void BroadcastChecker::on_founded(Instant at, ProcessId process) {
   Instant& joined = consumer_of(process).joined;
   joined = std::min(joined, at);
 }

@@ -35,7 +35,7 @@ class BroadcastChecker {
   BroadcastChecker(std::vector<bool> serf_peers, std::size_t event_slots);
 
   // Only the first call for a process has an effect.
-  void on_joined(Instant at, ProcessId process);
+  void on_founded(Instant at, ProcessId process);
   void on_submitted(Instant at, ProcessId sender, std::uint64_t request_id,
                     const commands::UserEvent& event);
   // `knows_serf_member`: the sender lists a live Serf member, so Done::number is meaningful.

@@ -140,7 +140,7 @@ void BroadcastWorkload::on_event(NodeId node, const Event& event) {
     world_.report().add(Count::event_gaps);
     checker_.on_gap(world_.now(), process_of(node), *gap);
   } else if (const auto* const done = event.as<events::Done>()) {
-    if (world_.joined(node)) checker_.on_joined(event.at, process_of(node));
+    if (world_.joined(node)) checker_.on_founded(event.at, process_of(node));
     checker_.on_done(event.at, *done, knows_serf_member(node));
     Sender& sender = senders_[index_of(node)];
     if (sender.pending.erase(done->request_id) == 1 && done->result != CommandResult::ok &&

@@ -1,6 +1,6 @@
 #include "agent/agent_backend.h"
 
-#include "agent/config/tags_file.h"
+#include "io/storage/state_files.h"
 #include "tests/agent/service_fixture.h"
 #include "tests/node/member/path_trace.h"
 #include "tests/support/temporary_directory.h"
@@ -42,25 +42,23 @@ TEST(AgentBackend, ReservesTagSpaceForServiceGoingDown) {
 
 // A full disk must not make peers keep sending requests to a service that is down.
 TEST(AgentBackend, PublishesCheckResultsWhenTagsFileIsUnwritable) {
-  BackendFixture f("a");
+  BackendFixture f("a", [&](Config& config) { config.tags_file = "/nonexistent/tags"; });
   f.config.services = {R"({"name": "web", "port": 80, "check": {"tcp": "127.0.0.1:80"}})"};
-  f.config.tags_file = "/nonexistent/tags";
   EXPECT_EQ(f.answer(&Backend::change_tags,
                      TagsRequest{.tags = {{"svc.web", "80 down"}}, .delete_tags = {}}),
             "");
   EXPECT_NE(f.answer(&Backend::change_tags, TagsRequest{.tags = {{"x", "1"}}, .delete_tags = {}}),
             "");
-  EXPECT_EQ(f.service.tags(), (Tags{{"role", "web"}, {"svc.web", "80 down"}}));
+  EXPECT_EQ(f.service.tags(), (Tags{{"role", "web"}, {"svc.web", "80 down"}, {"x", "1"}}));
 }
 
 TEST(AgentBackend, PersistsDrainedStateOfServiceWithoutCheck) {
   const test::TemporaryDirectory directory;
-  BackendFixture f("a");
+  BackendFixture f("a", [&](Config& config) { config.tags_file = directory.path("tags"); });
   f.config.services = {"web:80"};
-  f.config.tags_file = directory.path("tags");
   const auto stored_after = [&](const std::string& value) {
     f.answer(&Backend::change_tags, TagsRequest{.tags = {{"svc.web", value}}, .delete_tags = {}});
-    return read_tags_file(f.config.tags_file).value_or(Tags{});
+    return io::read_tags_file(f.config.tags_file).value_or(Tags{});
   };
   EXPECT_EQ(stored_after("80 draining"), (Tags{{"role", "web"}, {"svc.web", "80 draining"}}));
   EXPECT_EQ(stored_after("80"), (Tags{{"role", "web"}}));
@@ -127,11 +125,11 @@ TEST(AgentBackend, ClientLeaveStopsAgentAfterResponding) {
     };
     const Instant begun = EventLoop::now();
     f.service.leave(record);
-    EXPECT_EQ(f.leaves, 1);
+    EXPECT_TRUE(f.node.is_leaving());
     f.service.leave(record);
     late = EventLoop::now() - begun > std::chrono::milliseconds(500);
     EXPECT_TRUE(f.run_until([&] { return f.ends == 2; }));
-    EXPECT_TRUE(f.service.left());
+    EXPECT_TRUE(f.node.has_left());
   }
   EXPECT_EQ(errors, (std::vector<std::string>{"Leave already in progress", ""}));
 }

@@ -12,7 +12,7 @@ TEST(CellAssignment, SnapshotKeepsTheCellUnlessTheZoneHasChanged) {
   const test::TemporaryDirectory directory;
   const std::string path = std::string(directory.path()) + "/snapshot";
   for (const auto& [zone, cell] : Tags{{"east", "east-7"}, {"west", "west-1"}}) {
-    std::ofstream(path) << cell_prefix << "east-7\n";
+    std::ofstream(path) << node::cell_prefix << "east-7\n";
     RunningAgent agent("a", {"-cell", "auto", "-zone", zone, "-snapshot", path});
     EXPECT_EQ(agent.connect().value().stats().value()["tags"]["cell"], cell);
   }

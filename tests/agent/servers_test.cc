@@ -4,7 +4,7 @@
 #include <fstream>
 #include <thread>
 
-#include "agent/base/text_file.h"
+#include "io/storage/text_file.h"
 #include "tests/agent/api/http/web_client.h"
 #include "tests/agent/host/kv_fixture.h"
 #include "tests/agent/small_backend.h"
@@ -17,7 +17,7 @@ struct ServersFixture {
   EventLoop loop;
   FakeBackend backend;
   KvFixture store;
-  Health health{EventLoop::now()};
+  Health health{store.node, EventLoop::now()};
   MemberHistory history;
   Metrics metrics;
   std::unique_ptr<Servers> servers;
@@ -26,6 +26,7 @@ struct ServersFixture {
     auto opened = Servers::open({.config = config,
                                  .loop = loop,
                                  .log = backend.lines,
+                                 .node = store.node,
                                  .health = health,
                                  .backend = backend,
                                  .kv = *store.map,
@@ -58,8 +59,7 @@ TEST(Servers, HealthzAndReadyzReflectHealth) {
   EXPECT_EQ(f.ask("/healthz").body, "ok\n");
   EXPECT_EQ(f.ask("/readyz").status, 503U);
   EXPECT_EQ(f.ask("/readyz").body, "starting\n");
-  f.health.started(EventLoop::now());
-  f.health.joins_tried();
+  f.store.node.start();
   EXPECT_EQ(f.ask("/readyz").body, "ready\n");
 }
 
@@ -153,7 +153,7 @@ TEST(Servers, EveryRouteIsDocumented) {
   ServersFixture f;
   f.config.http_addr = "127.0.0.1:0";
   EXPECT_EQ(f.open(), "");
-  const auto page = read_text_file(STARLING_SOURCE_DIR "/docs/reference/http-api.md");
+  const auto page = io::read_text_file(STARLING_SOURCE_DIR "/docs/reference/http-api.md");
   ASSERT_TRUE(page);
   std::size_t lines = 0;
   for (const std::string_view start :

@@ -5,29 +5,26 @@
 #include <string>
 
 #include "agent/agent_backend.h"
-#include "agent/join_manager.h"
-#include "tests/agent/engine_fixture.h"
+#include "tests/agent/node_fixture.h"
 
 namespace starling::agent {
 
-struct BackendFixture : EngineFixture {
-  Config config;
+struct BackendFixture : NodeFixture {
   Metrics metrics;
   MemberHistory history;
   std::vector<HandlerEvent> ordered;  // ordered events, in delivery order
   MemberServices member_services;
   std::vector<std::string> queries;  // names of the queries received
-  int leaves = 0, ends = 0;
+  int ends = 0;
   AgentBackend service;
 
-  using Change = std::function<void(Config& config)>;
   explicit BackendFixture(const std::string& name, const Change& change = {},
                           const EngineFixtureOptions& options = {})
-      : EngineFixture(name, options),
-        config(named(name, change)),
+      : NodeFixture(name, change, options),
         member_services(
             {.config = config,
              .engine = *engine,
+             .node = node,
              .log = log,
              .on_ordered = [this](const HandlerEvent& event) { ordered.push_back(event); },
              .on_change = [](const KvChange&) {},
@@ -39,9 +36,9 @@ struct BackendFixture : EngineFixture {
                  .members = members,
                  .history = history,
                  .engine = *engine,
+                 .node = node,
                  .member_services = member_services,
                  .add_stats = [](Tags& numbers) { numbers["more"] = "7"; },
-                 .on_leave = [this] { ++leaves; },
                  .on_end = [this](bool) { ++ends; }},
                 options_of(*this), {.tags = {{"role", "web"}}, .keyring = {}, .hosted = {}}, {}) {
     on_event = [this](const Event& event) { history.apply(event); };
@@ -59,12 +56,6 @@ struct BackendFixture : EngineFixture {
   }
 
  private:
-  static Config named(const std::string& name, const Change& change) {
-    Config config;
-    config.node_name = name;
-    if (change) change(config);
-    return config;
-  }
   static EngineOptions options_of(const BackendFixture& f) {
     EngineOptions options;
     options.name = f.config.node_name;

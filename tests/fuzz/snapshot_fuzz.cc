@@ -3,14 +3,14 @@
 #include <algorithm>
 #include <string>
 
-#include "agent/host/snapshot/recovery.h"
+#include "node/state/recovery.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace starling {
 namespace {
 
-using agent::Recovered;
-using agent::SnapshotNode;
+using node::Recovered;
+using node::SnapshotNode;
 
 // Formats the recovered state as a snapshot, with the nodes sorted by name.
 std::string summary(Recovered recovered) {
@@ -22,22 +22,22 @@ std::string summary(Recovered recovered) {
   text += "clock: " + std::to_string(recovered.clock) + "\n";
   text += "event-clock: " + std::to_string(recovered.event_clock) + "\n";
   text += "query-clock: " + std::to_string(recovered.query_clock) + "\n";
-  text += std::string(agent::incarnation_prefix) + std::to_string(recovered.incarnation) + "\n";
+  text += std::string(node::incarnation_prefix) + std::to_string(recovered.incarnation) + "\n";
   return text;
 }
 
 Recovered read_text(std::string_view text, std::size_t piece_max, bool rejoin) {
-  const agent::ReadAt read_at =
+  const node::ReadAt read_at =
       [&](std::uint64_t offset, std::span<char> buffer) -> std::expected<std::size_t, std::string> {
     if (offset >= text.size()) return 0;
     // Only bulk reads are shortened. A read of a single line is always complete.
-    const bool line = buffer.size() <= agent::snapshot_line_bytes_max + 1;
+    const bool line = buffer.size() <= node::snapshot_line_bytes_max + 1;
     const std::size_t count = line ? buffer.size() : std::min(buffer.size(), piece_max);
     const std::string_view part = text.substr(static_cast<std::size_t>(offset), count);
     std::ranges::copy(part, buffer.begin());
     return part.size();
   };
-  auto recovered = agent::recover(
+  auto recovered = node::recover(
       read_at, {.rejoin_after_leave = rejoin, .nodes_max = 1u << 16, .names_max = 1u << 16});
   CHECK(recovered.has_value());
   CHECK(recovered->alive == recovered->nodes.size());

@@ -74,7 +74,6 @@ def image_runs_in_an_empty_root(stage):
             "-node=inside",
             f"-bind={address}",
             f"-join={other.address}",
-            "-snapshot=/var/lib/starling/snapshot",
         ],
         "inside",
     )

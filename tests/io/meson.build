@@ -31,6 +31,12 @@ io_tests = files(
   'sockets/datagrams_test.cc',
   'sockets/streams_test.cc',
   'sockets/transport_test.cc',
+  'storage/keyring_file_test.cc',
+  'storage/recovery_test.cc',
+  'storage/snapshot_file_test.cc',
+  'storage/snapshot_test.cc',
+  'storage/tags_file_test.cc',
+  'storage/text_file_test.cc',
   'stream_rows_test.cc',
   'thread/core_map_test.cc',
   'thread/doorbell_test.cc',
@@ -51,7 +57,7 @@ if libdpdk.found()
   io_test_arguments += '-DSTARLING_DPDK_MODULE="@0@"'.format(dpdk_module[0].full_path())
 endif
 test_programs += {
-  'program': executable('io_test', io_tests, dependencies: [journal, conformance, gtest],
+  'program': executable('io_test', io_tests, dependencies: [journal, sim, conformance, gtest],
     cpp_args: io_test_arguments, link_depends: dpdk_module),
   'shards': 2,
   # These share three etcd servers.

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "agent/base/text_file.h"
 #include "agent/config/options.h"
+#include "io/storage/text_file.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::agent {
@@ -15,7 +15,7 @@ struct TokenFile {
 
 std::expected<std::string, std::string> read_token(const TokenFile& file) {
   if (file.path.empty()) return std::string();
-  const auto text = read_text_file(file.path);
+  const auto text = io::read_text_file(file.path);
   if (!text) return std::unexpected(file.option + ": " + text.error());
   std::string token(trim_space(*text));
   if (token.empty()) return std::unexpected(file.option + ": " + file.path + " contains no token");

@@ -56,6 +56,7 @@ class OutcomeResponder : public order::OutcomeListener {
 void when_ordering_has_space(Backend& backend, const HttpRequest& request, const HttpDone& done,
                              void (*handler)(order::Ordering&, const HttpRequest&,
                                              const HttpDone&)) {
+  if (const Error error = backend.admit(); !error.empty()) return done(http_error(error));
   if (backend.ordering().has_space()) return handler(backend.ordering(), request, done);
   backend.on_ordering_space([&backend, request, done, handler] {
     when_ordering_has_space(backend, request, done, handler);

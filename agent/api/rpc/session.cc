@@ -766,7 +766,8 @@ bool RpcSession::ordering_has_space() {
 bool RpcSession::submit(const PublishRequest& request, std::uint64_t sequence) {
   if (!ordering_has_space()) return false;
   if (!publish_time_) publish_time_ = order_now();
-  const auto event = publication_of(request);
+  const Error refusal = backend_.admit();
+  const auto event = refusal.empty() ? publication_of(request) : std::unexpected(refusal.text);
   const std::expected<void, std::string> accepted =
       event ? backend_.ordering().publish(*publish_time_, *event, publications_, sequence)
             : std::unexpected(event.error());
@@ -784,6 +785,7 @@ void RpcSession::publish_ordered(const PublishRequest& request) {
 
 void RpcSession::commit(const CommitRequest& request) {
   if (!ordering_has_space()) return;
+  if (const Error error = backend_.admit(); !error.empty()) return respond(error.text);
   const auto accepted = agent::commit(backend_.ordering(), request, commits_, header_.sequence);
   if (!accepted) return respond(accepted.error());
   ++commits_->pending;

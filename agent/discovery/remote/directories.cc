@@ -39,7 +39,7 @@ class BodySender {
   std::string chunk_;
   std::unique_ptr<ChunkSource> rest_;
   bool finished_ = false;
-  fleet::Timer step_;
+  member::Timer step_;
 };
 
 }  // namespace

@@ -48,7 +48,7 @@ class RemoteBody final : public ChunkSource {
   std::string received_;
   std::optional<std::string> outcome_;  // the error at the end of the call
   std::function<void()> wake_ = [] {};
-  fleet::Timer notify_;  // so that the reader may destroy this object
+  member::Timer notify_;  // so that the reader may destroy this object
   std::unique_ptr<fleet::Call> call_;
 };
 

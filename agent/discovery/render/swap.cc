@@ -12,8 +12,8 @@
 #include "agent/base/member_names.h"
 #include "agent/base/script.h"
 #include "agent/base/shell.h"
-#include "agent/base/text_file.h"
 #include "io/file.h"
+#include "io/storage/text_file.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::agent {
@@ -39,7 +39,7 @@ std::optional<std::string> run_command(const std::string& command, Duration time
 }
 
 std::string failed(const char* call, const std::string& path) {
-  return file_failure(call, path, errno).error();
+  return io::file_failure(call, path, errno).error();
 }
 
 // Returns the path of a hidden file in the same directory: ".NAME" plus `ending`. A visible file
@@ -59,7 +59,7 @@ std::optional<std::string> write_new(const std::string& path, const std::string&
   const int descriptor = file.descriptor();
   // Ignore failure: without permission to change the owner, this process's user owns the file.
   if (like != nullptr) static_cast<void>(!fchown(descriptor, like->st_uid, like->st_gid));
-  if (write_whole(descriptor, content) &&
+  if (io::write_whole(descriptor, content) &&
       fchmod(descriptor, like != nullptr ? like->st_mode & 07777 : new_file_mode) == 0 &&
       fsync(descriptor) == 0) {
     return std::nullopt;
@@ -73,7 +73,7 @@ std::optional<std::string> write_new(const std::string& path, const std::string&
 std::optional<std::string> keep(const std::string& path, const std::string& old,
                                 const struct stat& now) {
   if (link(path.c_str(), old.c_str()) == 0) return std::nullopt;
-  const auto content = read_text_file(path);
+  const auto content = io::read_text_file(path);
   if (!content) return content.error();
   const std::string copy = beside(path, ".copy");
   if (const auto failure = write_new(copy, *content, &now)) return failure;
@@ -84,18 +84,18 @@ std::optional<std::string> keep(const std::string& path, const std::string& old,
 }  // namespace
 
 std::expected<Swapped, std::string> swap_file(const FileSwap& file, const std::string& content) {
-  const std::string path = resolve_symlinks(file.path);
+  const std::string path = io::resolve_symlinks(file.path);
   const std::string fresh = beside(path, ".new"), old = beside(path, ".old");
   // Restore the backup left by an interrupted call. If it is still a hard link to `path`, rename()
   // does nothing, so also unlink it.
-  if (file_exists(old)) {
+  if (io::file_exists(old)) {
     if (std::rename(old.c_str(), path.c_str()) != 0) return std::unexpected(failed("rename", old));
     unlink(old.c_str());
   }
   struct stat now {};
   const bool known = stat(path.c_str(), &now) == 0;
   if (known && !S_ISREG(now.st_mode)) return std::unexpected(path + " is not a regular file");
-  if (known && read_text_file(path) == content) return Swapped::unchanged;
+  if (known && io::read_text_file(path) == content) return Swapped::unchanged;
   if (const auto failure = write_new(fresh, content, known ? &now : nullptr)) {
     return std::unexpected(*failure);
   }

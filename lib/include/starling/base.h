@@ -52,7 +52,7 @@ enum {
   STARLING_EFORK = -10,       /* the node belongs to the parent of this process */
   STARLING_EBUFFER = -11,     /* a transmit buffer is smaller than starling_tx_buffer_size() */
   STARLING_ENOTFOUND = -12,   /* no such member, key or subscription */
-  STARLING_ENOTREADY = -13,   /* the KV replica has not yet received the cluster's entries */
+  STARLING_ENOTREADY = -13,   /* the node has not yet loaded the cluster's members or KV entries */
   STARLING_ETIMEOUT = -14,    /* the deadline has passed; the request may still take effect */
   STARLING_EFAILED = -15,     /* the request failed for the reason in its message */
   STARLING_ESTOPPED = -16     /* the node has left the cluster or has lost its name */

@@ -13,8 +13,8 @@ extern "C" {
    until the join has ended; "retry_join" runs in the background.
 
    Returns STARLING_OK; the first error of `config`; STARLING_EINVAL if settings contradict each
-   other; STARLING_ESYSTEM if the port is in use or no thread can be created; STARLING_EFAILED if no
-   "start_join" address could be joined. */
+   other; STARLING_ESYSTEM if the port is in use, "data_dir" is in use or has a damaged file, or no
+   thread can be created; STARLING_EFAILED if no "start_join" address could be joined. */
 STARLING_API int starling_start(starling_config* config, starling_node** node);
 
 /* Returns a descriptor that is readable while events are pending, for poll() or epoll. The node
@@ -28,10 +28,11 @@ STARLING_API int starling_hold_senders(starling_node* node, int milliseconds);
 
 /* Leaves the cluster and frees `node`, which may be NULL. Blocks for at most `leave_timeout_ms`
    while sent events and the leave spread. With 0, the node stops at once, and peers report it as
-   failed. No other thread may be using the node.
+   failed. With "data_dir", it also waits up to 5 s for the disk. No other thread may be using the
+   node.
 
-   Returns STARLING_OK, or STARLING_ETIMEOUT if the time ran out; the node is freed in both cases.
-   Returns STARLING_EUNSUPPORTED for a polled node. */
+   Returns STARLING_OK, STARLING_ETIMEOUT if the time ran out, or STARLING_ESYSTEM if the state was
+   not saved; the node is freed in all cases. Returns STARLING_EUNSUPPORTED for a polled node. */
 STARLING_API int starling_stop(starling_node* node, int leave_timeout_ms);
 
 #ifdef __cplusplus

@@ -110,6 +110,11 @@ STARLING_API starling_request starling_explain(starling_node* node, const char* 
 /* Requests the counters of `starling info`. The completion's `pairs` have decimal values. */
 STARLING_API starling_request starling_counters(starling_node* node);
 
+/* Returns STARLING_OK if the node has joined its cluster and loaded its members and KV entries, by
+   the rule of the agent's GET /readyz. Otherwise returns STARLING_ENOTREADY or STARLING_ESTOPPED,
+   and starling_last_error() has the reason. Does not block. */
+STARLING_API int starling_ready(starling_node* node);
+
 /* Requests the state for starling_config_restore(): clocks, incarnation, some peers and the keys.
    It arrives as the completion's `payload`. Store it as a secret. */
 STARLING_API starling_request starling_save_state(starling_node* node);

@@ -156,6 +156,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "respond": (c_int64, c_void_p, c_uint64, c_char_p, c_size_t),
     "keys": (c_int64, c_void_p, c_int, c_char_p),
     "explain": (c_int64, c_void_p, c_char_p),
+    "ready": (c_int, c_void_p),
     "counters": (c_int64, c_void_p),
     "save_state": (c_int64, c_void_p),
     "kv_set": (c_int, c_void_p, c_char_p, c_char_p, c_size_t, c_uint64),

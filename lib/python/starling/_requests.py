@@ -37,6 +37,10 @@ class Reads:
         finally:
             native.library().starling_free(array)
 
+    def check_ready(self) -> None:
+        """Raises NotReadyError, with the reason, until the node has loaded the cluster's members and KV entries."""
+        self._handle.call("ready")
+
     def kv_get(self, key: str) -> bytes | None:
         """Returns the value of `key` in the local replica, or None. Raises NotReadyError."""
         buffer = ctypes.create_string_buffer(256)

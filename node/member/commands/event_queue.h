@@ -44,6 +44,8 @@ class EventQueue {
 
   // Reports `done` to its sender. Returns false if it is not the result of submit().
   bool complete(const events::Done& done);
+  // Returns true if every event of submit() has its result.
+  bool drained() const { return runs_.empty(); }
   // Lets waiting senders continue. Call it after each batch of engine events.
   void resume();
   // Returns true if the ring has received events since the last call. The shard must then be woken.

@@ -48,6 +48,7 @@ void JoinMonitor::poll() {
 JoinState JoinMonitor::evaluate(const starling::Stats& stats) {
   const std::optional<Instant> since = std::exchange(unconfirmed_since_, std::nullopt);
   listed_elsewhere_ = stats.join.listed_elsewhere;
+  has_table_ |= stats.join.table_received;
   if (stats.join.table_loading) {
     rows_expected_ = UINT32_MAX;
     return JoinState::loading;

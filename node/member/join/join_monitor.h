@@ -31,6 +31,8 @@ class JoinMonitor {
       : context_(context), members_(members), timeout_(refused_after_probes * probe_interval) {}
 
   JoinState state() const { return state_; }
+  // Whether a peer has sent its table in this run.
+  bool has_table() const { return has_table_; }
   // Returns a static text with the likely cause of JoinState::refused and its remedy.
   std::string_view refusal() const;
   // Sets a callback that runs after each evaluation of the evidence.
@@ -54,7 +56,7 @@ class JoinMonitor {
   std::uint32_t rows_expected_ = UINT32_MAX;  // the engine's rows when its table became complete
   std::size_t rows_polled_ = 0;               // the mirror's rows at the last poll
   bool polling_ = false, poll_again_ = false;
-  bool reached_all_ = false, listed_elsewhere_ = false;
+  bool reached_all_ = false, listed_elsewhere_ = false, has_table_ = false;
 };
 
 }  // namespace starling::member

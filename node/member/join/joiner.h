@@ -1,16 +1,19 @@
-// Runs joins one at a time, trying the targets of each in order. See protocol/serf section 8.
+// Joiner: resolves join targets and dials their addresses. See protocol/serf section 8.
 //
 // A target can resolve to several addresses; each is tried and counted separately. A join succeeds
-// if at least one address is reached; the member then broadcasts a join intent. Joins are
-// serialized, as in Serf. Owned by Member; control thread only.
+// if at least one address is reached; the member then broadcasts a join intent. The lookups and
+// dials of a join start in order, each when the previous one has ended or has taken step_delay, as
+// in Happy Eyeballs (RFC 8305). Joins run concurrently. Owned by Member; control thread only.
 #pragma once
 
+#include <deque>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
-#include "node/member/base/serial_queue.h"
-#include "node/member/commands/context.h"
+#include "core/api/options.h"
+#include "node/member/join/join_monitor.h"
 
 namespace starling::member {
 
@@ -20,39 +23,53 @@ class Joiner {
   // reached, or if there were no targets.
   using Done = std::function<void(std::size_t count, const Error& error)>;
 
-  Joiner(Context& context, std::uint16_t default_port)
-      : context_(context), default_port_(default_port) {}
+  struct Request {
+    std::vector<std::string> targets;
+    bool replay = false;   // deliver events from before the first join
+    bool partial = false;  // other targets are configured too
+    // If set, called once per target, with its index, when all its addresses have been tried.
+    std::function<void(std::size_t target, bool reached)> on_target = {};
+    Done done;
+  };
+  static constexpr Duration step_delay = std::chrono::milliseconds(250);
+
+  // `context` and `monitor` must outlive the joiner.
+  Joiner(Context& context, JoinMonitor& monitor, const EngineOptions& options);
   Joiner(const Joiner&) = delete;
   Joiner& operator=(const Joiner&) = delete;
 
   // `done` is called during this call if no target needs a lookup or a connection. It may call
   // join() again.
-  void join(std::vector<std::string> targets, bool replay, Done done);
-  // Sets a callback for each successful join. Its argument is true if no target failed.
-  void on_success(std::function<void(bool)> callback) { on_success_ = std::move(callback); }
+  void join(Request request);
+  void join(std::vector<std::string> targets, bool replay, Done done) {
+    join({.targets = std::move(targets), .replay = replay, .done = std::move(done)});
+  }
+  // Runs one push/pull without an intent or a log line. `done` is called later.
+  void dial(const Endpoint& endpoint, bool replay, CommandQueue::OnDone done);
+
+  // After the first join, a dial needs `replay`, or it would skip the events since then.
+  bool has_joined() const { return monitor_.has_table(); }
+  std::uint16_t default_port() const { return default_port_; }
+  // The dials and lookups that run at once. Further ones wait.
+  std::size_t steps_max() const { return steps_max_; }
 
  private:
-  struct Attempt {
-    std::vector<std::string> targets;
-    bool replay = false;
-    Done done;
-    std::size_t next_target = 0;
-    std::vector<Endpoint> endpoints;  // of the current target
-    std::string node_name;
-    std::size_t next_endpoint = 0;
-    std::size_t reached = 0;
-    std::vector<std::string> errors;
-    bool timed_out = false;
-    bool refused = false;  // the member has left, so it cannot join
-  };
-  void advance();
-  void try_endpoint();
-  void finish();
+  struct Attempt;
+  using AttemptPtr = std::shared_ptr<Attempt>;
+  void start_step(std::function<void()> step);
+  void end_step();
+  void advance(const AttemptPtr& attempt);
+  void resolve(const AttemptPtr& attempt, std::size_t target);
+  void try_endpoint(const AttemptPtr& attempt, std::size_t target, const Endpoint& endpoint);
+  void on_step_done(const AttemptPtr& attempt, std::size_t target);
+  void conclude(const Attempt& attempt);
 
   Context& context_;
-  std::uint16_t default_port_;
-  std::function<void(bool)> on_success_;
-  SerialQueue<Attempt> attempts_{[this](Attempt&) { advance(); }};
+  JoinMonitor& monitor_;
+  const std::uint16_t default_port_;
+  const std::size_t steps_max_;
+  std::size_t steps_ = 0;
+  std::deque<std::function<void()>> waiting_;
 };
 
 // Formats errors like Go's multierror: "1 error occurred:\n\t* ...\n\n".

@@ -196,11 +196,9 @@ void KeyManager::begin_change() {
         const OwnChange& applied = changes_.current();
         if (applied.from_query && !options_.keyring.contains(key)) gossiped_.push_back(key);
         set_keyring(changed(options_.keyring, applied.change, key));
-        if (const auto written = context_.host.on_keyring(options_.keyring); !written) {
-          context_.log.refused("keyring-file").err("serf: {}", written.error());
-          return end_change(written.error());
-        }
-        end_change("");
+        context_.host.on_keyring(options_.keyring);
+        if (!save_) return end_change("");
+        save_(options_.keyring, std::bind_front(&KeyManager::end_change, this));
       });
 }
 

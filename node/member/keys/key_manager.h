@@ -59,9 +59,13 @@ class KeyManager {
   void list(Done done, const std::string& base64_proof = {});
   // Changes only the local keyring. `done` may be called during the call.
   void change_local(KeyChange change, const AesKey& key, Applied done);
-  // Replaces the local keyring in one step, without calling Host::on_keyring(). Fails if the old or
+  // Replaces the local keyring in one step, without reporting or saving it. Fails if the old or
   // the new keyring is empty. `done` may be called during the call.
   void replace_local(const Keyring& keyring, Applied done);
+  // Makes each change wait for `save`. Its error goes to the requester, but does not undo the
+  // change.
+  using Save = std::function<void(const Keyring&, Applied)>;
+  void save_with(Save save) { save_ = std::move(save); }
   // If false, the member refuses all key queries, and change() fails without sending the key.
   void allow_queries(bool allowed) { options_.key_queries = allowed; }
   bool allows_queries() const { return refusal().empty(); }
@@ -112,6 +116,7 @@ class KeyManager {
   QueryManager& query_manager_;
   const MembersMirror& members_;
   Options options_;
+  Save save_;
   std::vector<AesKey> gossiped_;  // the keys of the keyring that a query has installed
   std::uint64_t queries_refused_ = 0;
   SerialQueue<OwnChange> changes_{[this](OwnChange&) { begin_change(); }};

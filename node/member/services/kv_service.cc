@@ -115,8 +115,8 @@ bool KvService::take(const events::User& event) {
   return true;
 }
 
-void KvService::on_joined() {
-  replica_.on_joined(context_.host.now());
+void KvService::on_founded() {
+  replica_.on_founded(context_.host.now());
   after_input();
 }
 

@@ -1,5 +1,6 @@
 #include "node/member/services/order_service.h"
 
+#include "node/member/base/go_text.h"
 #include "wire/stamp.h"
 
 namespace starling::member {
@@ -78,6 +79,12 @@ void OrderService::add_member(const events::Member& event, bool is_peer) {
     }
   }
   pass_member(event, is_peer);
+}
+
+std::string OrderService::fault() const {
+  if (ordering_->sequencer_state() != order::SequencerState::failing) return {};
+  return "journal is failing: " +
+         printable(ordering_->status(context_.host.now()).sequencer_detail);
 }
 
 void OrderService::on_policy() {

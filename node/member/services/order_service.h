@@ -49,6 +49,8 @@ class OrderService final : private Service, private order::Host {
   void on_member(const events::Member& event) override;
   void on_remote_member(const events::Member& event) override;
   void on_policy() override;
+  std::string fault() const override;
+  bool drained() const override { return ordering_->drained(); }
   // `is_peer` is true if the member counts in elections.
   void add_member(const events::Member& event, bool is_peer);
   // Passes the event to the Ordering, without its tags if the policy denies their claim.

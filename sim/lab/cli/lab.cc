@@ -5,8 +5,8 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/base/container_limits.h"
-#include "agent/base/text_file.h"
 #include "io/clock.h"
+#include "io/storage/text_file.h"
 #include "sim/lab/cli/check.h"
 #include "sim/lab/cli/report.h"
 #include "sim/lab/cli/runs.h"
@@ -45,9 +45,9 @@ class ProgressLine {
 };
 
 // Opens the result file at `path`. Returns nullopt if `path` is empty.
-std::expected<std::optional<ResultFile>, std::string> open_results(const std::string& path) {
+std::expected<std::optional<io::ResultFile>, std::string> open_results(const std::string& path) {
   if (path.empty()) return std::nullopt;
-  auto file = ResultFile::open(path);
+  auto file = io::ResultFile::open(path);
   if (!file) return std::unexpected(file.error());
   return std::move(*file);
 }

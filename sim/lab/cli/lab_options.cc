@@ -4,9 +4,9 @@
 #include <charconv>
 #include <cmath>
 
-#include "agent/base/text_file.h"
 #include "agent/config/event_rules.h"
 #include "core/serf/event_limits.h"
+#include "io/storage/text_file.h"
 #include "node/member/base/durations.h"
 #include "sim/lab/engines.h"
 #include "sim/lab/model.h"
@@ -182,7 +182,7 @@ ParseError read_network(std::string_view text, LabOptions& options) {
     if (*low > *high) return "the minimum must not exceed the maximum";
     latency = Latency::between(*low, *high);
   } else {
-    const auto table = read_text_file(std::string(text));
+    const auto table = io::read_text_file(std::string(text));
     if (!table)
       return "expected lan, wan, a range such as 20ms..120ms, or a file: " + table.error();
     auto measured = Latency::measured(*table);

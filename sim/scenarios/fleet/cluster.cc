@@ -121,8 +121,8 @@ void FleetCluster::launch(std::size_t agent) {
 }
 
 void FleetCluster::join(std::size_t agent, std::size_t contact) {
-  agents_[agent]->cell().member().start_retry_join(
-      {.targets = {name_of(node_id(contact))}, .interval = 1s}, {}, {});
+  agents_[agent]->cell().member().start_joins(
+      {.retry_join = {name_of(node_id(contact))}, .retry_interval = 1s, .auto_rejoin = false});
 }
 
 std::string FleetCluster::backbone_progress() {

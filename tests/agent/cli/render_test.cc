@@ -1,6 +1,6 @@
 #include "tests/agent/cli/replay.h"
 
-#include "agent/base/text_file.h"
+#include "io/storage/text_file.h"
 #include "node/member/mirror/tag_sets.h"
 
 namespace starling::agent::cli {
@@ -44,13 +44,13 @@ TEST(RenderCommand, RendersInstancesThatAreUp) {
                                   {member("c", down), member("d", role)}},
                                  arguments);
   EXPECT_EQ(outcome.status, 0) << outcome.out << outcome.err;
-  EXPECT_EQ(read_text_file(out_path), "a 10.0.0.1:8080;b 10.0.0.1:8080;d 10.0.0.1;");
+  EXPECT_EQ(io::read_text_file(out_path), "a 10.0.0.1:8080;b 10.0.0.1:8080;d 10.0.0.1;");
 
   // Service names are case-insensitive.
   std::vector<std::string> capitals = arguments;
   capitals.front() = "-service=WEB";
   EXPECT_EQ(render({{member("b", up), member("c", down)}, {}}, capitals).status, 0);
-  EXPECT_EQ(read_text_file(out_path), "b 10.0.0.1:8080;");
+  EXPECT_EQ(io::read_text_file(out_path), "b 10.0.0.1:8080;");
   std::vector<std::string> more_tags = arguments;
   more_tags.insert(more_tags.end(), {"-service-tag=app", "-service-tag=role"});
   EXPECT_EQ(render({{member("a", up)}, {}, {member("d", role)}}, more_tags).status, 0);
@@ -59,7 +59,7 @@ TEST(RenderCommand, RendersInstancesThatAreUp) {
   const Outcome empty = render({{}, {}}, arguments);
   EXPECT_EQ(empty.status, 1);
   EXPECT_NE(empty.out.find("unchanged (see -allow-empty)"), std::string::npos) << empty.out;
-  EXPECT_EQ(read_text_file(out_path), "a 10.0.0.1:8080;d 10.0.0.1;");
+  EXPECT_EQ(io::read_text_file(out_path), "a 10.0.0.1:8080;d 10.0.0.1;");
   std::remove(template_path.c_str());
   std::remove(out_path.c_str());
 }

@@ -22,7 +22,7 @@ class DnsAnswersTest : public ::testing::Test {
 
   SomeMembers members;
   ServiceIndex index{members.mirror, {}};
-  ViewStatus view;
+  node::ViewStatus view;
   DnsAnswers answers{
       members.mirror, index, {.own_name = "me", .seed = 1, .view = [this] { return view; }}};
 };

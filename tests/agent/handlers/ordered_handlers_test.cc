@@ -53,27 +53,26 @@ class OrderedHandlersTest : public testing::Test {
   }
   // Ends the scripts that contain `blocked`.
   void release() { directory_.write("released", ""); }
-  HandlerCursors stored_cursors() {
-    snapshot_->stop();
-    return recover_file(directory_.path("snapshot"), {})->cursors;
-  }
+  node::HandlerCursors stored_cursors() { return cursors_; }
 
   const std::string blocked = "until [ -e released ]; do sleep 0.01; done";
   test::TemporaryDirectory directory_;
   EventLoop loop_;
   Log log_{LogLevel::err, [](std::string_view) {}};
-  MembersMirror members_{8};
   LoneMember member_;
   HandlerSelf self_;
   EventHandlers runner_{{.events_max = 1, .limits = {}, .on_report = {}, .on_slow = {}}};
-  std::unique_ptr<Snapshot> snapshot_ =
-      *Snapshot::open(loop_, log_, members_, {.path = directory_.path("snapshot"), .recovery = {}});
+  node::HandlerCursors cursors_;
   OrderedHandlers handlers_{{.loop = loop_,
                              .log = log_,
                              .ordering = member_.ordering,
                              .runner = runner_,
                              .self = [this]() -> const HandlerSelf& { return self_; },
-                             .store = std::bind_front(&Snapshot::set_cursor, snapshot_.get())},
+                             .store =
+                                 [this](const std::string& key, const std::string& cursor) {
+                                   cursors_[key] = cursor;
+                                   if (cursor.empty()) cursors_.erase(key);
+                                 }},
                             {}};
 };
 
@@ -112,7 +111,7 @@ TEST_F(OrderedHandlersTest, CursorAdvancesOnlyPastFinishedScripts) {
   publish("t", "1");
   EXPECT_TRUE(run_until([&] { return handlers_.lags().at("ordered") == 0; }));
   handlers_.stop(0s);
-  const HandlerCursors cursors = stored_cursors();
+  const node::HandlerCursors cursors = stored_cursors();
   EXPECT_EQ(cursors.size(), 2U);
   const auto has_advanced = [](const auto& entry) { return entry.second.contains("@local"); };
   EXPECT_EQ(std::ranges::count_if(cursors, has_advanced), 1);

@@ -87,7 +87,10 @@ TEST(EngineRunner, StartFailsWithInvalidOptions) {
 // A member with a different label closes the stream without a response, as may an unrelated server.
 TEST(EngineRunnerJoin, ClosedStreamIsReportedAsEof) {
   EngineFixture f("a");
-  Joiner joiner(f.engine->member().context(), 1);
+  Member& member = f.engine->member();
+  EngineOptions options;
+  options.bind_port_or_zero = 1;
+  Joiner joiner(member.context(), member.join_monitor(), options);
   const io::File listener(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   sockaddr_in address{};
   address.sin_family = AF_INET;
@@ -114,9 +117,12 @@ TEST(EngineRunnerJoin, ClosedStreamIsReportedAsEof) {
   }));
 }
 
-TEST(EngineRunnerJoin, ListsAllFailuresAndSerializesJoins) {
+TEST(EngineRunnerJoin, ListsAllFailuresAndDelaysNoOtherJoin) {
   EngineFixture f("a");
-  Joiner joiner(f.engine->member().context(), 1);
+  Member& member = f.engine->member();
+  EngineOptions options;
+  options.bind_port_or_zero = 1;
+  Joiner joiner(member.context(), member.join_monitor(), options);
   std::vector<std::string> ends;
   const auto record = [&](std::size_t count, const std::string& error) {
     ends.push_back(std::to_string(count) + " " + error);
@@ -125,11 +131,11 @@ TEST(EngineRunnerJoin, ListsAllFailuresAndSerializesJoins) {
   joiner.join({}, false, record);
   EXPECT_TRUE(f.run_until([&] { return ends.size() == 2; }));
   ASSERT_EQ(ends.size(), 2U);
-  EXPECT_EQ(ends[0],
+  EXPECT_EQ(ends[1],
             "0 2 errors occurred:\n\t* Failed to join 127.0.0.1: dial tcp 127.0.0.1:1: connect: "
             "connection refused\n\t* Failed to resolve 127.0.0.1:99999: address 99999: invalid "
             "port\n\n");
-  EXPECT_EQ(ends[1], "0 ");
+  EXPECT_EQ(ends[0], "0 ");
 }
 
 }  // namespace

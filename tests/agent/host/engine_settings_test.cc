@@ -13,7 +13,8 @@ struct SettingsFixture {
   Config config;
   NamedFiles files;
   SettingsFixture() { config.node_name = "a"; }
-  std::expected<EngineOptions, std::string> options(const Recovered* earlier = nullptr) const {
+  std::expected<EngineOptions, std::string> options(
+      const node::Recovered* earlier = nullptr) const {
     return engine_options({.config = config,
                            .files = files,
                            .earlier = earlier,
@@ -71,7 +72,7 @@ TEST(EngineSettings, EventOptionsAndZoneReachTheEngine) {
 
 TEST(EngineSettings, ResumesClocksAndIncarnationFromSnapshot) {
   SettingsFixture f;
-  Recovered earlier;
+  node::Recovered earlier;
   earlier.clock = 10;
   earlier.event_clock = 20;
   earlier.query_clock = 30;

@@ -2,18 +2,18 @@
 #pragma once
 
 #include "agent/host/kv_manager.h"
-#include "tests/agent/engine_fixture.h"
+#include "tests/agent/node_fixture.h"
 
 namespace starling::agent {
 
-struct KvFixture : EngineFixture {
-  Config config;
+struct KvFixture : NodeFixture {
   std::vector<std::string> changes;
   std::optional<KvManager> map;
 
-  explicit KvFixture(const std::string& name = "a") : EngineFixture(name) {
-    config.node_name = name;
-    start();
+  explicit KvFixture(const Change& change = {}) : NodeFixture("a", change) { start(); }
+  void save() {
+    node.close();
+    storage.finish(std::chrono::minutes(1));
   }
   void start(std::optional<kv::MapFile> file = {}) {
     const auto on_change = [this](const KvChange& change) {
@@ -21,7 +21,7 @@ struct KvFixture : EngineFixture {
                             ? "live"
                             : change.key + "=" + change.value + (change.deleted ? " deleted" : ""));
     };
-    map.emplace(KvManager::Parts{config, loop, log, engine->member(), on_change}, std::move(file));
+    map.emplace(node, on_change, std::move(file), 0);
   }
 
   // Executes a request and returns a short form of the response.

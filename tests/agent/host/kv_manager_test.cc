@@ -37,9 +37,7 @@ TEST(KvManager, TimerExpiresKey) {
 }
 
 TEST(KvManager, AgentWithJoinTargetIsNotReadyUntilItHasCompared) {
-  KvFixture f;
-  f.config.retry_join = {"127.0.0.1:1"};
-  f.start();
+  KvFixture f([&](Config& config) { config.retry_join = {"127.0.0.1:1"}; });
   for (const char* operation : {"get", "list", "sum"}) {
     EXPECT_TRUE(f.ask(operation, "k").starts_with("the KV replica is not ready")) << operation;
   }
@@ -51,11 +49,9 @@ TEST(KvManager, AgentWithJoinTargetIsNotReadyUntilItHasCompared) {
 
 TEST(KvManager, RestoresEntriesAfterRestart) {
   const test::TemporaryDirectory directory;
-  KvFixture f;
-  f.config.kv_file = directory.path("map");
-  f.start();
+  KvFixture f([&](Config& config) { config.kv_file = directory.path("map"); });
   f.ask("set", "a", "1");
-  f.map->stop();
+  f.save();
   f.start(kv::MapFile::read(directory.read("map")).value());
   EXPECT_EQ(f.ask("get", "a"), "a=1 ");
 }
@@ -65,24 +61,22 @@ TEST(KvManager, KeepsCopyOfDiscardedFile) {
   kv::LwwMap old({});
   old.merge({.key = "old", .writer = "z"});
   const std::string content = write_map_file(old, {kv::Timestamp{5}, kv::HistoryId{7}});
-  KvFixture f;
-  f.config.kv_file = directory.path("map");
+  KvFixture f([&](Config& config) { config.kv_file = directory.path("map"); });
   std::ofstream(f.config.kv_file) << content;
   f.start(kv::MapFile::read(content).value());
   f.hear_from_peer(kv::HistoryId{7});
+  f.save();
   EXPECT_EQ(directory.read("map.unused"), content);
   EXPECT_EQ(f.ask("list", ""), "");
 }
 
 TEST(KvManager, LogsAndCountsErrorIfFileIsNotWritable) {
   const test::TemporaryDirectory directory;
-  KvFixture f;
-  f.config.kv_file = directory.path("no/directory");
-  f.start();
-  f.map->stop();  // no key has been written yet
+  KvFixture f([&](Config& config) { config.kv_file = directory.path("no/directory"); });
+  f.save();  // no key has been written yet
   EXPECT_EQ(f.map->file_errors(), 1U);
   EXPECT_TRUE(std::ranges::any_of(f.log.ring(), [](const LogLine& line) {
-    return line.text.find("agent: kv: open ") != std::string::npos;
+    return line.text.find("Failed to write KV file: open ") != std::string::npos;
   }));
 }
 

@@ -167,14 +167,14 @@ class Installation(unittest.TestCase):
 
 
 class Subproject(unittest.TestCase):
-    def test_configures_with_only_libcrypto_and_xxhash_and_without_werror(self):
+    def test_configures_with_only_its_three_dependencies_and_without_werror(self):
         project = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         shutil.copytree(APPLICATION, project, dirs_exist_ok=True)
         (project / "subprojects").mkdir()
         (project / "subprojects/starling").symlink_to(ROOT)
-        for name in ("libcrypto", "libxxhash"):
+        for name in ("libcrypto", "libxxhash", "nlohmann_json"):
             shutil.copy(pathlib.Path(run("pkg-config", "--variable=pcfiledir", name).strip(), f"{name}.pc"), project)
-        # Small unity units exercise `unity_padding` in meson.build; the dry run fails if an object has no rule.
+        # Small unity units end exactly full, which Meson mishandles; the dry run fails if an object has no rule.
         run(
             "meson",
             "setup",

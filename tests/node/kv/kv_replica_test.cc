@@ -314,7 +314,7 @@ TEST_F(MapSyncAlone, RefusesReadsAndDeletesUntilItHasJoined) {
   sync_.set_members(1, time_.now);
   sync_.poll(after(settled));
   EXPECT_FALSE(sync_.ready()) << "the peer has failed";
-  sync_.on_joined(after(settled).now);
+  sync_.on_founded(after(settled).now);
   sync_.poll(after(2 * settled));
   EXPECT_TRUE(sync_.prepare_read(time_.now)) << "a join has reached only the member itself";
 }

@@ -28,7 +28,7 @@ TEST(Member, PollIsDueAtOnceWhileEventsMayRemain) {
 
 TEST(Member, RejoinsOnlyThroughReapedMembersThatHadFailed) {
   MemberFixture f("a"), failed("failed"), left("left");
-  f.member().start_auto_rejoin({});
+  f.member().start_joins({});
   for (const auto& [peer, status] :
        {std::pair(&failed, MemberStatus::failed), std::pair(&left, MemberStatus::left)}) {
     for (events::Member event : {member_event("x", status, std::nullopt), reaped("x")}) {
@@ -43,7 +43,7 @@ TEST(Member, RejoinsOnlyThroughReapedMembersThatHadFailed) {
 
 TEST(Member, LeaveStopsAutoRejoin) {
   MemberFixture f("a");
-  f.member().start_auto_rejoin({.configured = {"n009"}});
+  f.member().start_joins({.earlier = {{"gone", f.world.links().endpoint(sim::NodeId{9})}}});
   ASSERT_TRUE(f.run_until([&] { return f.logged("Partition check") == 1; }));
   f.member().leave({});
   f.run_for(1min);

@@ -18,7 +18,7 @@ class BroadcastCheckerTest : public testing::Test {
   Instant tick() { return now_ += std::chrono::seconds(1); }
   static std::uint64_t hash_of_sender() { return to_number(hash_name(name_of(a))); }
   void join(ProcessId process) {
-    checker_.on_joined(tick(), process);
+    checker_.on_founded(tick(), process);
     running_.push_back(process);
   }
   // Sends `count` events, which are numbered from 0. The sender delivers them itself.
@@ -121,7 +121,7 @@ TEST_F(BroadcastCheckerTest, ReportsEventOfEarlierRunAfterEventOfLaterRun) {
   join(member);
   send(1);
   running_.front() = second_run;
-  checker_.on_joined(tick(), second_run);
+  checker_.on_founded(tick(), second_run);
   send(1);
   deliver(member, {1, 0});
   EXPECT_EQ(broken(), Rules{Rule::out_of_order});
@@ -140,7 +140,7 @@ TEST_F(BroadcastCheckerTest, OnlyEventsFromBeforeJoinMayBeMissingOrReplayedLate)
 }
 
 TEST_F(BroadcastCheckerTest, CopyThatMayHaveComeFromASerfPeerMayBeLateButNotRepeated) {
-  checker_.on_joined(tick(), serf_peer);
+  checker_.on_founded(tick(), serf_peer);
   join(member);
   send(2);
   deliver(member, {1});

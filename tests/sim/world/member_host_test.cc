@@ -32,8 +32,7 @@ class MemberCluster : public testing::TestWithParam<std::uint32_t> {
     options.meta = *member::metadata_of({{"role", index % 2 == 0 ? "web" : "db"}}, 5);
     member::Member& started = hosts_[index].emplace(world_, NodeId{index}, options).member();
     if (index == 0) return;
-    started.start_retry_join({.targets = {"n000"}, .interval = 1s, .seed = options.seed}, {}, {});
-    started.start_auto_rejoin({.configured = {"n000"}, .seed = options.seed});
+    started.start_joins({.retry_join = {"n000"}, .retry_interval = 1s, .seed = options.seed});
   }
   void run_for(Duration time) { world_.run_until(world_.now() + time); }
   bool eventually(const std::function<bool()>& done) {

@@ -53,7 +53,8 @@ TEST(ResidentMemory, EncryptedMemberOfSmallClusterStaysWithinBudget) {
   for (std::uint16_t i = 0; i < nodes; ++i) {
     if (i % cluster_size == 0) continue;
     const std::string seed = name_of(static_cast<NodeId>(i - i % cluster_size));
-    hosts[i].member().start_retry_join({.targets = {seed}, .interval = 1s, .seed = i}, {}, {});
+    hosts[i].member().start_joins(
+        {.retry_join = {seed}, .retry_interval = 1s, .auto_rejoin = false, .seed = i});
   }
   world.run_until(world.now() + 40s);
   for (const MemberHost& host : hosts) ASSERT_EQ(host.mirror.living(), cluster_size);

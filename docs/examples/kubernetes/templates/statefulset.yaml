@@ -45,7 +45,7 @@ spec:
             {{- range .Values.join }}
             - {{ printf "-retry-join=%s" . | quote }}
             {{- end }}
-            - -snapshot=/var/lib/starling/snapshot
+            - -data-dir=/var/lib/starling
             - -config-file=/etc/starling/config/config.json
             - -config-file=/etc/starling/secret/secrets.json
           env:
@@ -75,7 +75,7 @@ spec:
             - {name: secret, mountPath: /etc/starling/secret, readOnly: true}
       volumes:
         - name: state
-          emptyDir: {}  # keeps the snapshot across container restarts
+          emptyDir: {}  # keeps the data directory across container restarts
         - name: run
           emptyDir: {}  # holds the RPC socket, which port-forward cannot reach
         - name: config

@@ -15,9 +15,10 @@ struct KvRoutesFixture : KvFixture {
   EventStreams streams{loop, backpressure};
   HttpRoutes routes;
 
-  explicit KvRoutesFixture(bool joins = false) {
-    if (joins) config.start_join = {"127.0.0.1:1"};
-    start();
+  explicit KvRoutesFixture(bool joins = false)
+      : KvFixture([joins](Config& given) {
+          if (joins) given.start_join = {"127.0.0.1:1"};
+        }) {
     add_kv_routes(routes, streams, *map);
   }
   HttpResponse http(std::string_view method, std::string_view path, Arguments arguments = {},

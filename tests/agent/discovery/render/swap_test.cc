@@ -6,7 +6,7 @@
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 
-#include "agent/base/text_file.h"
+#include "io/storage/text_file.h"
 
 namespace starling::agent {
 namespace {
@@ -16,7 +16,7 @@ class SwapTest : public ::testing::Test {
   SwapTest() { std::filesystem::create_directories(directory); }
   ~SwapTest() override { std::filesystem::remove_all(directory); }
   std::string text(const std::string& name) const {
-    return read_text_file(directory + "/" + name).value_or("(none)");
+    return io::read_text_file(directory + "/" + name).value_or("(none)");
   }
   std::size_t files() const {
     const std::filesystem::directory_iterator all(directory);

@@ -20,10 +20,9 @@ struct Cluster : MemberFixture {
   explicit Cluster(const Keyring& keyring) : MemberFixture("me", with_keyring(keyring)) {
     EXPECT_TRUE(run_until([&] { return mirror.size() == 1; }));
   }
-  std::expected<void, std::string> on_keyring(const Keyring& keyring) override {
+  void on_keyring(const Keyring& keyring) override {
     stored.clear();
     for (const AesKey& key : keyring.keys()) stored.push_back(base64_encode(as_text(key.bytes())));
-    return {};
   }
   struct Answer {
     KeyOutcome outcome;

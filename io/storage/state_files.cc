@@ -1,0 +1,154 @@
+#include "io/storage/state_files.h"
+
+#include <cerrno>
+#include <filesystem>
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+
+#include <nlohmann/json.hpp>
+
+#include "io/errno_text.h"
+#include "io/storage/text_file.h"
+#include "node/member/base/go_text.h"
+#include "node/member/keys/key_change.h"
+
+namespace starling::io {
+namespace {
+
+// After another error, such as EIO, the file may exist and must not be overwritten.
+bool is_missing_file(const std::string& path) {
+  return !file_exists(path) && (errno == ENOENT || errno == ENOTDIR || errno == EACCES);
+}
+
+// Reads the file's object, or the object at its key `field`.
+std::expected<member::Tags, std::string> read_tags(const std::string& path, const char* field) {
+  if (is_missing_file(path)) return member::Tags{};
+  const auto text = read_text_file(path);
+  if (!text) return std::unexpected("Failed to read tags file: " + text.error());
+  nlohmann::json file = nlohmann::json::parse(*text, nullptr, false);
+  const nlohmann::json& json = field != nullptr && file.is_object() ? file[field] : file;
+  const auto wrong = [&](std::string_view why) {
+    return std::unexpected("Failed to decode tags file: " + path + ": " + std::string(why));
+  };
+  if (json.is_discarded()) return wrong("not JSON");
+  if (!json.is_object()) return wrong("not an object");
+  member::Tags tags;
+  for (const auto& [key, value] : json.items()) {
+    if (!value.is_string()) return wrong("tag " + member::go_quote(key) + " is not a string");
+    tags[key] = value.get<std::string>();
+  }
+  return tags;
+}
+
+}  // namespace
+
+StatePaths in_data_directory(const std::string& directory, StatePaths paths) {
+  if (directory.empty()) return paths;
+  // An application may change its working directory later.
+  std::error_code ignored;
+  const std::filesystem::path root = std::filesystem::current_path(ignored) / directory;
+  if (paths.snapshot.empty()) paths.snapshot = root / "snapshot";
+  if (paths.keyring.empty()) paths.keyring = root / "keyring.json";
+  if (paths.tags.empty()) paths.tags = root / "runtime-tags.json";
+  if (paths.kv.empty()) paths.kv = root / "kv";
+  return paths;
+}
+
+std::expected<File, std::string> lock_data_directory(const std::string& directory) {
+  if (directory.empty()) return File();
+  std::filesystem::path at;
+  for (const std::filesystem::path& part : std::filesystem::path(directory)) {
+    at /= part;
+    if (file_exists(at)) continue;
+    if (mkdir(at.c_str(), 0700) != 0 && errno != EEXIST)
+      return file_failure("data_dir: mkdir", at, errno);
+    sync_directory_of(at);
+  }
+  at /= "lock";
+  File lock(::open(at.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  if (!lock.open()) return file_failure("data_dir: open", at, errno);
+  if (flock(lock.descriptor(), LOCK_EX | LOCK_NB) == 0) return lock;
+  if (errno != EWOULDBLOCK) return file_failure("data_dir: lock", at, errno);
+  return std::unexpected("data_dir: " + directory +
+                         " is in use by another node; stop it, or choose another directory");
+}
+
+std::expected<Keyring, std::string> read_keyring_file(const std::string& path) {
+  // Serf calls stat before open, so its error names stat.
+  if (!file_exists(path)) return std::unexpected("stat " + path + ": no such file or directory");
+  const auto text = read_text_file(path);
+  if (!text) return std::unexpected("Failed to read keyring file: " + text.error());
+  return decode_keyring(*text, path);
+}
+
+std::expected<Keyring, std::string> decode_keyring(std::string_view text, const std::string& path) {
+  const nlohmann::json json = nlohmann::json::parse(text, nullptr, false);
+  const auto wrong = [&](const std::string& why) {
+    return std::unexpected("Failed to decode keyring file: " + path + ": " + why);
+  };
+  if (json.is_discarded()) return wrong("not JSON");
+  if (!json.is_array()) return wrong("not an array");
+  if (json.empty()) return std::unexpected("Keyring file contains no keys");
+  Keyring keyring;
+  for (std::size_t i = 0; i < json.size(); ++i) {
+    const std::string position = "key " + std::to_string(i + 1);
+    if (!json[i].is_string()) return wrong(position + " is not a string");
+    const auto key = member::decode_key(json[i].get<std::string>());
+    if (!key) return wrong(position + ": " + key.error());
+    const auto added = keyring.add(*key);
+    if (!added) return wrong(position + ": " + std::string(to_text(added.error())));
+  }
+  return keyring;
+}
+
+std::expected<member::Tags, std::string> read_tags_file(const std::string& path) {
+  return read_tags(path, nullptr);
+}
+
+std::expected<node::Recovered, std::string> recover_file(const std::string& path,
+                                                         const node::RecoveryOptions& options) {
+  const File file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (!file.open()) {
+    if (errno == ENOENT) return node::Recovered{};
+    return std::unexpected("open " + path + ": " + errno_text(errno));
+  }
+  return node::recover(
+      [&](std::uint64_t offset, std::span<char> buffer) -> std::expected<std::size_t, std::string> {
+        for (;;) {
+          const ssize_t count =
+              pread(file.descriptor(), buffer.data(), buffer.size(), static_cast<off_t>(offset));
+          if (count >= 0) return static_cast<std::size_t>(count);
+          if (errno != EINTR) return std::unexpected("read " + path + ": " + errno_text(errno));
+        }
+      },
+      options);
+}
+
+std::expected<StateFiles, std::string> read_state_files(const StatePaths& paths) {
+  const auto unusable = [](const std::string& error) {
+    return std::unexpected(error + "; move the file aside to start without it");
+  };
+  StateFiles files;
+  if (!is_missing_file(paths.keyring)) {
+    const auto keyring = read_keyring_file(paths.keyring);
+    if (!keyring)
+      return std::unexpected(keyring.error() + "; restore " + paths.keyring +
+                             " from another member");
+    files.keyring = *keyring;
+  }
+  const auto configured = read_tags(paths.tags, "configured");
+  const auto current = configured ? read_tags(paths.tags, "current") : configured;
+  if (!current) return unusable(current.error());
+  files.tags = {*configured, *current};
+  if (is_missing_file(paths.kv)) return files;
+  const auto content = read_text_file(paths.kv);
+  if (!content) return std::unexpected("kv_file: " + content.error());
+  auto map = kv::MapFile::read(*content);
+  if (!map) return unusable("kv_file: " + paths.kv + " is " + map.error());
+  files.kv = std::move(*map);
+  return files;
+}
+
+}  // namespace starling::io

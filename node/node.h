@@ -1,0 +1,180 @@
+// Node: the lifecycle of a cluster member, the same in the agent, the library and the simulator.
+//
+//   starting → joining → loading → serving → draining → left → stopped
+//
+// The node alone admits the operations of clients, decides readiness, and chooses between its cell
+// and the fleet. It keeps the saved state current. It performs no I/O: the host supplies a
+// member::Member on an engine, polls it, and may supply a Storage. Control thread only; a callback
+// may be called during the call that receives it.
+#pragma once
+
+#include "node/member/base/callback_list.h"
+#include "node/member/member.h"
+#include "node/options.h"
+#include "node/state/saved_file.h"
+#include "node/state/snapshot.h"
+#include "node/view_status.h"
+
+namespace starling::node {
+
+enum class Phase : std::uint8_t {
+  starting,  // until start_join has ended
+  joining,   // no peer has sent its table or acknowledged this member
+  loading,   // the member table or the KV store is incomplete
+  serving,
+  draining,  // refuses operations, and completes those that it has accepted
+  left,
+  stopped,  // the host may destroy the engine
+};
+
+struct Status {
+  Phase phase = Phase::starting;
+  std::string not_ready;  // the reason; empty if the node is ready
+};
+
+enum class Scope : std::uint8_t { fleet, cell };
+using Done = std::function<void(const Error&)>;
+
+// The other cells, for a node that is in one. The operations are those of Node.
+class Fleet {
+ public:
+  virtual ~Fleet() = default;
+  // Returns true if a seed or the snapshot has named another cell.
+  virtual bool is_expected() const = 0;
+  // Returns true once the node has its cell's table and has reached a peer on the backbone.
+  virtual bool is_joined() = 0;
+  // Returns the state of the members of other cells that the node stores.
+  virtual ViewStatus view() = 0;
+  // Returns whether a forced leave of `name` concerns only this cell.
+  virtual bool removes_locally(std::string_view name) = 0;
+
+  virtual void force_leave(const std::string& name, bool prune, Done done) = 0;
+  virtual member::QueryTicket send_query(const member::QueryParams& params,
+                                         member::QueryCallbacks callbacks, Done asked) = 0;
+  virtual void forget_query(member::QueryTicket ticket) = 0;
+  virtual void request_keys(std::optional<member::KeyChange> change, const std::string& argument,
+                            member::KeyManager::Done done) = 0;
+};
+
+class Node final : private member::Service {
+ public:
+  // The references and `storage` must outlive the node.
+  struct Parts {
+    member::Member& member;
+    const Options& options;
+    Endpoint advertise;
+    Storage* storage = nullptr;
+    Recovered earlier = {};  // the host has also passed it to restore()
+    std::string cell = {};   // see Snapshot::set_cell()
+    bool discovers = false;  // the host looks for peers itself, and passes them to join()
+    std::uint64_t seed = 0;
+  };
+  // Create the node before the first poll of the member, which must not be polled after the node's
+  // destruction.
+  explicit Node(Parts parts);
+  ~Node() override { member_.detach(*this); }
+
+  // ---- lifecycle
+
+  // `fleet` must be valid while the member is polled. Call before start().
+  void set_fleet(Fleet& fleet) { fleet_ = &fleet; }
+  // Starts the joins. Of `joins`, it uses the callbacks, `is_own` and `retries_max`. Call once.
+  void start(member::JoinLoop::Options joins = {});
+  // Refuses further operations, waits at most `drain_max` for the accepted ones, and leaves the
+  // cluster. Further calls share the result. stop() must follow.
+  void leave(Duration drain_max, Done done);
+  // Drains like leave(), and then waits until peers have acknowledged the events and KV writes of
+  // this node. Fails with ErrorCode::timeout if they may lack some. Further calls share the result.
+  void stop(Duration drain_max, Done done);
+  // Passes all unsaved state to the storage. The host calls it last, and then waits for the
+  // storage.
+  void close();
+
+  // ---- status
+
+  // Readiness depends on other members only until the join is confirmed. Otherwise a partition
+  // would take every node out of service.
+  Status status() const;
+  // Returns whether the member list is complete. `stale` covers only other cells.
+  ViewStatus table() const;
+  // Returns false once the first join attempts, and the loading after them, have ended.
+  bool is_starting() const;
+  // Whether leave() was called, and whether it has succeeded.
+  bool is_leaving() const { return leave_.started; }
+  bool has_left() const { return leave_.result && leave_.result->empty(); }
+  // Whether the node must hear from a cluster before it answers for one.
+  bool expects_peers() const { return source_ != PeerSource::none; }
+  // These make the node unready for a reason that the host has found, until it passes "": a limit
+  // keeps members out of the table, or peers cannot reach the advertised address.
+  void set_limit_error(std::string error) { limit_error_ = std::move(error); }
+  void set_address_error(std::string error) { address_error_ = std::move(error); }
+  // Returns why a service does not work, or "".
+  std::string service_fault() const;
+  // Returns why a file is outdated, or "". The node stays ready, because peers hold the same data.
+  std::string storage_fault() const;
+  std::uint64_t storage_errors() const;
+
+  // ---- operations
+
+  // Returns ErrorCode::stopped from the start of leave() or stop() on.
+  Error admit() const;
+  void join(std::vector<std::string> targets, bool replay, member::Joiner::Done done);
+  // Copies the event. A batch of calls must end with CommandQueue::flush().
+  member::EventAdmission submit_event(const commands::UserEvent& event, Scope scope,
+                                      const std::shared_ptr<member::EventSender>& sender);
+  // As in member::QueryManager, but refuses internal names.
+  member::QueryTicket send_query(member::QueryParams params, Scope scope,
+                                 member::QueryCallbacks callbacks, Done asked);
+  void forget_query(member::QueryTicket ticket);
+  void force_leave(const std::string& name, bool prune, Done done);
+  // Changes the keys of all members, or lists them; see member::KeyManager.
+  void request_keys(std::optional<member::KeyChange> change, const std::string& argument,
+                    member::KeyManager::Done done);
+  // Broadcasts the encoded tags, and meanwhile saves `content`, if it is set, as the tags file.
+  void set_tags(Bytes meta, std::optional<std::string> content, Done done);
+
+  // ---- parts
+
+  member::Member& member() { return member_; }
+  const Options& options() const { return options_; }
+  Snapshot* snapshot() { return snapshot_ ? &*snapshot_ : nullptr; }
+  SavedFile keyring_file, tags_file, kv_file;
+  member::CallbackList<> closing;  // notified by close(), before it flushes the files
+
+ private:
+  // The strongest reason to expect an existing cluster.
+  enum class PeerSource : std::uint8_t { none, discovery, seeds, earlier_peers };
+  // A step of the lifecycle that runs once, however many callers wait for it.
+  struct Step {
+    bool started = false;
+    std::optional<Error> result;
+    std::vector<Done> waiting;
+    bool add(Done done);  // returns true for the first caller
+    void finish(const Error& error);
+  };
+
+  void on_member(const events::Member& event) override;
+  bool take(const events::User&) override { return false; }
+  void sample_for_snapshot();
+  void on_join_update();
+  bool is_alone() const;
+  bool is_first_member() const;
+  void found_cluster();
+  void drain(Instant until, std::function<void(bool drained)> then);
+
+  member::Member& member_;
+  member::Context& context_;
+  const Options& options_;
+  const std::uint64_t seed_;
+  Fleet* fleet_ = nullptr;
+  std::optional<Snapshot> snapshot_;
+  bool sampling_ = false;
+  std::vector<member::JoinLoop::FormerPeer> earlier_peers_;
+  PeerSource source_ = PeerSource::none;
+  bool started_ = false, founded_ = false;
+  member::Timer founding_{context_, [this] { found_cluster(); }};
+  Step leave_, stop_;
+  std::string limit_error_, address_error_;
+};
+
+}  // namespace starling::node

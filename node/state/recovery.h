@@ -1,0 +1,85 @@
+// Reads a snapshot file: the members that were alive, the clocks, and the local incarnation.
+//
+// protocol/serf section 15; also reads files written by Serf. Each line is one record, and later
+// lines override earlier ones. Invalid lines are skipped with a warning, and an unterminated last
+// line is ignored. The file may list a million members or contain garbage, so it is read in chunks,
+// using about 40 bytes of memory per member, and only a random sample of members is returned. Runs
+// on the caller's thread and may block on the disk.
+#pragma once
+
+#include <cstdint>
+#include <expected>
+#include <functional>
+#include <map>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/api/options.h"
+
+namespace starling::node {
+
+// Prefixes of the lines that starling adds to the format; Serf skips them as comments. They record
+// an upper bound of the local incarnation, and the cursor of an ordered handler: its key, a space
+// and the cursor. An empty cursor removes the key.
+inline constexpr std::string_view incarnation_prefix = "# starling incarnation: ";
+inline constexpr std::string_view cursor_prefix = "# starling cursor: ";
+// Records the cell of the listed members; see Snapshot::set_cell().
+inline constexpr std::string_view cell_prefix = "# starling cell: ";
+inline constexpr std::string_view contacts_prefix = "# starling contacts: ";
+// Bounds the memory for a corrupt file. Further cursors are skipped with a warning.
+inline constexpr std::size_t snapshot_cursors_max = 4'096;
+
+// The cursor of each ordered handler, by key. Neither contains white space.
+using HandlerCursors = std::map<std::string, std::string>;
+
+struct SnapshotNode {
+  std::string name;
+  std::string address;  // "ip:port" from the file, not validated
+};
+
+struct Recovered {
+  std::vector<SnapshotNode> nodes;  // alive at the end, in random order; at most nodes_max
+  std::size_t alive = 0;            // total alive before sampling
+  std::uint64_t clock = 0, event_clock = 0, query_clock = 0;  // last seen
+  std::uint32_t incarnation = 0;  // upper bound of the incarnations of earlier runs
+  HandlerCursors cursors;         // kept across a leave
+  std::string cell;               // kept across a leave
+  std::string contacts;           // see Snapshot::set_contacts()
+  bool leave_ignored = false;     // the file records a leave, but rejoin_after_leave is set
+  std::vector<std::string> warnings;
+  std::size_t further_warnings = 0;
+  std::uint64_t bytes = 0;  // the size of the file
+  // Set by the host when it opens the file for writing.
+  std::uint32_t incarnation_bound = 0;  // of this run
+  std::string fault;                    // why the file must be rewritten, or ""
+};
+
+struct RecoveryOptions {
+  bool rejoin_after_leave = false;
+  std::size_t nodes_max = 1024;      // maximum members returned
+  std::size_t names_max = 1u << 20;  // maximum members tracked; further ones are skipped
+  std::uint64_t seed = 0;            // for the random sample and the hash of names
+};
+
+// Maximum length of a record. Recovery skips longer lines with a warning.
+inline constexpr std::size_t snapshot_line_bytes_max = 4096;
+
+// Reads from `offset` into the buffer. Returns 0 at the end of the file, or an error for the user.
+using ReadAt =
+    std::function<std::expected<std::size_t, std::string>(std::uint64_t offset, std::span<char>)>;
+
+std::expected<Recovered, std::string> recover(const ReadAt& read_at,
+                                              const RecoveryOptions& options);
+
+// Makes an engine continue the clocks and the incarnation of the previous run.
+void restore(const Recovered& earlier, EngineOptions& options);
+
+// The refutations and tag changes that may follow a save without reaching the saved bound.
+inline constexpr std::uint32_t incarnation_reserve = 64;
+// Returns the bound to save while the member has `incarnation`.
+std::uint32_t incarnation_bound_above(std::uint32_t incarnation);
+
+}  // namespace starling::node
