@@ -151,11 +151,11 @@ void encode_response(const Response& response, Writer& out) {
 
 Decoded<Response> decode_response(Bytes message) {
   Reader in(message, "response");
-  return decoded_if_ok(
-      in, Response{.number = read_varint(in),
-                   .status = read_enum(in, Response::Status::ok, Response::Status::denied),
-                   .position = read_position(in),
-                   .body = in.rest()});
+  return decoded_if_ok(in, Response{.number = read_varint(in),
+                                    .status = read_enum(in, Response::Status::ok,
+                                                        Response::Status::unknown_consumer),
+                                    .position = read_position(in),
+                                    .body = in.rest()});
 }
 
 void append_commit(const Commit& commit, Buffer& buffer) {
@@ -181,7 +181,7 @@ void append_fetch(const Fetch& fetch, Buffer& buffer) {
 
 Decoded<Fetch> decode_fetch(Bytes body) {
   Reader in(body, "fetch");
-  return decoded_if_ok(in, Fetch{.start = read_enum(in, Fetch::Start::after, Fetch::Start::age),
+  return decoded_if_ok(in, Fetch{.start = read_enum(in, Fetch::Start::after, Fetch::Start::stored),
                                  .after = read_position(in),
                                  .topic = as_text(read_sized(in, topic_bytes_max)),
                                  .name = as_text(read_sized(in, consumer_name_bytes_max))});

@@ -88,7 +88,8 @@ struct Response {
     elsewhere,  // another group owns the topic
     expired,    // a retry is too old for the sequencer to know whether it has sequenced the event
     too_many_consumers,
-    denied,  // by OrderOptions::authorize
+    denied,            // by OrderOptions::authorize
+    unknown_consumer,  // see Fetch::Start::stored
   };
   std::uint64_t number = 0;
   Status status = Status::ok;
@@ -113,7 +114,8 @@ Commit read_commit(Reader& in);
 // A read of the journal.
 struct Fetch {
   // `age` starts with the first batch that is younger than Request::age_us, but not after `after`.
-  enum class Start : std::uint8_t { after, oldest, age };
+  // `stored` registers no name, and fails with unknown_consumer for a new one.
+  enum class Start : std::uint8_t { after, oldest, age, stored };
   Start start = Start::after;
   Position after = {};
   std::string_view topic;  // the reader's; a loss of only other topics is no gap

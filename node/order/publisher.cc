@@ -248,6 +248,8 @@ std::string Publisher::error_of(GroupId id, const Response* response) const {
       return "Command denied by policy: see the log of the sequencer";
     case Response::Status::too_many_consumers:
       return "the sequencer has too many durable consumers; delete unused ones";
+    case Response::Status::unknown_consumer:
+      return "invalid response from the sequencer";
   }
   std::unreachable();
 }

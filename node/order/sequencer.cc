@@ -320,6 +320,11 @@ bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
     reply.response.number = request->number;
     const std::chrono::microseconds age(std::min(request->age_us, age_max_us));
     reply.subscribed_at = state_.now.at - age - transit_time;
+    if (fetch->start == Fetch::Start::stored && !archive_->consumers().contains(fetch->name)) {
+      reply.response.status = Response::Status::unknown_consumer;
+      pending_with_space(0).replies.push_back(std::move(reply));  // only the writer can be sure
+      return true;
+    }
     consumer = fetch->name;
     if (!consumer.empty() &&
         !archive_->register_consumer(*fetch, window_since(reply.subscribed_at))) {

@@ -1,6 +1,7 @@
 #include "node/order/subscriber.h"
 
 #include <algorithm>
+#include <ranges>
 
 namespace starling::order {
 
@@ -30,6 +31,10 @@ void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::
   place.fetch = 0;
   place.fetch_at = state_.now.at + fetch_retry_interval;
   const std::uint64_t arrival = ++state_.arrivals;
+  if (response.status == Response::Status::unknown_consumer) {
+    place.name = Subscriber::Name::absent;
+    return;
+  }
   if (response.status == Response::Status::too_many_consumers) {
     place.fetch_at = state_.now.at + registration_retry_interval;
     return state_.host.log(Host::Severity::warning, "order-consumers",
@@ -106,7 +111,10 @@ bool Subscribers::skip(GroupId id) {
 bool Subscribers::skip_unknown_groups(std::string_view topic) {
   bool skipped = false;
   for (const auto& [number, subscriber] : all_) {
-    if (subscriber->unknown_.empty() || !subscriber->matches(topic)) continue;
+    const bool waits = !subscriber->unknown_.empty() ||
+                       std::ranges::count(subscriber->places_ | std::views::values,
+                                          Subscriber::Name::absent, &Subscriber::Place::name) > 0;
+    if (!waits || !subscriber->matches(topic)) continue;
     skipped = subscriber->skips_unknown_ = true;
   }
   ++state_.arrivals;
@@ -175,6 +183,7 @@ void Subscriber::add_places(bool at_start) {
       // The leader's clock may be wrong, so it can only move the start back.
       place.position = at_start ? group.head : group.first;
       if (!at_start) place.start = Fetch::Start::age;
+      if (!subscription_.name.empty()) place.name = Name::unasked;
     } else if (subscription_.after->contains(id)) {
       place.position = subscription_.after->at(id);
     } else if (!topic.empty() && !state_.directory.may_order(group.topics, topic, state_.now.at)) {
@@ -202,14 +211,45 @@ bool Subscriber::has_progress() const {
          std::ranges::all_of(places_, [](const auto& place) { return place.second.located; });
 }
 
+// A name that one group stores reads the other groups from their beginning, like a cursor that
+// lacks them. It is new only if no group has it, including those known only from the sequencers'
+// tags.
+void Subscriber::settle_name(GroupId id, Place& place) {
+  const std::string& topic = subscription_.topic;
+  const Instant now = state_.now.at;
+  const auto places = places_ | std::views::values;
+  if (std::ranges::any_of(
+          places, [](const Place& any) { return any.located || any.name == Name::settled; })) {
+    const bool orders =
+        topic.empty() || state_.directory.may_order(state_.groups.at(id).topics, topic, now);
+    place.start = orders ? Fetch::Start::after : Fetch::Start::oldest;
+    place.position = {};
+    place.name = Name::settled;
+    return;
+  }
+  const auto is_unheard = [&](const auto& group) {
+    return !places_.contains(group.first) &&
+           (topic.empty() || matched_prefix_length(group.second, topic));
+  };
+  if (!skips_unknown_ && std::ranges::any_of(state_.directory.groups(now), is_unheard)) return;
+  if (places_.size() > 1 && std::ranges::count(places, Name::unasked, &Place::name) > 0) return;
+  for (Place& each : places) each.name = Name::settled;
+}
+
 void Subscriber::start_fetch(GroupId id, Place& place) {
   if (place.fetch != 0) return;
+  if (place.located) place.name = Name::settled;
+  if (place.name != Name::settled) settle_name(id, place);
+  if (place.name == Name::absent) {
+    wake_at_ = std::min(wake_at_, state_.now.at + registration_retry_interval);
+    return;
+  }
   if (state_.now.at < place.fetch_at) {
     wake_at_ = std::min(wake_at_, place.fetch_at);
     return;
   }
   Client::Call call{.kind = Request::Kind::fetch, .age_from = started_at_, .tag = number_};
-  append_fetch({.start = place.start,
+  append_fetch({.start = place.name == Name::settled ? place.start : Fetch::Start::stored,
                 .after = place.position,
                 .topic = subscription_.topic,
                 .name = place.located ? std::string_view() : subscription_.name},

@@ -57,11 +57,18 @@ class Subscriber final : public Consumer {
 
  private:
   friend class Subscribers;
+  // A named consumer without a requested start must know whether it is new before it registers.
+  enum class Name : std::uint8_t {
+    unasked,
+    absent,   // this group does not store the name
+    settled,  // the place has its start
+  };
   // The subscriber's place in one group's log.
   struct Place {
     Fetch::Start start = Fetch::Start::after;
     Position position;
-    bool located = false;              // `position` is final; otherwise the leader determines it
+    bool located = false;  // `position` is final; otherwise the leader determines it
+    Name name = Name::settled;
     std::optional<Delivery> gap = {};  // to deliver next
     ReceivedBatch current = {};
     Reader entries{Bytes()};  // those of `current` that follow `position`
@@ -72,6 +79,7 @@ class Subscriber final : public Consumer {
 
   void add_places(bool at_start);
   bool prepare(GroupId id, Place& place);
+  void settle_name(GroupId id, Place& place);
   void start_fetch(GroupId id, Place& place);
   void apply_fetched(GroupId id, Place& place, const Fetched& fetched,
                      std::deque<ReceivedBatch> batches);

@@ -33,7 +33,9 @@ def markdown(row):
 
 
 def problems(rows, page):
-    keys = set(re.findall(r'\{"(\w+)",\s+&(?:Config|Options)::', read("agent/config/options.h") + read("node/options.h")))
+    keys = set(
+        re.findall(r'\{"(\w+)",\s+&(?:Config|Options)::', read("agent/config/options.h") + read("node/options.h"))
+    )
     fields = set(re.findall(r"(\w+) =\s", read("core/api/options.h")))
     counters = re.findall(r"^COUNTER\((\w+)", read("core/api/counters.def"), re.M)
     counters += re.findall(r"`starling_(\w+)_total", read("docs/reference/metrics.md"))

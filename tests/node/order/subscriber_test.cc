@@ -157,9 +157,26 @@ TEST_F(Subscribing, NamedConsumerGetsNoProgressUntilEveryGroupHasStoredItsStart)
   EXPECT_EQ(consumer->next(), nullptr);
   separate.full = false;
   run(2s);
+  EXPECT_EQ(consumer->next(), nullptr) << "no group has the name, so it registers now";
+  run(1s);
   const Delivery* const delivery = consumer->next();
   ASSERT_NE(delivery, nullptr);
   EXPECT_EQ(delivery->kind, Delivery::Kind::progress);
+}
+
+TEST_F(Subscribing, NamedConsumerReadsAGroupThatBeganWhileItWasAway) {
+  Node& a = add_sequencer();
+  a.subscribe({.name = "me"});
+  run(1s);
+  a.readers.clear();
+  add(&(separate = {}), {.sequencer_topics = "bill"});
+  run(1s);
+  fill(a, 2, "bill");
+  TestReader &resumed = a.subscribe({.name = "me"}), &fresh = a.subscribe({.name = "new"});
+  run(2s);
+  EXPECT_EQ(resumed.names, (Texts{"bill0", "bill1"}));
+  fill(a, 1, "t");
+  EXPECT_EQ(fresh.names, Texts{"t0"});
 }
 
 TEST_F(Subscribing, NewNameAboveTheLimitWaitsUntilAnotherIsDeleted) {
