@@ -13,6 +13,7 @@
 #include "agent/base/random_seed.h"
 #include "agent/config/changes.h"
 #include "agent/config/shard_choice.h"
+#include "io/bind.h"
 #include "io/errno_text.h"
 #include "io/open.h"
 #include "io/thread/core_map.h"
@@ -234,6 +235,7 @@ void Agent::start_components(const EngineOptions& options) {
                                                      .cell = config_.cell_serf ? "" : config_.cell,
                                                      .discovers = !config_.discover.empty(),
                                                      .seed = random_seed()});
+  address_watch_.emplace(*node_, advertise_.address, [this] { exit_for_new_address(); });
   health_.emplace(*node_, EventLoop::now());
   if (backbone_) {
     cells_ = std::make_unique<Cells>(
@@ -455,6 +457,24 @@ void Agent::start_joins() {
                 .is_own = is_own,
                 .on_started = started,
                 .on_exhausted = [this] { stop_with(1); }});
+}
+
+// A member cannot change its address while it runs. A restart helps only if it would choose
+// another.
+void Agent::exit_for_new_address() {
+  if (stopping_ || addresses_.advertise) return;
+  std::vector<io::InterfaceAddress> usable = io::interface_addresses();
+  std::erase_if(usable, [this](const io::InterfaceAddress& entry) {
+    return config_.interface.empty()
+               ? io::is_guest_bridge(entry.interface)
+               : entry.interface != config_.interface || io::is_link_local(entry.address);
+  });
+  if (config_.interface.empty() ? !io::is_wildcard(addresses_.bind.address) ||
+                                      !advertised(addresses_, addresses_.bind, usable)
+                                : usable.empty())
+    return;
+  log_.err("agent: Exiting, so that a restart advertises the new address of this host");
+  stop_with(1);
 }
 
 void Agent::log_suppressed() {

@@ -37,6 +37,7 @@
 #include "agent/status/stats_poller.h"
 #include "agent/status/transport_monitor.h"
 #include "core/engine/memory_budget.h"
+#include "io/address_watch.h"
 #include "io/storage/file_storage.h"
 #include "node/member/log/limiter.h"
 #include "node/member/mirror/mirror.h"
@@ -71,6 +72,7 @@ class Agent {
   void start_joins();
   bool failed(const std::string& why);
 
+  void exit_for_new_address();
   void log_suppressed();
   void on_signal(int signal);
   void leave_for_signal();
@@ -109,6 +111,7 @@ class Agent {
   std::unique_ptr<EngineRunner> engine_;
   std::unique_ptr<node::Node> node_;
   std::optional<Health> health_;
+  std::optional<io::AddressWatch> address_watch_;
   std::unique_ptr<Backbone> backbone_;  // null in a flat cluster, like cells_
   std::unique_ptr<CellAssignment> assignment_;
   std::unique_ptr<Cells> cells_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstring>
+#include <future>
 
 #include <ifaddrs.h>
 #include <net/if.h>
@@ -13,6 +14,7 @@
 #include "io/bind.h"
 #include "io/file.h"
 #include "io/host_names.h"
+#include "io/thread/thread.h"
 
 namespace starling::io {
 namespace {
@@ -90,12 +92,12 @@ std::string interface_of_label(std::string_view label) {
   return std::string(label);
 }
 
-std::vector<InterfaceAddress> interface_addresses() {
+std::vector<InterfaceAddress> interface_addresses(bool only_up) {
   std::vector<InterfaceAddress> addresses;
   ifaddrs* list = nullptr;
   if (getifaddrs(&list) != 0) return addresses;
   for (const ifaddrs* entry = list; entry != nullptr; entry = entry->ifa_next) {
-    if (entry->ifa_addr == nullptr || (entry->ifa_flags & IFF_UP) == 0) continue;
+    if (entry->ifa_addr == nullptr || (only_up && (entry->ifa_flags & IFF_UP) == 0)) continue;
     const bool ipv4 = entry->ifa_addr->sa_family == AF_INET;
     if (!ipv4 && entry->ifa_addr->sa_family != AF_INET6) continue;
     sockaddr_storage storage{};
@@ -104,6 +106,12 @@ std::vector<InterfaceAddress> interface_addresses() {
   }
   freeifaddrs(list);
   return addresses;
+}
+
+bool is_guest_bridge(std::string_view interface) {
+  return std::ranges::any_of(
+      std::array{"docker", "br-", "podman", "cni", "virbr", "lxcbr", "lxdbr"},
+      [&](const char* prefix) { return interface.starts_with(prefix); });
 }
 
 bool listens_at(const Endpoint& bound, const Endpoint& endpoint,
@@ -132,6 +140,10 @@ std::vector<IpAddress> reachable_addresses(std::span<const InterfaceAddress> int
   for (const std::string_view far : {"192.0.2.1", "2001:db8::1"}) {
     if (const auto source = source_towards(*parse_address(far))) add(*source);
   }
+  for (const InterfaceAddress& entry : interfaces) {
+    if (!is_guest_bridge(entry.interface)) add(entry.address);
+  }
+  if (!candidates.empty()) return candidates;
   for (const InterfaceAddress& entry : interfaces) add(entry.address);
   return candidates;
 }
@@ -148,8 +160,20 @@ Advertised advertised_public(const Endpoint& endpoint) {
 }  // namespace
 
 std::expected<Advertised, std::string> advertised(const Endpoint& bound,
-                                                  std::span<const InterfaceAddress> interfaces) {
+                                                  std::span<const InterfaceAddress> interfaces,
+                                                  std::span<const IpAddress> seeds) {
   if (!is_wildcard(bound.address)) return Advertised{bound, ""};
+  for (const IpAddress& seed : seeds) {
+    const std::optional<IpAddress> source = source_towards(unmapped(seed));
+    if (!source || is_local_only(*source)) continue;
+    const bool exposed = !is_private_ipv4(*source) && !is_private_ipv6(*source);
+    return Advertised{
+        {is_ipv6(*source) ? *source : mapped(*source), bound.port},
+        exposed
+            ? "Warning: advertising the public address " + to_text(*source) +
+                  ", which reaches the seeds. Set -advertise to override it, and consider -encrypt"
+            : ""};
+  }
   std::vector<IpAddress> ipv4, ipv6;
   for (const IpAddress& address : reachable_addresses(interfaces)) {
     (is_ipv6(address) ? ipv6 : ipv4).push_back(address);
@@ -164,6 +188,38 @@ std::expected<Advertised, std::string> advertised(const Endpoint& bound,
   if (ipv4.size() == 1) return advertised_public({mapped(ipv4.front()), bound.port});
   if (ipv4.empty() && !ipv6.empty()) return advertised_public({ipv6.front(), bound.port});
   return std::unexpected("no private IP address found: set -advertise or -bind");
+}
+
+std::vector<IpAddress> seed_addresses(const node::Options& options) {
+  std::vector<IpAddress> numeric;
+  std::vector<std::string> names;
+  for (const auto* targets : {&options.start_join, &options.retry_join}) {
+    for (const std::string& target : *targets) {
+      if (target.starts_with("exec=")) continue;
+      const std::string address = target.substr(target.find('/') + 1);  // "NAME/ADDRESS"
+      const auto parsed = endpoint_from(address, 1);
+      parsed ? numeric.push_back(parsed->endpoint.address) : names.push_back(address);
+    }
+  }
+  if (!numeric.empty() || names.empty()) return numeric;
+  // A lookup cannot be canceled, and a dead name server must not delay the start.
+  const auto promise = std::make_shared<std::promise<std::vector<IpAddress>>>();
+  auto result = promise->get_future();
+  auto thread = Thread::start_without_signals([promise, names] {
+    std::vector<IpAddress> found;
+    for (const std::string& name : names) {
+      for (const Endpoint& endpoint : resolve_endpoints(name, 1).value_or(std::vector<Endpoint>{}))
+        found.push_back(endpoint.address);
+    }
+    // Serf members advertise IPv4 addresses.
+    std::ranges::stable_partition(
+        found, [](const IpAddress& address) { return !is_ipv6(unmapped(address)); });
+    promise->set_value(std::move(found));
+  });
+  if (!thread) return {};
+  thread->detach();
+  return result.wait_for(std::chrono::seconds(2)) == std::future_status::ready ? result.get()
+                                                                               : numeric;
 }
 
 }  // namespace starling::io

@@ -4,6 +4,7 @@ json = dependency('nlohmann_json')
 # The part of io/ that libstarling contains. It links no further library.
 io_base_sources = files(
   'address.cc',
+  'address_watch.cc',
   'advertise.cc',
   'bind.cc',
   'dpdk/discovery.cc',

@@ -25,6 +25,8 @@ std::expected<NodeAddresses, std::string> node_addresses(
     }
     addresses.advertise = *advertise;
   }
+  if (config.interface.empty() && !addresses.advertise && io::is_wildcard(bind->address))
+    addresses.seeds = io::seed_addresses(config);
   if (config.interface.empty()) return addresses;
 
   std::vector<IpAddress> own;
@@ -54,7 +56,7 @@ std::expected<io::Advertised, std::string> advertised(
     const NodeAddresses& addresses, const Endpoint& bound,
     std::span<const io::InterfaceAddress> interfaces) {
   if (addresses.advertise) return io::Advertised{*addresses.advertise, ""};
-  return io::advertised(bound, interfaces);
+  return io::advertised(bound, interfaces, addresses.seeds);
 }
 
 }  // namespace starling::agent

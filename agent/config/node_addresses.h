@@ -18,6 +18,7 @@ inline constexpr std::uint16_t gossip_port = 7946;
 struct NodeAddresses {
   Endpoint bind;
   std::optional<Endpoint> advertise;  // as configured
+  std::vector<IpAddress> seeds;       // only if they decide the advertised address
   std::string note;                   // "Using interface 'I' address 'A'", or empty
 };
 // Determines the addresses from -bind, -advertise and -iface. The error is a message for the

@@ -242,7 +242,7 @@ inline constexpr auto all_options = std::to_array<Option>({
                     "Default: 0.0.0.0:7946."}),
     shared("advertise", {"advertise", "host:port",
                          "Address to advertise to other members. Default: the bind\n"
-                         "address, or an address of this host if that is a wildcard."}),
+                         "address, or for a wildcard, the one that reaches the seeds."}),
     {"interface",
      &Config::interface,
      {"iface", "name",

@@ -7,7 +7,9 @@
 #include <condition_variable>
 #include <mutex>
 
+#include "io/address_watch.h"
 #include "io/advertise.h"
+#include "io/bind.h"
 #include "io/host_names.h"
 #include "io/sockets/transport.h"
 #include "io/storage/file_storage.h"
@@ -97,6 +99,7 @@ class ManagedNode final : public starling_node {
   std::condition_variable polled_;
   std::atomic<bool> reading_ = false;
   std::optional<io::FileStorage> storage_;
+  std::optional<io::AddressWatch> address_watch_;
   std::vector<io::Thread> threads_;
 
   bool polling_ = false, was_readable_ = false, out_of_memory_ = false;
@@ -109,6 +112,7 @@ class ManagedNode final : public starling_node {
 
 ManagedNode::~ManagedNode() {
   end_threads();
+  address_watch_.reset();
   destroy_member();
 }
 
@@ -196,6 +200,7 @@ Result<void> ManagedNode::join_at_start() {
   const auto is_own = [bound = transports_.front()->bound()](const Endpoint& endpoint) {
     return io::listens_at(bound, endpoint, io::interface_addresses());
   };
+  address_watch_.emplace(inner(), settings().engine.advertise.address);
   if (restored_tags_) inner().tags_file.save(restored_tags_->text());
   inner().start({.is_own = is_own, .on_started = [this](std::size_t, const Error& error) {
                    join_error_ = error.text;
@@ -345,7 +350,10 @@ Result<Transports> open_transports(const Settings& settings) {
 
 std::expected<io::Advertised, std::string> choose_advertised(const Settings& settings,
                                                              const Endpoint& bound) {
-  if (settings.advertise.empty()) return io::advertised(bound, io::interface_addresses());
+  if (settings.advertise.empty())
+    return io::advertised(
+        bound, io::interface_addresses(),
+        io::is_wildcard(bound.address) ? io::seed_addresses(settings) : std::vector<IpAddress>());
   const auto given = io::resolve_endpoint(settings.advertise, bound.port);
   if (!given) return std::unexpected("invalid value for \"advertise\": " + given.error());
   return io::Advertised{.endpoint = *given};
