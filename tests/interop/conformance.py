@@ -1,9 +1,11 @@
 """The duties of a member. Each check runs for the agent, the managed C node, the polled C node and the Python package."""
 import concurrent.futures
 import contextlib
+import time
 
 from harness import SLACK_SECONDS, Failure, check, expect, expect_equal, new_key
 from member_kinds import start
+from readiness import private_network
 
 KINDS = {kind: (kind,) for kind in ("agent", "managed", "polled", "python")}
 
@@ -205,3 +207,117 @@ def conformance_label(stage, kind):
                 joined = True
             expect(not joined, f"{joiner.name} has joined {seed.name}")
     stage.expect_all_alive([agent, member])
+
+
+@check(40, KINDS)
+def conformance_leave_keeps_acknowledged_writes(stage, kind):
+    agent = start(stage, "agent", "agent")
+    member = start(stage, kind, "member", agent, ["kv"])
+    eventually(stage, "the member is ready", member.check_ready)
+    acknowledged = {}
+    try:
+        for number in range(2000):
+            member.kv("set", f"key-{number}", "1")
+            acknowledged[f"key-{number}"] = "1"
+            if number == 20:
+                member.quit()
+    except Failure as failure:
+        expect("is leaving" in str(failure), f"a write during the leave is refused, but: {failure}")
+    expect_equal(member.process.wait(30), 0, "the exit status")
+    eventually(stage, "the agent has the acknowledged writes", agent.entries, acknowledged)
+
+
+@check(40, KINDS)
+def conformance_repeated_join_keeps_missed_events(stage, kind):
+    with private_network(stage) as space:
+        agent = start(stage, "agent", "agent")
+        member = start(stage, kind, "member", agent)
+        stage.expect_all_alive([agent, member])
+        member.record_user_events()
+        space.run(
+            "nft",
+            "add table ip loss; add chain ip loss in { type filter hook input priority 0; };"
+            f"add rule ip loss in ip daddr {member.address} udp dport 7946 drop",
+        )
+        sent = [str(number) for number in range(10)]
+        for payload in sent:
+            agent.do("event", "-coalesce=false", "-gossip=hops", "missed", payload)
+        member.join(agent)
+        space.run("nft", "delete table ip loss")
+        eventually(stage, "the member has the events", lambda: sorted(member.user_events("missed")), sent)
+
+
+@check(40, KINDS)
+def conformance_options_counters_and_a_moved_peer(stage, kind):
+    member = start(stage, kind, "member", features=["kv"], packet_size=1200, probe_interval="500ms")
+    member.kv("set", "key", "1")
+    expect_equal(member.counters()["kv_keys"], "1", "the counter of keys")
+    peer = start(stage, "agent", "peer", member, detect="1s")
+    stage.expect_all_alive([member, peer])
+    peer.kill()
+    eventually(stage, "the peer has failed", lambda: member.members()["peer"]["status"], "failed")
+    time.sleep(1.1)  # dead_node_reclaim_time
+    moved = start(stage, "agent", "peer", member)
+    with stage.exact_timeouts():
+        eventually(
+            stage, "the new address", lambda: member.members()["peer"]["addr"], f"{moved.address}:7946", SLACK_SECONDS
+        )
+
+
+@check(60, KINDS)
+def conformance_reinstalled_seed_is_ready_only_with_its_cluster(stage, kind):
+    """The seed and the peer that must find it are both of the kind under test."""
+    address = stage.addresses.take()
+    options = {"features": ["kv"], "retry_join": [address], "retry_interval": "2s"}
+    seed = start(stage, kind, "seed", address=address, features=["kv"])
+    peer = start(stage, kind, "peer", **options)
+    eventually(stage, "the peer is ready", peer.check_ready)
+    peer.kv("set", "key", "1")
+    seed.quit()
+    seed.process.wait(30)
+    seed = start(stage, kind, "seed", address=address, **options)
+    eventually(stage, "the seed is ready", seed.check_ready)
+    expect_equal((sorted(seed.members()), seed.entries()), (["peer", "seed"], {"key": "1"}), "the seed's view")
+
+
+@check(60, {kind: arguments for kind, arguments in KINDS.items() if kind != "polled"})
+def conformance_data_directory(stage, kind):
+    """After a crash of all members, only the directory has the peer, the rotated key, the tag and the entry."""
+    old, key, directory = new_key(), new_key(), stage.directory / "state/member"
+    options = {"features": ["kv"], "encrypt_key": old, "data_dir": str(directory)}
+
+    def start_error(**more):
+        try:
+            start(stage, kind, "member", **options, **more)
+        except Failure as failure:
+            return str(failure)
+        return "it has started"
+
+    serf = start(stage, "serf", "serf", encrypt_key=old)
+    member = start(stage, kind, "member", serf, **options)
+    stage.expect_all_alive([serf, member])
+    expect_equal(directory.stat().st_mode & 0o777, 0o700, "the mode of the directory")
+    expect("in use by another node" in (error := start_error()), error)
+    for step in (("install", key), ("use", key), ("remove", old)):
+        eventually(stage, step[0], lambda: member.change_keys(*step))
+    member.set_tag("drained", "yes")
+    member.kv("set", "key", "saved")
+    for name, text in (("kv", b"saved"), ("snapshot", b"alive: serf")):
+        eventually(
+            stage,
+            f"{name} is written",
+            lambda: (directory / name).exists() and text in (directory / name).read_bytes(),
+            True,
+        )
+    member.kill()
+    serf.kill()
+    for name in ("kv", "keyring.json", "runtime-tags.json"):
+        content = (directory / name).read_bytes()
+        (directory / name).write_bytes(content[:-3])
+        expect(f"member/{name}" in (error := start_error()), error)
+        expect_equal((directory / name).read_bytes(), content[:-3], f"the damaged {name}")
+        (directory / name).write_bytes(content)
+    serf = start(stage, "serf", "serf", address=serf.address, encrypt_key=key)
+    member = start(stage, kind, "member", address=member.address, **options)
+    eventually(stage, "the member has its entry", member.entries, {"key": "saved"})
+    expect_equal(serf.members()["member"]["tags"], {"drained": "yes"}, "the tags")

@@ -7,7 +7,7 @@
 
 static starling_node* node;
 static FILE* control;
-static starling_request awaited;
+static starling_request awaited, quitting;
 static struct { int count, sent; } burst;
 
 static void end_reply(int64_t result, const char* message) {
@@ -54,6 +54,15 @@ static void run_command(const char* line) {
     reply_later(starling_join(node, first));
   } else if (!strcmp(verb, "leave")) {
     reply_now(starling_leave(node));
+  } else if (!strcmp(verb, "quit")) {
+    reply_now(quitting = starling_leave(node));
+  } else if (!strcmp(verb, "ready")) {
+    reply_now(starling_ready(node));
+  } else if (!strcmp(verb, "counters")) {
+    reply_later(starling_counters(node));
+  } else if (!strcmp(verb, "tag")) {
+    const char* tags[] = {first, second};
+    reply_later(starling_set_tags(node, tags, 1));
   } else if (!strcmp(verb, "keys")) {
     reply_later(starling_keys(node, atoi(first), *second ? second : NULL));
   } else if (!strcmp(verb, "query")) {
@@ -101,6 +110,7 @@ static void handle(const starling_event* event) {
   char response[200];
   switch (event->kind) {
     case STARLING_COMPLETE:
+      if (event->request_id == quitting) _exit(event->result != STARLING_OK);
       if (event->request_id == awaited) {
         write_pairs(event->pairs, (int)event->pair_count);
         end_reply(event->result, event->name);

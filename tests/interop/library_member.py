@@ -18,6 +18,14 @@ def run_command(node, words):
             return [(member.name, member.address, member.state.name.lower()) for member in node.members()]
         case ["join", seed]:
             node.join(seed)
+        case ["quit"]:
+            threading.Thread(target=lambda: (node.leave(), os._exit(0))).start()
+        case ["ready"]:
+            node.check_ready()
+        case ["counters"]:
+            return node.counters().items()
+        case ["tag", key, value]:
+            node.set_tags({key: value})
         case ["keys", "0"]:
             return node.list_keys().items()
         case ["keys", operation, key]:

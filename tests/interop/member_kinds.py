@@ -7,6 +7,7 @@ import contextlib
 import json
 import os
 import pathlib
+import signal
 import socket
 import sys
 import threading
@@ -28,8 +29,8 @@ KEY_OPERATIONS = ["list", "install", "use", "remove"]
 class AgentMember(Agent):
     """A starling or Serf agent."""
 
-    def __init__(self, stage, kind, name, options):
-        address = stage.addresses.take()
+    def __init__(self, stage, kind, name, options, address=None):
+        address = address or stage.addresses.take()
         # The address keeps the files of two members with one name apart.
         super().__init__(
             stage,
@@ -46,6 +47,20 @@ class AgentMember(Agent):
 
     def join(self, seed):
         self.do("join", seed.address)
+
+    def quit(self):
+        """Starts a graceful leave, after which the process exits."""
+        self.signal(signal.SIGINT)
+
+    def counters(self):
+        return json.loads(self.do("info", "-format=json"))["starling"]
+
+    def check_ready(self):
+        reason = self.counters().get("not_ready")
+        expect(not reason, f"{self.name} is not ready: {reason}")
+
+    def set_tag(self, key, value):
+        self.do("tags", "-set", f"{key}={value}")
 
     def change_keys(self, operation, key):
         self.do("keys", f"-{operation}", key)
@@ -94,13 +109,17 @@ class AgentMember(Agent):
 class LibraryMember:
     """Has the methods of AgentMember."""
 
-    def __init__(self, stage, kind, name, options, features, prefix=()):
+    def __init__(self, stage, kind, name, options, features, prefix=(), address=None):
         expect(PROGRAM.exists(), f"no program at {PROGRAM}; run scripts/build tests/interop/library_member")
-        self.stage, self.name, self.address = stage, name, stage.addresses.take()
+        self.stage, self.name, self.address = stage, name, address or stage.addresses.take()
         self._log_name = f"{name}-{self.address}.log"
         options = {"node_name": name, "advertise" if kind == "polled" else "bind": f"{self.address}:7946"} | options
         arguments = [f"tags={key}={value}" for key, value in options.pop("tags", {}).items()]
-        arguments += [f"{key}={value}" for key, value in options.items()]
+        arguments += [
+            f"{key}={each}"
+            for key, value in options.items()
+            for each in (value if isinstance(value, list) else [value])
+        ]
         self._control, remote = socket.socketpair(type=socket.SOCK_SEQPACKET)
         stage.at_end(self._control.close)
         with remote:
@@ -134,6 +153,22 @@ class LibraryMember:
 
     def join(self, seed):
         self._ask("join", f"{seed.address}:7946")
+
+    def quit(self):
+        self._ask("quit")
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait(timeout=60)
+
+    def counters(self):
+        return dict(self._ask("counters"))
+
+    def check_ready(self):
+        self._ask("ready")
+
+    def set_tag(self, key, value):
+        self._ask("tag", key, value)
 
     def begin_leave(self):
         self._ask("leave")
@@ -173,12 +208,12 @@ class LibraryMember:
         return "name lost\n" in self.log()
 
 
-def start(stage, kind, name, seed=None, features=(), **options):
+def start(stage, kind, name, seed=None, features=(), address=None, **options):
     """Starts a member of one of the four kinds, or "serf", with the agent's configuration keys. An agent has all `features`."""
     if kind in COMMANDS:
-        member = LibraryMember(stage, kind, name, options, features)
+        member = LibraryMember(stage, kind, name, options, features, address=address)
     else:
-        member = AgentMember(stage, "starling" if kind == "agent" else kind, name, options)
+        member = AgentMember(stage, "starling" if kind == "agent" else kind, name, options, address)
     if seed:
         member.join(seed)
     return member

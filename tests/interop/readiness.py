@@ -120,7 +120,7 @@ def readiness_of_a_first_member_needs_no_peer(stage):
     expect_readyz(stage, serving(stage, "first"), "ready")
     own, second, down = (stage.addresses.take() for _ in range(3))
     waiting = serving(stage, "waiting", f"-retry-join={second}", f"-retry-join={down}", address=second)
-    expect_readyz(stage, serving(stage, "seed", f"-retry-join={own}", address=own), "ready")
+    expect_readyz(stage, serving(stage, "seed", f"-retry-join={own}", "-retry-interval=1s", address=own), "ready")
     waiting.expect_logged("Join completed")
     stage.hold("the other seed is not ready", lambda: ((seen := get(waiting, "/readyz"))[0] == 503, seen), 1)
 

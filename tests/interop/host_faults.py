@@ -1,0 +1,54 @@
+"""Faults of the agent's own host: its disk and its address."""
+import json
+import os
+
+from harness import Space, check, expect, expect_equal, new_key
+from readiness import expect_readyz, get, private_network, resolve, serving
+
+
+@check(60)
+def blocked_disk_delays_only_the_change_that_needs_it(stage):
+    """A pipe without a reader, in the place of each temporary file, blocks a write as a frozen disk does."""
+    data, key = stage.directory / "data", new_key()
+    data.mkdir()
+    pipes = [data / f"{name}.new" for name in ("keyring.json", "runtime-tags.json", "kv")]
+    for pipe in pipes:
+        os.mkfifo(pipe)
+    agent = serving(stage, "a", f"-data-dir={data}", "-service=web:80", key=new_key())
+    expect_readyz(stage, agent, "ready")
+    expect(agent.cli("keys", "-install", key).returncode != 0, "a key that is not on disk was acknowledged")
+    agent.do("kv", "set", "key", "saved")
+    done = agent.cli("tags", "-set", "drained=yes")
+    expect("the disk does not respond" in done.stdout + done.stderr, f"the result of tags: {done}")
+    expect_equal(agent.members()["a"]["tags"]["drained"], "yes", "the tag")
+    expect_equal((get(agent, "/readyz")[0], resolve(agent, "web.service")), (200, (0, 1, False)), "the answers")
+
+    def fault():
+        return json.loads(agent.do("info", "-format=json"))["starling"].get("storage_error")
+
+    expect(fault(), "info reports no storage error")
+    for pipe in pipes:
+        pipe.read_bytes()
+    stage.wait("writing resumes", lambda: (not (seen := fault()), seen), 20)
+    for name, text in (("keyring.json", key), ("runtime-tags.json", "drained"), ("kv", "saved")):
+        expect(text.encode() in (data / name).read_bytes(), f"{name} lacks the change")
+
+
+@check(60)
+def agent_advertises_the_route_to_its_seed_and_follows_a_new_address(stage):
+    far = Space(stage, "far")
+    with private_network(stage) as space:
+        for name, address in (("other", "10.1.0.2/24"), ("uplink", "10.2.0.2/24")):
+            space.cable_to(far, name, name)
+            space.ip(f"addr add {address} dev {name}")
+        far.ip("addr add 10.2.0.1/24 dev uplink")
+        stage.started("starling", "seed", address="10.2.0.1", prefix=far.prefix, handle="")
+        agent = serving(stage, "a", "-bind=0.0.0.0", "-retry-join=10.2.0.1")
+        expect_readyz(stage, agent, "ready")
+        expect_equal(agent.members()["a"]["addr"], "10.2.0.2:7946", "the advertised address")
+        space.ip("addr del 10.2.0.2/24 dev uplink")
+        space.ip("addr add 10.2.0.3/24 dev uplink")
+        expect_readyz(stage, agent, "the advertised address 10.2.0.2 has left")
+        expect_equal(agent.process.wait(30), 1, "the exit status")
+        agent.start()
+        expect_equal(agent.members()["a"]["addr"], "10.2.0.3:7946", "the address after a restart")
