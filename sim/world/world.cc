@@ -329,7 +329,7 @@ bool World::isolated(NodeId node) const {
 
 // Detects a split cluster. Nodes that changed address may form their own cluster while the other
 // nodes keep trying the old addresses. So each node periodically joins a contact at whose address
-// it knows no live member, as agents do (node/member/join/auto_rejoin.h).
+// it knows no live member, as agents do (node/member/join/join_loop.h).
 void World::check_partition(NodeId node, std::uint32_t node_generation) {
   NodeRecord& of = records_[index_of(node)];
   if (!checkers_ || !running(node) || of.number != node_generation) return;
