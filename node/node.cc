@@ -15,6 +15,7 @@ constexpr Duration discovery_time = std::chrono::seconds(10);
 // waits up to this long for its next SYN.
 constexpr Duration redial_time_min = std::chrono::seconds(4);
 constexpr Duration push_pull_time = std::chrono::seconds(1);
+constexpr Duration probe_check_interval = std::chrono::milliseconds(250);
 constexpr Duration drain_check_interval = std::chrono::milliseconds(10);
 
 }  // namespace
@@ -90,6 +91,18 @@ void Node::on_join_update() {
     return found_cluster();  // a seed has named a new cell
   // A new seed and a reinstalled one look alike until the peers of the latter have dialed it.
   founding_.after(std::max(options_.retry_interval, redial_time_min) + push_pull_time);
+  probe_check_.after({});
+}
+
+// Peers do not dial a seed that has returned before they noticed its failure, but they probe it.
+void Node::answer_probing_peer() {
+  if (founded_ || !is_alone() || !admit().empty()) return;
+  context_.commands.request_stats([this](const Stats* stats) {
+    if (stats == nullptr || stats->join.listed_by.address.empty())
+      return probe_check_.after(probe_check_interval);
+    member_.joiner().dial(stats->join.listed_by, options_.replay_on_join,
+                          [this](const events::Done&) { probe_check_.after(push_pull_time); });
+  });
 }
 
 void Node::found_cluster() {

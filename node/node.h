@@ -160,6 +160,7 @@ class Node final : private member::Service {
   bool is_alone() const;
   bool is_first_member() const;
   void found_cluster();
+  void answer_probing_peer();
   void drain(Instant until, std::function<void(bool drained)> then);
 
   member::Member& member_;
@@ -173,6 +174,7 @@ class Node final : private member::Service {
   PeerSource source_ = PeerSource::none;
   bool started_ = false, founded_ = false;
   member::Timer founding_{context_, [this] { found_cluster(); }};
+  member::Timer probe_check_{context_, [this] { answer_probing_peer(); }};
   Step leave_, stop_;
   std::string limit_error_, address_error_;
 };

@@ -9,6 +9,8 @@
 #include <cstdint>
 #include <string_view>
 
+#include "wire/base/types.h"
+
 namespace starling {
 
 // Totals since the engine was created. counters.def describes each field.
@@ -60,6 +62,7 @@ struct JoinEvidence {
   // table contained the member.
   bool listed = false;
   bool listed_elsewhere = false;  // a peer's table had a hosted member's name at another address
+  Endpoint listed_by = {};        // the sender of the first such ping
 };
 
 // The statistics behind `serf info` and /metrics. Trivially copyable, so that it can pass through
@@ -104,6 +107,7 @@ inline void Stats::add(const Stats& other) {
 #undef COUNTER
   join.table_received |= other.join.table_received;
   join.table_loading |= other.join.table_loading;
+  if (join.listed_by.address.empty()) join.listed_by = other.join.listed_by;
   join.listed |= other.join.listed;
   join.listed_elsewhere |= other.join.listed_elsewhere;
   members += other.members;

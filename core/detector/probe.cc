@@ -324,8 +324,11 @@ void apply_ping(DetectorState& detector, Instant now, const Ping& ping, const Pi
     return;
   }
   ++shard.counters.pings_answered;
-  if (!shard.join_evidence.listed && !ping.node.empty())
-    shard.join_evidence.listed = shard.hosted.find(ping.source.node) == nullptr;
+  if (!shard.join_evidence.listed && !ping.node.empty() &&
+      shard.hosted.find(ping.source.node) == nullptr) {
+    shard.join_evidence.listed = true;
+    shard.join_evidence.listed_by = to;
+  }
   if (ping.digest_summary.size() == digest_summary_brief.size()) {
     return send_message(shard, to, Ack{.sequence = ping.sequence, .payload = {}}, 0);
   }
