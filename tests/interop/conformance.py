@@ -94,6 +94,7 @@ def conformance_filtered_query(stage, kind):
     stage.expect_all_alive([serf, member, agent])
     for origin, pattern, names in (
         (serf, "^web-[0-9]+$", {"member"}),
+        (serf, r"web-\d{2}", {"member"}),
         (agent, "^(db|web)$", {"serf"}),
         (member, "b", {"serf", "member"}),
     ):

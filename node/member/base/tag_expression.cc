@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "node/member/base/go_text.h"
+#include "wire/base/number.h"
 
 namespace starling::member {
 
@@ -36,6 +37,8 @@ class SimpleMatcher {
   }
   // Does not depend on the text.
   bool supported() const { return supported_ && rest_.empty(); }
+  // The passes over the text that counted repetitions add.
+  std::size_t copies() const { return copies_; }
   bool matches() const { return matches_; }
 
  private:
@@ -68,7 +71,7 @@ class SimpleMatcher {
       reached = alternatives(reached, true);
       if (!consume(")")) supported_ = false;
     } else {
-      reached = advance(reached, character_class());
+      repeat(reached, character_class());
     }
   }
 
@@ -110,11 +113,39 @@ class SimpleMatcher {
     return character.code;
   }
 
+  // As in RE2, a count has no leading zero and is at most 1,000.
+  std::size_t count() {
+    const std::string_view digits = rest_.substr(0, rest_.find_first_not_of("0123456789"));
+    rest_.remove_prefix(digits.size());
+    const std::size_t value = number_from<std::uint16_t>(digits).value_or(UINT16_MAX);
+    if (value > 1'000 || (digits.size() > 1 && digits[0] == '0')) supported_ = false;
+    return value;
+  }
+
   // Applies one character class and its repetition operator.
-  Offsets advance(const Offsets& starts, const CharacterClass& wanted) {
-    const bool star = consume("*");
-    const bool repeats = star || consume("+");
-    const bool may_skip = star || (!repeats && consume("?"));
+  void repeat(Offsets& reached, const CharacterClass& wanted) {
+    if (!consume("{")) {
+      const bool star = consume("*");
+      const bool repeats = star || consume("+");
+      reached = advance(reached, wanted,
+                        {.repeats = repeats, .may_skip = star || (!repeats && consume("?"))});
+      return;
+    }
+    const std::size_t least = count();
+    const bool open = consume(",}");
+    const std::size_t most = open ? least + 1 : consume(",") ? count() : least;
+    copies_ += most * wanted.ranges.size();
+    if ((!open && !consume("}")) || most < least || copies_ > tag_instructions_max)
+      supported_ = false;
+    for (std::size_t i = 0; supported_ && i < most; ++i)
+      reached = advance(reached, wanted, {.repeats = open && i == least, .may_skip = i >= least});
+  }
+
+  struct Repetition {
+    bool repeats, may_skip;
+  };
+  Offsets advance(const Offsets& starts, const CharacterClass& wanted, Repetition repetition) {
+    const auto [repeats, may_skip] = repetition;
     Offsets ends = may_skip ? starts : Offsets(starts.size());
     for (std::size_t i = 0; i < text_.size(); ++i) {
       if (starts[i] == 0 && !(repeats && ends[i] != 0)) continue;
@@ -126,6 +157,7 @@ class SimpleMatcher {
 
   std::string_view rest_;
   const std::string_view text_;
+  std::size_t copies_ = 0;
   bool supported_ = true, matches_ = false;
 };
 
@@ -133,14 +165,16 @@ class SimpleMatcher {
 
 std::expected<TagExpression, std::string> compile_simple_expression(std::string_view expression) {
   if (expression.size() > tag_instructions_max) return std::unexpected("expression too long");
-  if (!SimpleMatcher({.expression = expression, .text = {}}).supported()) {
+  const SimpleMatcher parsed({.expression = expression, .text = {}});
+  if (!parsed.supported()) {
     return std::unexpected(
-        "this member supports only literals, [...] \\d \\w . * + ? ^ $ | and one level of groups");
+        "this member supports only literals, [...] \\d \\w . * + ? {n,m} ^ $ | and one level of "
+        "groups");
   }
   const auto match = [owned = std::string(expression)](std::string_view text) {
     return SimpleMatcher({.expression = owned, .text = text}).matches();
   };
-  return TagExpression{.partial_match = match, .size = expression.size() + 1};
+  return TagExpression{.partial_match = match, .size = expression.size() + parsed.copies() + 1};
 }
 
 }  // namespace starling::member

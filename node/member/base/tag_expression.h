@@ -2,9 +2,9 @@
 // RE2.
 //
 // The subset has ASCII and UTF-8 literals, `.`, `[a-z]`, `[^a-z]`, `\d`, `\w`, escaped punctuation,
-// `*`, `+` and `?` after one of these, `^`, `$`, `|`, and groups that are neither nested nor
-// repeated. A match takes time proportional to the product of the lengths of the expression and the
-// text.
+// `*`, `+`, `?` and `{n,m}` after one of these, `^`, `$`, `|`, and groups that are neither nested
+// nor repeated. A match takes time proportional to the product of the lengths of the expression and
+// the text.
 #pragma once
 
 #include <expected>
