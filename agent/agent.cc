@@ -204,18 +204,26 @@ bool Agent::choose_cell() {
   if (config_.cell != "auto") return start_node();
   const auto engine = backbone_->start({}, nullptr);
   if (!engine) return failed(engine.error());
-  const auto assigned = [this](const CellAssignment::Result& cell) {
+  const auto assigned = [this](const node::CellAssignment::Result& cell) {
     assignment_.reset();
     backbone_->stop_backbone();
     if (cell) config_.cell = *cell;
     if (!stopping_ && !(cell ? start_node() : failed(cell.error()))) stop_with(1);
   };
-  assignment_ = std::make_unique<CellAssignment>(
-      CellAssignment::Parts{.config = config_,
-                            .engine = **engine,
-                            .own = {addresses_.bind, advertise_},
-                            .warn = [this](const std::string& line) { out_.warn(line); },
-                            .done = assigned});
+  (*engine)->join_commands().allow(config_.start_join);
+  (*engine)->join_commands().allow(config_.retry_join);
+  assignment_ = std::make_unique<node::CellAssignment>(
+      node::CellAssignment::Parts{.options = config_,
+                                  .retries_max = config_.retry_max_attempts,
+                                  .roles = fleet_options(config_, advertise_),
+                                  .member = (*engine)->member(),
+                                  .is_own = own_addresses(),
+                                  .default_port = addresses_.bind.port,
+                                  .warn = [this](const std::string& line) { out_.warn(line); },
+                                  .done =
+                                      [this, assigned](const node::CellAssignment::Result& cell) {
+                                        loop_.post(std::bind_front(assigned, cell));
+                                      }});
   return true;
 }
 
@@ -240,12 +248,10 @@ void Agent::start_components(const EngineOptions& options) {
   if (backbone_) {
     cells_ = std::make_unique<Cells>(
         Cells::Parts{.config = config_,
-                     .log = log_,
-                     .engine = *engine_,
                      .backbone = *backbone_,
                      .node = *node_,
-                     .bind = addresses_.bind,
                      .advertise = advertise_,
+                     .is_own = own_addresses(),
                      .on_subscribed = [this](const events::Member& row, MemberStatus before) {
                        router_->on_remote_member(row, before);
                      }});
@@ -450,13 +456,17 @@ void Agent::start_joins() {
     out_.info("");
     log_.open_gate();
   };
-  const auto is_own = [this](const Endpoint& endpoint) {
-    return io::listens_at(addresses_.bind, endpoint, io::interface_addresses());
-  };
   node_->start({.retries_max = config_.retry_max_attempts,
-                .is_own = is_own,
+                .is_own = own_addresses(),
                 .on_started = started,
                 .on_exhausted = [this] { stop_with(1); }});
+}
+
+node::IsOwn Agent::own_addresses() const {
+  return [this](const Endpoint& endpoint) {
+    return endpoint == advertise_ ||
+           io::listens_at(addresses_.bind, endpoint, io::interface_addresses());
+  };
 }
 
 // A member cannot change its address while it runs. A restart helps only if it would choose

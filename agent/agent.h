@@ -22,7 +22,6 @@
 #include "agent/base/log/syslog.h"
 #include "agent/base/service_manager.h"
 #include "agent/base/signals.h"
-#include "agent/cell_assignment.h"
 #include "agent/config/config.h"
 #include "agent/config/node_addresses.h"
 #include "agent/event_router.h"
@@ -39,6 +38,7 @@
 #include "core/engine/memory_budget.h"
 #include "io/address_watch.h"
 #include "io/storage/file_storage.h"
+#include "node/cell_assignment.h"
 #include "node/member/log/limiter.h"
 #include "node/member/mirror/mirror.h"
 
@@ -72,6 +72,7 @@ class Agent {
   void start_joins();
   bool failed(const std::string& why);
 
+  node::IsOwn own_addresses() const;
   void exit_for_new_address();
   void log_suppressed();
   void on_signal(int signal);
@@ -113,7 +114,7 @@ class Agent {
   std::optional<Health> health_;
   std::optional<io::AddressWatch> address_watch_;
   std::unique_ptr<Backbone> backbone_;  // null in a flat cluster, like cells_
-  std::unique_ptr<CellAssignment> assignment_;
+  std::unique_ptr<node::CellAssignment> assignment_;
   std::unique_ptr<Cells> cells_;
   std::unique_ptr<Mdns> mdns_;
   std::unique_ptr<MemberServices> member_services_;

@@ -68,7 +68,6 @@ agent_sources = files(
   'bench/rpc_load.cc',
   'bench/schedule.cc',
   'bench/tally.cc',
-  'cell_assignment.cc',
   'cells.cc',
   'config/changes.cc',
   'config/config.cc',

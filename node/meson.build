@@ -72,6 +72,8 @@ endif
 
 # Cells are not part of libstarling.
 fleet_sources = files(
+  'cell.cc',
+  'cell_assignment.cc',
   'fleet/calls.cc',
   'fleet/cell_list.cc',
   'fleet/channels.cc',

@@ -66,7 +66,6 @@ void EngineRunner::request_poll(Instant due) {
 }
 
 void EngineRunner::resolve(Lookup lookup) {
-  hooks_.on_lookup(lookup);
   Resolver& resolver = lookup.background ? background_resolver_ : resolver_;
   join_commands_.resolve(std::move(lookup), resolver);
 }

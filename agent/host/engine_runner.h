@@ -44,8 +44,6 @@ class EngineRunner final : private member::Host {
     std::function<void(const std::string&)> on_name_lost = [](const std::string&) {};
     std::function<std::vector<std::string>()> hosted = [] { return std::vector<std::string>(); };
     std::function<bool(std::string_view)> hosts = [](std::string_view) { return false; };
-    // May wrap `done`, to replace the addresses of a join target.
-    std::function<void(Lookup&)> on_lookup = [](Lookup&) {};
   };
 
   static std::expected<std::unique_ptr<EngineRunner>, std::string> start(

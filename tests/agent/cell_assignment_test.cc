@@ -1,4 +1,4 @@
-#include "agent/cell_assignment.h"
+#include "node/cell_assignment.h"
 
 #include <fstream>
 

@@ -15,12 +15,20 @@ struct Context {
   Context(const Context&) = delete;
   Context& operator=(const Context&) = delete;
 
+  // Resolves a join target.
+  void resolve(Lookup lookup) {
+    if (redirect_join) redirect_join(lookup);
+    host.resolve(std::move(lookup));
+  }
+
   Host& host;
   const Logger log;
   Timers timers;
   CommandQueue commands;
   Gate gate{host};
   FleetLink* fleet = nullptr;  // null in a flat cluster
+  // If set, may wrap Lookup::done to replace the addresses.
+  std::function<void(Lookup&)> redirect_join;
 };
 
 }  // namespace starling::member

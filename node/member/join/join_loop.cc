@@ -266,10 +266,10 @@ void JoinLoop::check_seed(Candidate& seed) {
       });
     }
   };
-  context_.host.resolve({.target = seed.name,
-                         .default_port = joiner_.default_port(),
-                         .background = true,
-                         .done = resolved});
+  context_.resolve({.target = seed.name,
+                    .default_port = joiner_.default_port(),
+                    .background = true,
+                    .done = resolved});
 }
 
 void JoinLoop::rejoin(Candidate& peer) {

@@ -160,9 +160,9 @@ void Joiner::resolve(const AttemptPtr& attempt, std::size_t target) {
     }
     on_step_done(attempt, target);
   };
-  context_.host.resolve({.target = attempt->request.targets[target],
-                         .default_port = default_port_,
-                         .done = resolved});
+  context_.resolve({.target = attempt->request.targets[target],
+                    .default_port = default_port_,
+                    .done = resolved});
 }
 
 void Joiner::try_endpoint(const AttemptPtr& attempt, std::size_t target, const Endpoint& endpoint) {

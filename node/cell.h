@@ -1,0 +1,58 @@
+// Cell: makes a Node a member of a fleet of cells; see docs/concepts/cells.md.
+//
+// It runs the fleet's protocols, directs each join to the node's own cell, and saves contacts in
+// other cells. Node does not refer to it, so the library omits it. Sans-I/O; control thread only.
+#pragma once
+
+#include "node/fleet/node.h"
+#include "node/node.h"
+
+namespace starling::node {
+
+// Returns true for an address at which this node listens, or that it advertises.
+using IsOwn = std::function<bool(const Endpoint&)>;
+
+// Adds the likely causes to the error of a fleet::request_placement() that no seed has accepted.
+std::string placement_error(const fleet::Call& call, const std::string& error);
+
+class Cell final : private Fleet {
+ public:
+  // Create it before Node::start(), and observe the rules of fleet::Node. `node` must outlive it.
+  Cell(Node& node, fleet::BackboneHost& backbone, const fleet::FleetOptions& options, IsOwn is_own);
+
+  fleet::Node fleet;
+
+ private:
+  bool is_expected() const override { return expects_fleet_; }
+  bool is_joined() override;
+  ViewStatus view() override;
+  bool removes_locally(std::string_view name) override;
+  void force_leave(const std::string& name, bool prune, Done done) override {
+    fleet.requests.force_leave(name, prune, std::move(done));
+  }
+  member::QueryTicket send_query(const member::QueryParams& params,
+                                 member::QueryCallbacks callbacks, Done asked) override {
+    return fleet.requests.send_query(params, std::move(callbacks), std::move(asked));
+  }
+  void forget_query(member::QueryTicket ticket) override { fleet.requests.forget(ticket); }
+  void request_keys(std::optional<member::KeyChange> change, const std::string& argument,
+                    member::KeyManager::Done done) override {
+    fleet.requests.request_keys({change ? std::string(to_text(*change)) : "", argument},
+                                std::move(done));
+  }
+
+  void save_contacts();
+  void redirect(member::JoinTarget target, const member::Lookup& lookup);
+  void on_placement(const fleet::Placement& placement, const Endpoint& seed);
+
+  Node& node_;
+  member::Context& context_ = node_.member().context();
+  const IsOwn is_own_;
+  std::list<std::unique_ptr<fleet::Call>> placements_;
+  member::Timer save_contacts_{context_, [this] { save_contacts(); }};
+  std::size_t cells_saved_ = 0;
+  Instant contacts_saved_at_{};
+  bool expects_fleet_ = false, joined_fleet_ = false;
+};
+
+}  // namespace starling::node
