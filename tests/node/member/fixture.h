@@ -11,14 +11,24 @@ namespace starling::member {
 using namespace std::chrono_literals;
 
 struct SharedNetwork {
-  static std::shared_ptr<SharedNetwork> current() {
+  static std::shared_ptr<SharedNetwork> current(
+      double short_polls = sim::WorldOptions().short_polls) {
     static std::weak_ptr<SharedNetwork> existing;
-    const auto network = existing.expired() ? std::make_shared<SharedNetwork>() : existing.lock();
+    const auto network =
+        existing.expired() ? std::make_shared<SharedNetwork>(short_polls) : existing.lock();
     existing = network;
     return network;
   }
   // No process runs on "n007" to "n009" in any test, so they refuse connections.
-  sim::World world{{.nodes = 10, .swim = SwimOptions::of(Profile::local), .checked = false}};
+  static sim::WorldOptions options(double short_polls) {
+    sim::WorldOptions options{
+        .nodes = 10, .swim = SwimOptions::of(Profile::local), .checked = false};
+    options.short_polls = short_polls;
+    return options;
+  }
+  explicit SharedNetwork(double short_polls) : world(options(short_polls)) {}
+
+  sim::World world;
   std::uint16_t nodes_used = 0;
 };
 
