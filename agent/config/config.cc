@@ -170,8 +170,9 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
     warnings.push_back("Deprecation warning: 'Role' has been replaced with 'Tags'");
     config.tags["role"] = config.role;
   }
-  if (auto error = node::normalize(config, warnings)) return error;
-  warn_of_useless_options(config, warnings);
+  const std::optional<std::string> invalid = node::normalize(config, warnings);
+  warn_of_useless_options(config, warnings);  // Serf prints its warnings before the error
+  if (invalid) return invalid;
   if (!log_level_from(config.log_level) && purpose == LoadFor::start) {
     return "Invalid log level: " + to_upper(config.log_level) +
            ". Valid log levels are: [TRACE DEBUG INFO WARN ERR]";
