@@ -11,16 +11,19 @@
 namespace starling::io {
 namespace {
 
-// Returns the path of a new copy.
-std::expected<std::string, std::string> copy_damaged_file(const std::string& path) {
-  constexpr int copies_max = 100;
-  std::error_code error;
-  for (int number = 1; number <= copies_max; ++number) {
-    const std::string copy = path + ".damaged." + std::to_string(number);
-    if (std::filesystem::copy_file(path, copy, error)) return copy;
+// Gives the file a second name, which keeps its content when a compaction replaces it, and returns
+// that name. Unlike a copy, a link needs no space, and a repeated start recognizes it.
+std::expected<std::string, std::string> keep_damaged_file(const std::string& given) {
+  constexpr int names_max = 100;
+  const std::string path = resolve_symlinks(given);
+  std::error_code error, ignored;
+  for (int number = 1; number <= names_max; ++number) {
+    const std::string kept = path + ".damaged." + std::to_string(number);
+    std::filesystem::create_hard_link(path, kept, error);
+    if (!error || std::filesystem::equivalent(path, kept, ignored)) return kept;
     if (error != std::errc::file_exists) break;
   }
-  return file_failure("copy", path, error.value());
+  return file_failure("link", path, error.value());
 }
 
 }  // namespace
@@ -128,11 +131,11 @@ std::expected<node::Recovered, std::string> FileStorage::open_snapshot(const nod
   if (!recovered) return std::unexpected("failed to recover snapshot: " + recovered.error());
   if (!recovered->warnings.empty()) {
     // As in Serf, the valid lines are used, because a power cut can damage the end of the file.
-    const auto copy = copy_damaged_file(name);
-    if (!copy)
-      return std::unexpected("the snapshot is damaged: " + copy.error() +
-                             "; move the file aside to start without it");
-    recovered->fault = name + " is damaged; using its valid lines, and keeping it as " + *copy;
+    if (const auto kept = keep_damaged_file(name)) {
+      recovered->fault = name + " is damaged; using its valid lines, and keeping it as " + *kept;
+    } else {
+      recovered->warnings.push_back("a compaction will drop the damaged lines: " + kept.error());
+    }
   }
   auto file = SnapshotFile::open(name);
   if (!file) return std::unexpected("failed to open snapshot: " + file.error());

@@ -24,7 +24,7 @@ class FileStorage final : public node::Storage {
   ~FileStorage() override;
 
   // Reads the snapshot, opens it for writing, and makes the incarnation bound of a run that starts
-  // at `first` durable. Copies a damaged file. Blocks on the disk. Call once, before submit().
+  // at `first` durable. Keeps a damaged file. Blocks on the disk. Call once, before submit().
   // Without a snapshot, the result is empty.
   std::expected<node::Recovered, std::string> open_snapshot(const node::Options& options,
                                                             Incarnation first, std::uint64_t seed);

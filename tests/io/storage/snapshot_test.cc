@@ -298,14 +298,16 @@ TEST(Snapshot, IsRepairedAfterAFullDisk) {
   f.close();
 }
 
-TEST(Snapshot, DamagedFileIsCopiedOnceAndNamedInAnError) {
+TEST(Snapshot, DamagedFileIsKeptOnceAndNamedInAnError) {
   SnapshotFixture f;
   f.directory.write("s", "clock: 5\ngarbage\n");
+  ASSERT_TRUE(f.recover()) << "a start that ends before the repair";
   f.open();
   EXPECT_EQ(f.host.logged(f.path + " is damaged"), 1U);
   EXPECT_TRUE(f.wait_for([&] { return f.snapshot->fault().empty(); }));
   f.close();
-  EXPECT_EQ(f.directory.read("s.damaged.1"), "clock: 5\ngarbage\n");
+  EXPECT_TRUE(f.directory.read("s.damaged.1").starts_with("clock: 5\ngarbage\n"));
+  EXPECT_FALSE(std::filesystem::exists(f.directory.path("s.damaged.2")));
   EXPECT_EQ(f.recover()->fault, "");
   EXPECT_EQ(f.recovered().clock, 5U);
 }
