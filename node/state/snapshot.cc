@@ -80,6 +80,13 @@ void Snapshot::start(Ask ask) {
 void Snapshot::stop() {
   ask_ = nullptr;
   abandon_compaction();
+  if (!fault_.empty()) {
+    // No compaction will restore the lost lines. Peers supply the members again, but not these.
+    pending_ += member::format_text("clock: {}\nevent-clock: {}\nquery-clock: {}\n", clock_,
+                                    event_clock_, query_clock_);
+    for (const auto& [key, cursor] : cursors_) add_cursor(pending_, key, cursor);
+    if (left_) pending_ += "leave\n";
+  }
   write_pending(true);
 }
 

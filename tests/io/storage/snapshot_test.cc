@@ -332,6 +332,18 @@ TEST(Snapshot, DropsLinesWhenTheQueueIsFullAndRepairsTheFile) {
   EXPECT_TRUE(f.wait_for([&] { return f.snapshot->fault().empty(); }));
 }
 
+TEST(Snapshot, StopWritesALostCursorAgain) {
+  SnapshotFixture f;
+  f.open();
+  for (int i = 0; f.snapshot->fault().empty(); ++i)
+    f.snapshot->set_cursor("busy", std::string(4'000, 'c') + std::to_string(i));
+  const std::string lost(4'050, 'c');
+  f.snapshot->set_cursor("lost", lost);
+  f.storage->finish(60s);
+  f.close();
+  EXPECT_EQ(f.recovered().cursors["lost"], lost);
+}
+
 TEST(Snapshot, OmitsNamesContainingNewline) {
   SnapshotFixture f;
   f.open();
