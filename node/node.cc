@@ -34,16 +34,17 @@ Node::Node(Parts parts)
     snapshot_->set_cell(parts.cell);
     snapshot_->start([this] { sample_for_snapshot(); });
   }
-  // Members at the own address are this node's hosted members, or its former self.
-  const std::string own_address = member::format_endpoint(parts.advertise);
-  std::set<std::string> addresses{own_address};
+  // The members at this node's former address were its own. A peer at its present address may have
+  // swapped addresses with it.
   const std::vector<SnapshotNode>& earlier =
       (snapshot_ ? snapshot_->recovered() : parts.earlier).nodes;
-  for (const SnapshotNode& peer : earlier) {
-    if (peer.name == member_.name()) addresses.insert(peer.address);
-  }
-  for (const SnapshotNode& peer : earlier) {
+  const std::string own = member::format_endpoint(parts.advertise);
+  const auto self = std::ranges::find(earlier, member_.name(), &SnapshotNode::name);
+  const std::string former = self == earlier.end() ? own : self->address;
+  std::set<std::string> addresses{former};
+  for (SnapshotNode peer : earlier) {
     if (!addresses.insert(peer.address).second) continue;
+    if (peer.address == own) peer.address = former;
     if (const auto endpoint = member::numeric_endpoint(peer.address)) {
       earlier_peers_.push_back({peer.name, *endpoint});
     } else {

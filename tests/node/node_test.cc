@@ -163,6 +163,8 @@ TEST(NodeLifecycle, LoneNodeIsReadyOnlyIfItMayStartACluster) {
   EXPECT_TRUE(ready_within(37s, {.retry_join = {"n000"}}));
   EXPECT_FALSE(ready_within(1h, {.retry_join = {"n000", "n003"}}));
   EXPECT_FALSE(ready_within(1h, {.retry_join = {"n000"}}, {.nodes = {{"b", "10.0.0.3:7946"}}}));
+  EXPECT_FALSE(
+      ready_within(1h, {}, {.nodes = {{"n000", "10.0.0.3:7946"}, {"b", "10.0.0.0:7946"}}}));
   EXPECT_FALSE(ready_within(10s, {}, {}, true));
   EXPECT_TRUE(ready_within(16s, {}, {}, true));
 }
