@@ -92,7 +92,7 @@ void Node::on_join_update() {
     return found_cluster();  // a seed has named a new cell
   // A new seed and a reinstalled one look alike until the peers of the latter have dialed it.
   founding_.after(std::max(options_.retry_interval, redial_time_min) + push_pull_time);
-  probe_check_.after({});
+  if (!options_.disable_auto_rejoin) probe_check_.after({});
 }
 
 // Peers do not dial a seed that has returned before they noticed its failure, but they probe it.

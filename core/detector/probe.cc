@@ -324,7 +324,7 @@ void apply_ping(DetectorState& detector, Instant now, const Ping& ping, const Pi
     return;
   }
   ++shard.counters.pings_answered;
-  if (!shard.join_evidence.listed && !ping.node.empty() &&
+  if ((!shard.join_evidence.listed || shard.live_others == 0) && !ping.node.empty() &&
       shard.hosted.find(ping.source.node) == nullptr) {
     shard.join_evidence.listed = true;
     shard.join_evidence.listed_by = to;
