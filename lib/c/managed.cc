@@ -215,7 +215,7 @@ int ManagedNode::leave_within(Duration timeout) {
   std::unique_lock guard(shared_->mutex);
   unread_since_ = held_until_ = {};  // the application reads no more events
   work_.ring();
-  leave([this](const Error& error) { leave_result_ = error.code; });
+  leave([this](const Error& error) { leave_result_ = error.code; }, timeout / 2);
   polled_.wait_for(guard, timeout, [this] { return leave_result_ || stopped_; });
   if (stopped_ || leave_result_ == ErrorCode::ok) return STARLING_OK;
   return fail(STARLING_ETIMEOUT, "peers may not have received the leave or the last events");

@@ -168,10 +168,8 @@ bool Node::resolve_numeric(const member::Lookup& lookup) {
   return true;
 }
 
-void Node::leave(node::Done done) {
-  // Every request ends by itself, and the application decides how long it waits.
-  static constexpr Duration drain_max = std::chrono::years(1);
-  node_->leave(drain_max, [this, done](const Error& left) {
+void Node::leave(node::Done done, Duration leave_after) {
+  node_->leave(leave_after, [this, done](const Error& left) {
     node_->stop(drain_max, [left, done](const Error& error) { done(left.empty() ? error : left); });
   });
 }
