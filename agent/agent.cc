@@ -514,7 +514,7 @@ void Agent::on_signal(int signal) {
     return;
   }
   out_.info(fmt::format("Caught signal: {}", signal_text(signal)));
-  if (leaving_for_signal_) return stop_with(1);
+  if (leaving_for_signal_ || stopping_) return stop_with(1);
   if (signal == SIGHUP && !servers_) return out_.warn("Not reloading: the agent is starting");
   if (signal == SIGHUP) return service_manager_.reload(EventLoop::now(), [this] { reload(); });
   const bool gracefully =
