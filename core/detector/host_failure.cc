@@ -110,8 +110,11 @@ void suspect_host_of(DetectorState& detector, Instant now, Slot dead) {
     return;
   // In a mass failure, half of the entries stay free for the gateways that this node observes.
   const auto& entries = detector.host_failures.entries;
-  if (std::ranges::count(entries, Phase::none, &HostFailure::phase) <= std::ssize(entries) / 2)
-    return;
+  const auto is_free = [now](const HostFailure& entry) {
+    return entry.phase == Phase::none ||
+           (entry.phase == Phase::asked && now > entry.probe_deadline);
+  };
+  if (std::ranges::count_if(entries, is_free) <= std::ssize(entries) / 2) return;
   // This node may never have measured the path.
   const Duration step = std::max(time.within, default_host_timeout) / steps_per_detect_time;
   suspect_host(detector, now, {.at = shard.members.endpoint(dead), .since = now, .step = step});
