@@ -107,7 +107,12 @@ void Node::answer_probing_peer() {
 }
 
 void Node::found_cluster() {
-  if (!is_alone() || std::exchange(founded_, true)) return;
+  if (!is_alone() && member_.mirror().living() > 1 + context_.host.hosted().size()) {
+    // The peers may depart again before the services have loaded.
+    if (is_starting()) founding_.after(options_.retry_interval);
+    return;
+  }
+  if (std::exchange(founded_, true)) return;
   for (member::Service* service : member_.services()) service->on_founded();
 }
 

@@ -151,6 +151,18 @@ TEST(NodeLifecycle, ReinstalledSeedIsFoundWithinOneIntervalAndIsNotReadyBefore) 
   }
 }
 
+TEST(NodeLifecycle, NewSeedBecomesReadyAlthoughItsFirstPeerLeavesAtOnce) {
+  for (const Duration delay : {1s, 30s}) {
+    NodeCluster cluster;
+    const NodeProcess& seed = cluster.start(0);
+    cluster.run_for(delay);
+    cluster.start(1);
+    cluster.run_for(2s);
+    cluster.leave(1);
+    EXPECT_TRUE(cluster.within(40s, [&] { return seed.ready(); }));
+  }
+}
+
 TEST(NodeLifecycle, LoneNodeIsReadyOnlyIfItMayStartACluster) {
   const auto ready_within = [](Duration time, Options options, Recovered earlier = {},
                                bool discovers = false) {
