@@ -264,7 +264,9 @@ void AgentBackend::update_check(const CheckUpdateRequest& request, Done done) {
 void AgentBackend::reload_tags(Tags before, const Tags& now, Done done) {
   if (tags_before_rejection_) before = *std::exchange(tags_before_rejection_, std::nullopt);
   const Tags reloaded_set = reloaded_tags(tags_, before, now);
-  if (reloaded_set == tags_) return done("");
+  if (reloaded_set == tags_ &&
+      (!parts_.node.tags_file.enabled() || tags_file_content() == saved_tags_))
+    return done("");
   set_tags(reloaded_set, std::move(done));
   if (reloaded_set != tags_) tags_before_rejection_ = std::move(before);
 }

@@ -189,6 +189,9 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
     if (!fits) return std::unexpected(fits.error());
   }
   auto fitted = fit_tags(in.files.tags, in.config);
+  if (!fitted && in.files.runtime_tags.current != in.files.runtime_tags.configured)
+    return std::unexpected(fitted.error() + "; to drop the tags set at run time, remove " +
+                           state_paths(in.config).tags);
   if (!fitted) return std::unexpected(fitted.error());
   options.meta = std::move(fitted->meta);
   if (auto invalid = add_hosted(in, options)) return std::unexpected(*invalid);

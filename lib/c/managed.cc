@@ -144,7 +144,7 @@ Result<node::Storage*> ManagedNode::open_storage(Settings& settings) {
   if (files->tags != node::RuntimeTags{} && !engine.plain_memberlist()) {
     const node::RuntimeTags tags{settings.tags, files->tags.applied_to(settings.tags)};
     const auto meta = encode_own_tags(tags.current, settings);
-    if (!meta) return std::unexpected(meta.error());
+    if (!meta) return invalid(meta.error().text + "; to drop the saved tags, remove " + paths.tags);
     engine.meta = *meta;
     if (tags != files->tags) restored_tags_ = tags;
   }
