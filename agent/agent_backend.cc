@@ -287,6 +287,7 @@ void AgentBackend::change_member_tags(const MemberTagsRequest& request, Done don
   if (request.member == parts_.config.node_name) {
     return change_tags({.tags = request.tags, .delete_tags = request.delete_tags}, std::move(done));
   }
+  if (const Error error = admit(); !error.empty()) return done(error);
   hosting_.change_tags(request, std::move(done));
 }
 
