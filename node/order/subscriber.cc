@@ -11,6 +11,7 @@ constexpr Duration progress_interval = std::chrono::seconds(1);
 // The pause after a fetch that returned nothing, as a deposed leader's does.
 constexpr Duration fetch_retry_interval = std::chrono::milliseconds(100);
 constexpr Duration registration_retry_interval = std::chrono::seconds(1);
+constexpr Duration name_warning_delay = std::chrono::seconds(5);
 
 }  // namespace
 
@@ -241,6 +242,13 @@ void Subscriber::start_fetch(GroupId id, Place& place) {
   if (place.located) place.name = Name::settled;
   if (place.name != Name::settled) settle_name(id, place);
   if (place.name == Name::absent) {
+    if (state_.now.at >= std::max(place.fetch_at, started_at_ + name_warning_delay)) {
+      place.fetch_at = state_.now.at + registration_retry_interval;
+      state_.host.log(Host::Severity::warning, "order-consumers",
+                      "Named consumer waits for a sequencer that may know it: name=" +
+                          in_quotes(subscription_.name) +
+                          "; see 'starling topics', and its flag -skip");
+    }
     wake_at_ = std::min(wake_at_, state_.now.at + registration_retry_interval);
     return;
   }
