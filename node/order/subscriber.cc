@@ -33,7 +33,7 @@ void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::
   place.fetch_at = state_.now.at + fetch_retry_interval;
   const std::uint64_t arrival = ++state_.arrivals;
   if (response.status == Response::Status::unknown_consumer) {
-    place.name = Subscriber::Name::absent;
+    if (place.name == Subscriber::Name::unasked) place.name = Subscriber::Name::absent;
     return;
   }
   if (response.status == Response::Status::too_many_consumers) {
@@ -99,6 +99,7 @@ bool Subscribers::skip(GroupId id) {
     const Group& group = state_.groups.at(id);
     Subscriber::Place& place = subscriber->places_.at(id);
     clients_.at(id).cancel(std::exchange(place.fetch, 0));
+    if (place.name == Subscriber::Name::unasked) place.name = Subscriber::Name::absent;
     const auto next = group.recent.upper_bound(place.position);
     const bool has_next = place.located && next != group.recent.end();
     subscriber->set_gap(id, place, place.position,
@@ -219,8 +220,7 @@ void Subscriber::settle_name(GroupId id, Place& place) {
   const std::string& topic = subscription_.topic;
   const Instant now = state_.now.at;
   const auto places = places_ | std::views::values;
-  if (std::ranges::any_of(
-          places, [](const Place& any) { return any.located || any.name == Name::settled; })) {
+  if (std::ranges::count(places, Name::settled, &Place::name) > 0) {
     const bool orders =
         topic.empty() || state_.directory.may_order(state_.groups.at(id).topics, topic, now);
     place.start = orders ? Fetch::Start::after : Fetch::Start::oldest;
@@ -228,20 +228,20 @@ void Subscriber::settle_name(GroupId id, Place& place) {
     place.name = Name::settled;
     return;
   }
-  const auto is_unheard = [&](const auto& group) {
-    return !places_.contains(group.first) &&
-           (topic.empty() || matched_prefix_length(group.second, topic));
+  // The sequencers of a group that the directory lacks have left, and may never answer.
+  const auto may_have_name = [&](const auto& group) {
+    if (const auto other = places_.find(group.first); other != places_.end())
+      return places_.size() > 1 && other->second.name == Name::unasked;
+    return !skips_unknown_ && (topic.empty() || matched_prefix_length(group.second, topic));
   };
-  if (!skips_unknown_ && std::ranges::any_of(state_.directory.groups(now), is_unheard)) return;
-  if (places_.size() > 1 && std::ranges::count(places, Name::unasked, &Place::name) > 0) return;
+  if (std::ranges::any_of(state_.directory.groups(now), may_have_name)) return;
   for (Place& each : places) each.name = Name::settled;
 }
 
 void Subscriber::start_fetch(GroupId id, Place& place) {
   if (place.fetch != 0) return;
-  if (place.located) place.name = Name::settled;
-  if (place.name != Name::settled) settle_name(id, place);
-  if (place.name == Name::absent) {
+  if (!place.located && place.name != Name::settled) settle_name(id, place);
+  if (!place.located && place.name == Name::absent) {
     if (state_.now.at >= std::max(place.fetch_at, started_at_ + name_warning_delay)) {
       place.fetch_at = state_.now.at + registration_retry_interval;
       state_.host.log(Host::Severity::warning, "order-consumers",
@@ -257,11 +257,12 @@ void Subscriber::start_fetch(GroupId id, Place& place) {
     return;
   }
   Client::Call call{.kind = Request::Kind::fetch, .age_from = started_at_, .tag = number_};
-  append_fetch({.start = place.name == Name::settled ? place.start : Fetch::Start::stored,
-                .after = place.position,
-                .topic = subscription_.topic,
-                .name = place.located ? std::string_view() : subscription_.name},
-               call.body);
+  append_fetch(
+      {.start = place.located || place.name == Name::settled ? place.start : Fetch::Start::stored,
+       .after = place.position,
+       .topic = subscription_.topic,
+       .name = place.located ? std::string_view() : subscription_.name},
+      call.body);
   place.fetch = ++owner_.last_number_;
   owner_.clients_.try_emplace(id, state_, id).first->second.add(place.fetch, std::move(call));
   ++state_.counters.fetches;
@@ -285,6 +286,7 @@ void Subscriber::set_gap(GroupId id, Place& place, Position after, Position end,
 void Subscriber::apply_fetched(GroupId id, Place& place, const Fetched& fetched,
                                std::deque<ReceivedBatch> batches) {
   if (!batches.empty()) place.fetch_at = {};
+  if (!place.located) place.name = Name::settled;
   place.fetched = std::move(batches);
   if (fetched.gap_after)
     return set_gap(id, place, *fetched.gap_after, fetched.start, fetched.missed);

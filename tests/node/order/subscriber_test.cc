@@ -179,6 +179,23 @@ TEST_F(Subscribing, NamedConsumerReadsAGroupThatBeganWhileItWasAway) {
   EXPECT_EQ(fresh.names, Texts{"t0"});
 }
 
+TEST_F(Subscribing, NewNameStartsAtTheNextEventAfterAGroupHasLeftOrIsSkipped) {
+  Node &a = add_sequencer(), &bills = add(&(separate = {}), {.sequencer_topics = "bill"});
+  run(1s);
+  fill(a, 1, "old");
+  crash(bills);
+  TestReader& skipped = a.subscribe({.name = "skipped"});
+  run(1s);
+  EXPECT_TRUE(a.ordering->skip("bill"));
+  run(2s);
+  report(bills, MemberStatus::left);
+  TestReader& later = a.subscribe({.name = "later"});
+  run(2s);
+  fill(a, 1, "t");
+  EXPECT_EQ(skipped.names, (Texts{"gap", "t0"}));
+  EXPECT_EQ(later.names, Texts{"t0"});
+}
+
 TEST_F(Subscribing, NewNameAboveTheLimitWaitsUntilAnotherIsDeleted) {
   Node &a = add(), &leader = add_sequencer();
   for (std::size_t i = 0; i < Archive::consumers_max; ++i) {
