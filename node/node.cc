@@ -54,7 +54,8 @@ Node::Node(Parts parts)
   }
   if (parts.discovers) source_ = PeerSource::discovery;
   if (!options_.start_join.empty() || !options_.retry_join.empty()) source_ = PeerSource::seeds;
-  if (!earlier_peers_.empty()) source_ = PeerSource::earlier_peers;
+  if (!earlier_peers_.empty() || (snapshot_ && !snapshot_->recovered().contacts.empty()))
+    source_ = PeerSource::earlier_peers;
   founded_ = source_ == PeerSource::none;
   if (keyring_file.enabled()) {
     member_.keys().save_with([this](const Keyring& keyring, member::KeyManager::Applied done) {
