@@ -243,7 +243,9 @@ void Agent::start_components(const EngineOptions& options) {
                                                      .cell = config_.cell_serf ? "" : config_.cell,
                                                      .discovers = !config_.discover.empty(),
                                                      .seed = random_seed()});
-  address_watch_.emplace(*node_, advertise_.address, [this] { exit_for_new_address(); });
+  address_watch_.emplace(*node_, advertise_.address, [this, at_start = io::interface_addresses()] {
+    exit_for_new_address(at_start);
+  });
   health_.emplace(*node_, EventLoop::now());
   if (backbone_) {
     cells_ = std::make_unique<Cells>(
@@ -469,20 +471,21 @@ node::IsOwn Agent::own_addresses() const {
   };
 }
 
-// A member cannot change its address while it runs. A restart helps only if it would choose
-// another.
-void Agent::exit_for_new_address() {
+// A member cannot change its address while it runs. A restart helps only if it would choose one
+// that the host has gained; an older one belongs to another network.
+void Agent::exit_for_new_address(std::span<const io::InterfaceAddress> at_start) {
   if (stopping_ || addresses_.advertise) return;
-  std::vector<io::InterfaceAddress> usable = io::interface_addresses();
-  std::erase_if(usable, [this](const io::InterfaceAddress& entry) {
-    return config_.interface.empty()
-               ? io::is_guest_bridge(entry.interface)
-               : entry.interface != config_.interface || io::is_link_local(entry.address);
-  });
-  if (config_.interface.empty() ? !io::is_wildcard(addresses_.bind.address) ||
-                                      !advertised(addresses_, addresses_.bind, usable)
-                                : usable.empty())
-    return;
+  const std::vector<io::InterfaceAddress> present = io::interface_addresses();
+  const auto next = advertised(addresses_, addresses_.bind, present);
+  const auto is_successor = [&](const io::InterfaceAddress& entry) {
+    if (std::ranges::count(at_start, entry.address, &io::InterfaceAddress::address) > 0)
+      return false;
+    if (config_.interface.empty())
+      return next && unmapped(next->endpoint.address) == entry.address &&
+             !io::is_guest_bridge(entry.interface);
+    return entry.interface == config_.interface && !io::is_link_local(entry.address);
+  };
+  if (std::ranges::none_of(present, is_successor)) return;
   log_.err("agent: Exiting, so that a restart advertises the new address of this host");
   stop_with(1);
 }

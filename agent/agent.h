@@ -73,7 +73,7 @@ class Agent {
   bool failed(const std::string& why);
 
   node::IsOwn own_addresses() const;
-  void exit_for_new_address();
+  void exit_for_new_address(std::span<const io::InterfaceAddress> at_start);
   void log_suppressed();
   void on_signal(int signal);
   void leave_for_signal();
