@@ -3,6 +3,7 @@
 
 #include "agent/host/engine_settings.h"
 #include "io/storage/file_storage.h"
+#include "node/node.h"
 #include "tests/agent/engine_fixture.h"
 
 namespace starling::agent {
