@@ -17,10 +17,22 @@ constexpr Duration authenticate_hedge = std::chrono::milliseconds(400);
 // A token can become invalid again while an administrator changes roles.
 constexpr int authentications_max = 3;
 
-// etcd's versions use different status codes for these errors.
-bool is_token_error(std::string_view text) {
-  return text.contains("invalid auth token") || text.contains("revision of auth store is old") ||
-         text.contains("revision in header is old") || text.contains("user name is empty");
+using Cause = EtcdClient::Cause;
+
+// etcd's protocol identifies an error by its description: several share a gRPC status, and the
+// status differs between versions. This is the only place that reads the description.
+Cause cause_of(std::string_view description) {
+  constexpr std::pair<std::string_view, Cause> known[] = {
+      {"invalid auth token", Cause::token},
+      {"revision of auth store is old", Cause::token},
+      {"revision in header is old", Cause::token},
+      {"user name is empty", Cause::token},
+      {"authentication is not enabled", Cause::no_authentication},
+      {"database space exceeded", Cause::full}};
+  for (const auto& [text, cause] : known) {
+    if (description.contains(text)) return cause;
+  }
+  return Cause::other;
 }
 
 bool is_login(const etcd::Request& request) {
@@ -28,18 +40,21 @@ bool is_login(const etcd::Request& request) {
 }
 
 EtcdClient::Error error_of(const GrpcConnection::Reply& reply) {
-  if (reply.error.contains("database space exceeded")) {
+  const Cause cause = cause_of(reply.error);
+  if (cause == Cause::full) {
     return {.text =
                 "etcd is full: its database exceeds the quota; run 'etcdctl compact', 'defrag' and "
                 "'alarm disarm', and start etcd with --auto-compaction-retention",
             .refused = true,
-            .full = true};
+            .cause = cause};
   }
   // InvalidArgument, NotFound, PermissionDenied, FailedPrecondition, OutOfRange, Unauthenticated.
   constexpr std::array final_codes{3, 5, 7, 9, 11, 16};
-  const bool refused = std::ranges::count(final_codes, std::to_underlying(reply.code)) > 0 ||
-                       is_token_error(reply.error);
-  return {.text = (refused ? "etcd refused the request: " : "") + reply.error, .refused = refused};
+  const bool refused =
+      std::ranges::count(final_codes, std::to_underlying(reply.code)) > 0 || cause == Cause::token;
+  return {.text = (refused ? "etcd refused the request: " : "") + reply.error,
+          .refused = refused,
+          .cause = cause};
 }
 
 }  // namespace
@@ -64,7 +79,7 @@ EtcdClient::Result EtcdClient::call(const etcd::Request& request, Timing timing)
       if (!password) return std::unexpected(Error{.text = password.error()});
       const Result result = hedge(etcd::authenticate(options_.user, *password), {},
                                   {.timeout = timing.timeout, .hedge = authenticate_hedge});
-      if (!result && result.error().text.contains("authentication is not enabled")) token_ = "";
+      if (!result && result.error().cause == Cause::no_authentication) token_ = "";
       logins_max_ = token_ ? connections_.size() : 1;
       if (!token_) {
         preferred_ = (preferred_ + 1) % connections_.size();
@@ -74,7 +89,7 @@ EtcdClient::Result EtcdClient::call(const etcd::Request& request, Timing timing)
     Result result = hedge(request, token_.value_or(""), timing);
     if (result) return result;
     pending = result.error().pending |= pending;
-    if (options_.user.empty() || !is_token_error(result.error().text)) return result;
+    if (options_.user.empty() || result.error().cause != Cause::token) return result;
     token_.reset();
     if (attempt == authentications_max) return result;
   }
@@ -150,7 +165,7 @@ void EtcdClient::send(const etcd::Request& request,
                       std::function<void(const etcd::Response&)> done) {
   send_to(background_, request, token_.value_or(""), [this, done = std::move(done)](Result result) {
     if (result && done) done(*result);
-    if (!result && is_token_error(result.error().text)) token_refused_ = true;
+    if (!result && result.error().cause == Cause::token) token_refused_ = true;
   });
 }
 

@@ -29,11 +29,12 @@ class EtcdClient {
     Duration timeout = std::chrono::seconds(5);  // longer than an election in etcd
     Duration hedge = std::chrono::milliseconds(200);
   };
+  enum class Cause : std::uint8_t { other, token, no_authentication, full };
   struct Error {
     std::string text;
     bool refused = false;  // a server has refused the request, and a retry would not help
-    bool full = false;     // the reason is etcd's storage quota
-    bool pending = true;   // a server may still apply a copy of the request
+    Cause cause = Cause::other;
+    bool pending = true;  // a server may still apply a copy of the request
   };
   using Result = std::expected<etcd::Response, Error>;
 

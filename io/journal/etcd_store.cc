@@ -251,7 +251,8 @@ Store::Appended EtcdStore::append(const Journal::Record& record, std::uint64_t n
   timing.hedge += transfer_time_per_byte * std::ssize(sealed);
   const auto response = client_.call(transaction.request(), timing);
   if (!response) {
-    if (!response.error().full) return {Journal::Result::failed, response.error().text};
+    if (response.error().cause != EtcdClient::Cause::full)
+      return {Journal::Result::failed, response.error().text};
     const Appended appended = after_quota_error(response.error(), record.number, sealed);
     if (appended.result != Journal::Result::durable) return appended;
   } else if (!response->succeeded) {
