@@ -4,6 +4,7 @@ Each check receives a Stage. The stage allocates loopback addresses that no othe
 two kinds ("starling" and "serf"). It kills every process that it started when the check ends, whatever the outcome.
 """
 import base64
+import concurrent.futures
 import contextlib
 import dataclasses
 import json
@@ -79,6 +80,9 @@ class Addresses:
         self._lock = threading.Lock()
         self._reservations = []
         self._free = []
+        # The caller may have entered a private network, where a reservation would block a wildcard address.
+        self._outside = concurrent.futures.ThreadPoolExecutor(1)
+        self._outside.submit(lambda: None).result()
 
     def _reserve_network(self):
         rng = random.SystemRandom()
@@ -97,7 +101,7 @@ class Addresses:
 
     def take(self):
         with self._lock:
-            self._free = self._free or self._reserve_network()
+            self._free = self._free or self._outside.submit(self._reserve_network).result()
             return self._free.pop()
 
 
