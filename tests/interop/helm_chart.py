@@ -117,7 +117,7 @@ class Cluster:
 
 
 class Pod:
-    """A pod of the StatefulSet, with a new address and empty volumes."""
+    """A pod of the StatefulSet, with a new address. Only its claimed volumes outlast it."""
 
     def __init__(self, cluster, name):
         cluster.links += 1
@@ -142,6 +142,13 @@ class Pod:
         self.space.ip(f"route add default via {gateway}")
 
     def _volume(self, name):
+        claims = self.cluster.objects["StatefulSet"]["spec"].get("volumeClaimTemplates", [])
+        if any(claim["metadata"]["name"] == name for claim in claims):
+            directory = self.stage.directory / f"claim-{name}-{self.name}"
+            directory.mkdir(exist_ok=True)
+            os.chown(directory, 0, self.spec["securityContext"]["fsGroup"])
+            directory.chmod(0o2770)
+            return directory
         volume = next(volume for volume in self.spec["volumes"] if volume["name"] == name)
         directory, files, mode = self.stage.directory / f"{self.link}-{name}", {}, 0o644
         directory.mkdir()
@@ -188,10 +195,13 @@ class Pod:
     def log(self):
         return (self.stage.directory / f"{self.link}.log").read_text()
 
+    def do(self, *words):
+        done = self.stage.run([*self.prefix, "starling", *words])
+        expect_equal(done.returncode, 0, f"starling {words[0]} in {self.name}: {done.stdout + done.stderr}")
+        return done.stdout
+
     def members(self):
-        done = self.stage.run([*self.prefix, "starling", "members", "-format=json"])
-        expect_equal(done.returncode, 0, f"starling members in {self.name}: {done.stdout + done.stderr}")
-        return {row["name"]: row for row in json.loads(done.stdout)["members"]}
+        return {row["name"]: row for row in json.loads(self.do("members", "-format=json"))["members"]}
 
     def passes(self, probe):
         expect(self.process.poll() is None, f"{self.name} exited: {self.log()[-400:]}")
@@ -241,13 +251,28 @@ def lost_node(cluster):
     return time.monotonic() - began
 
 
-@check(90, {"ipv4": (False,), "ipv6-only": (True,)})
+def restart_of_all_pods(cluster):
+    pods = list(cluster.pods.values())
+    pods[0].do("kv", "set", "key", "kept")
+    for pod in pods:
+        pod.process.send_signal(getattr(signal, dockerfile_settings()["StopSignal"]))
+    for pod in pods:
+        pod.process.wait(pod.spec["terminationGracePeriodSeconds"])
+    for pod in pods:
+        cluster.replace(pod.name)
+    cluster.expect_converged()
+    for pod in cluster.pods.values():
+        cluster.stage.wait("the key is kept", lambda: ("kept" in (seen := pod.do("kv", "list")), seen), 10)
+
+
+@check(120, {"ipv4": (False,), "ipv6-only": (True,)})
 def chart_survives_cold_start_update_and_lost_node(stage, ipv6):
     cluster = Cluster(stage, ipv6)
     cold_start(cluster)
     rolling_update(cluster)
     seconds = lost_node(cluster)
     expect(seconds < 2 + SLACK_SECONDS, f"the replacement took {seconds:.1f} s")
+    restart_of_all_pods(cluster)
     return f"the lost pod was replaced in {seconds:.1f} s"
 
 
@@ -262,6 +287,8 @@ def chart_passes_lint_and_rejects_invalid_values(stage):
     }.items():
         done = helm(stage, "template", "gossip", f"--set={setting}")
         expect(done.returncode != 0 and text in done.stderr, f"{setting} is not rejected: {done.stderr}")
+    ephemeral = render(stage, "--set=persistence.enabled=false")["StatefulSet"]["spec"]
+    expect({"name": "state", "emptyDir": {}} in ephemeral["template"]["spec"]["volumes"], "no volume for the state")
     objects = render(stage)
     template = objects["StatefulSet"]["spec"]["template"]
     expect_equal(objects["Service"]["spec"]["selector"], template["metadata"]["labels"], "the Service's selector")

@@ -23,6 +23,12 @@ config:
   retry_interval: 2s
   leave_on_terminate: true
 
+# A volume for each pod's data directory. Without one, the KV store is lost if all pods stop together.
+persistence:
+  enabled: true
+  size: 1Gi
+  storageClass: ""  # default: that of the cluster
+
 # There is no CPU limit, because peers can mark a throttled agent as failed.
 resources:
   requests: {cpu: 50m, memory: 64Mi}

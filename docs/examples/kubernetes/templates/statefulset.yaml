@@ -30,6 +30,7 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch  # keeps the modes of the files in the data directory
         seccompProfile: {type: RuntimeDefault}  # often blocks io_uring; the agent then falls back to sockets
       containers:
         - name: starling
@@ -74,8 +75,10 @@ spec:
             - {name: config, mountPath: /etc/starling/config, readOnly: true}
             - {name: secret, mountPath: /etc/starling/secret, readOnly: true}
       volumes:
+        {{- if not .Values.persistence.enabled }}
         - name: state
-          emptyDir: {}  # keeps the data directory across container restarts
+          emptyDir: {}  # keeps the data directory only across container restarts
+        {{- end }}
         - name: run
           emptyDir: {}  # holds the RPC socket, which port-forward cannot reach
         - name: config
@@ -85,3 +88,13 @@ spec:
           secret:
             secretName: {{ .Values.secretName | quote }}
             defaultMode: 288  # 0440
+  {{- if .Values.persistence.enabled }}
+  volumeClaimTemplates:
+    - metadata: {name: state}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.persistence.storageClass }}
+        storageClassName: {{ . | quote }}
+        {{- end }}
+        resources: {requests: {storage: {{ .Values.persistence.size | quote }}}}
+  {{- end }}
