@@ -1,12 +1,12 @@
 #include "agent/agent.h"
 
-#include <cerrno>
 #include <csignal>
 
 #include <unistd.h>
 
 #include <fmt/format.h>
 
+#include "agent/api/access/tokens.h"
 #include "agent/base/container_limits.h"
 #include "agent/base/dns/addresses.h"
 #include "agent/base/machine_name.h"
@@ -14,7 +14,6 @@
 #include "agent/config/changes.h"
 #include "agent/config/shard_choice.h"
 #include "io/bind.h"
-#include "io/errno_text.h"
 #include "io/open.h"
 #include "io/thread/core_map.h"
 #include "node/member/base/go_text.h"
@@ -51,8 +50,7 @@ Agent::~Agent() = default;
 
 int Agent::run() {
   for (const std::string& warning : warnings_) out_.warn(warning);
-  const std::vector<io::InterfaceAddress> interfaces = io::interface_addresses();
-  auto addresses = node_addresses(config_, interfaces);
+  auto addresses = node_addresses(config_, first_interfaces_);
   if (!addresses) {
     out_.err(addresses.error());
     return 1;
@@ -65,7 +63,7 @@ int Agent::run() {
   });
   if (!start_syslog()) return 1;
   out_.info("Starting starling agent...");
-  if (!read_files() || !open_transports() || !choose_cell()) stop_with(1);
+  read_files() ? find_seeds() : stop_with(1);
   loop_.run();
   shut_down();
   return status_;
@@ -94,8 +92,22 @@ bool Agent::read_files() {
   return true;
 }
 
+void Agent::find_seeds() {
+  const auto start = [this] {
+    if (!stopping_ && !start_node()) stop_with(1);
+  };
+  const std::vector<std::string> targets = SeedLookup::targets_of(config_);
+  if (!addresses_.follows_seeds || !addresses_.seeds.empty() || targets.empty()) return start();
+  seed_lookup_ = std::make_unique<SeedLookup>(loop_, log_, targets,
+                                              [this, start](std::vector<IpAddress> seeds) {
+                                                addresses_.seeds = std::move(seeds);
+                                                seed_lookup_.reset();
+                                                start();
+                                              });
+}
+
 bool Agent::start_node() {
-  if (!start_engine() || !start_mdns()) return false;
+  if (!open_transports() || !start_engine() || !start_mdns()) return false;
   out_.info("Starting starling agent RPC...");
   if (!start_rpc() || !start_servers()) return false;
   print_banner();
@@ -118,20 +130,13 @@ bool Agent::start_syslog() {
 }
 
 std::expected<EngineOptions, std::string> Agent::settings(const Endpoint& advertise) const {
-  Entropy entropy;
-  if (::getentropy(entropy.data(), entropy.size()) != 0) {
-    return std::unexpected("getentropy failed: " + io::errno_text(errno));
-  }
   return engine_options(
       {.config = config_,
        .files = files_,
        .earlier = storage_->path(node::StateFile::snapshot).empty() ? nullptr : &earlier_,
        .advertise = advertise,
        .bind_port = addresses_.bind.port,
-       .seed = random_seed(),
-       .entropy = entropy,
-       .cores = usable_cores(),
-       .clock_incarnation = clock_incarnation()});
+       .cores = usable_cores()});
 }
 
 bool Agent::open_transports() {
@@ -164,7 +169,13 @@ bool Agent::open_transports() {
 }
 
 bool Agent::start_engine() {
-  if (!config_.cell.empty()) files_.tags[fleet::cell_tag] = config_.cell;
+  const Backbone backbone({.config = config_, .loop = loop_, .log = log_, .bind = addresses_.bind});
+  if (config_.cell == fleet::unassigned_cell)
+    config_.cell = node::cell_without_seeds(config_, earlier_);
+  if (!config_.cell.empty()) {
+    if (const auto free = backbone.check_port(); !free) return failed(free.error());
+    files_.tags[fleet::cell_tag] = config_.cell;
+  }
   const auto options = settings(advertise_);
   if (!options) return failed(options.error());
   memory_ = budget_of(*options);
@@ -181,49 +192,12 @@ bool Agent::start_engine() {
        .threads = {.pin = config_.pin_shards, .run = {.spin = *wait_mode_from(config_.wait)}}});
   if (!engine) return failed(engine.error());
   engine_ = std::move(*engine);
+  engine_->hooks().start_engine = std::bind_front(&Backbone::start, backbone);
   if (const std::string error = engine_->pin_error(); !error.empty()) {
     log_.warn("agent: Failed to pin shards to cores: {}", error);
   }
   if (files_.policy) engine_->member().set_policy(*member::Policy::parse(*files_.policy));
   start_components(*options);
-  return true;
-}
-
-bool Agent::choose_cell() {
-  if (config_.cell.empty()) return start_node();
-  backbone_ = std::make_unique<Backbone>(
-      Backbone::Parts{.config = config_,
-                      .loop = loop_,
-                      .log = log_,
-                      .bind = addresses_.bind,
-                      .cell_options = [this] { return settings(advertise_); }});
-  if (const auto free = backbone_->check_port(); !free) return failed(free.error());
-  if (config_.cell == "auto" && fleet::is_valid_cell_name(earlier_.cell) &&
-      fleet::is_assigned_in(earlier_.cell, config_.zone))
-    config_.cell = earlier_.cell;
-  if (config_.cell != "auto") return start_node();
-  const auto engine = backbone_->start({}, nullptr);
-  if (!engine) return failed(engine.error());
-  const auto assigned = [this](const node::CellAssignment::Result& cell) {
-    assignment_.reset();
-    backbone_->stop_backbone();
-    if (cell) config_.cell = *cell;
-    if (!stopping_ && !(cell ? start_node() : failed(cell.error()))) stop_with(1);
-  };
-  (*engine)->join_commands().allow(config_.start_join);
-  (*engine)->join_commands().allow(config_.retry_join);
-  assignment_ = std::make_unique<node::CellAssignment>(
-      node::CellAssignment::Parts{.options = config_,
-                                  .retries_max = config_.retry_max_attempts,
-                                  .roles = fleet_options(config_, advertise_),
-                                  .member = (*engine)->member(),
-                                  .is_own = own_addresses(),
-                                  .default_port = addresses_.bind.port,
-                                  .warn = [this](const std::string& line) { out_.warn(line); },
-                                  .done =
-                                      [this, assigned](const node::CellAssignment::Result& cell) {
-                                        loop_.post(std::bind_front(assigned, cell));
-                                      }});
   return true;
 }
 
@@ -243,20 +217,19 @@ void Agent::start_components(const EngineOptions& options) {
                                                      .cell = config_.cell_serf ? "" : config_.cell,
                                                      .discovers = !config_.discover.empty(),
                                                      .seed = random_seed()});
-  address_watch_.emplace(*node_, advertise_.address, [this, at_start = io::interface_addresses()] {
-    exit_for_new_address(at_start);
-  });
+  address_watch_.emplace(*node_, advertise_.address, [this] { exit_for_new_address(); });
   health_.emplace(*node_, EventLoop::now());
-  if (backbone_) {
+  if (!config_.cell.empty()) {
     cells_ = std::make_unique<Cells>(
         Cells::Parts{.config = config_,
-                     .backbone = *backbone_,
                      .node = *node_,
-                     .advertise = advertise_,
+                     .engine = options,
                      .is_own = own_addresses(),
                      .on_subscribed = [this](const events::Member& row, MemberStatus before) {
                        router_->on_remote_member(row, before);
                      }});
+    assigned_cell_ =
+        cells_->assigned().add([this](const std::string& cell) { config_.cell = cell; });
   }
   member_services_ = std::make_unique<MemberServices>(
       MemberServices::Parts{
@@ -320,6 +293,7 @@ void Agent::start_components(const EngineOptions& options) {
                            service_manager_.alive(now, health_->readiness_error(now), stats,
                                                   health_->has_started(now));
                            if (servers_) servers_->on_stats(stats);
+                           check_route_to_seeds();
                          }});
 }
 
@@ -473,13 +447,14 @@ node::IsOwn Agent::own_addresses() const {
 
 // A member cannot change its address while it runs. A restart helps only if it would choose one
 // that the host has gained; an older one belongs to another network.
-void Agent::exit_for_new_address(std::span<const io::InterfaceAddress> at_start) {
-  if (stopping_ || addresses_.advertise) return;
+void Agent::exit_for_new_address() {
+  if (stopping_ || node_->is_leaving() || addresses_.advertise) return;
   const std::vector<io::InterfaceAddress> present = io::interface_addresses();
   const auto next = advertised(addresses_, addresses_.bind, present);
   const auto is_successor = [&](const io::InterfaceAddress& entry) {
-    if (std::ranges::count(at_start, entry.address, &io::InterfaceAddress::address) > 0)
+    if (std::ranges::count(first_interfaces_, entry.address, &io::InterfaceAddress::address) > 0)
       return false;
+    if (entry.address == unmapped(advertise_.address)) return false;
     if (config_.interface.empty())
       return next && unmapped(next->endpoint.address) == entry.address &&
              !io::is_guest_bridge(entry.interface);
@@ -487,7 +462,18 @@ void Agent::exit_for_new_address(std::span<const io::InterfaceAddress> at_start)
   };
   if (std::ranges::none_of(present, is_successor)) return;
   log_.err("agent: Exiting, so that a restart advertises the new address of this host");
-  stop_with(1);
+  if (addresses_.seeds.empty()) return stop_with(1);
+  // A leave frees the name for the next run, which the seeds will then admit.
+  loop_.after(graceful_leave_max, [this] { stop_with(1); });
+  backend_->leave_cluster([this](const Error&) { stop_with(1); });
+}
+
+// The route can appear after the start, as with a VPN. The join then succeeds although peers cannot
+// reach the advertised address, so the last check follows it.
+void Agent::check_route_to_seeds() {
+  if (!std::exchange(joining_, joining_ && node_->expects_peers()) || addresses_.seeds.empty())
+    return;
+  exit_for_new_address();
 }
 
 void Agent::log_suppressed() {
@@ -519,7 +505,7 @@ void Agent::on_signal(int signal) {
   out_.info(fmt::format("Caught signal: {}", signal_text(signal)));
   if (leaving_for_signal_ || stopping_) return stop_with(1);
   if (signal == SIGHUP && !servers_) return out_.warn("Not reloading: the agent is starting");
-  if (signal == SIGHUP) return service_manager_.reload(EventLoop::now(), [this] { reload(); });
+  if (signal == SIGHUP) return begin_reload();
   const bool gracefully =
       signal == SIGINT ? !config_.skip_leave_on_interrupt : config_.leave_on_terminate;
   if (!gracefully || !backend_) return stop_with(1);
@@ -531,31 +517,98 @@ void Agent::leave_for_signal() {
   leaving_for_signal_ = true;
   const std::size_t hosted = backend_->hosted();
   const Duration extra = hosted > 0 ? 2 * broadcast_timeout(config_, hosted) : Duration::zero();
-  loop_.after(graceful_leave_max + extra, [this] { stop_with(1); });
-  backend_->leave_cluster([this](const std::string& error) {
-    if (error.empty()) return stop_with(0);
+  loop_.after(graceful_leave_max + extra, [this] {
+    if (!node_->has_left()) stop_with(1);
+  });
+  backend_->leave_cluster([this](const Error& error) {
+    if (node_->status().phase == node::Phase::stopped) return stop_with(error.empty() ? 0 : 1);
     // A client had already started a leave. As in Serf, the exit then does not count as graceful.
     leave_refused_ = true;
-    log_.err("agent: Error: {}", error);
+    log_.err("agent: Error: {}", error.text);
   });
 }
 
-void Agent::reload() {
-  out_.info("Reloading configuration...");
-  auto loaded = load_config(arguments_, LoadFor::reload);
-  if (!loaded) {
-    for (const std::string& warning : loaded.error().warnings) out_.warn(warning);
-    out_.err("Failed to reload configs: " + loaded.error().text);
-    return;
+// What a reload reads from the disk, which may block.
+struct Agent::Reload {
+  Reload(const std::vector<std::string>& arguments, const Config& running)
+      : loaded(load_config(arguments, LoadFor::reload)) {
+    if (!loaded) return;
+    const Config next = reloaded(running, loaded->config);
+    rpc_tokens = read_rpc_tokens(next);
+    http_tokens = read_http_tokens(next);
+    policy = read_policy_file(next);
+    if (!next.keyring_file.empty()) keyring = io::read_keyring_file(next.keyring_file);
   }
-  for (const std::string& warning : loaded->warnings) out_.warn(warning);
+
+  std::expected<LoadedConfig, ConfigError> loaded;
+  std::expected<AccessTokens, std::string> rpc_tokens, http_tokens;
+  std::expected<std::optional<std::string>, std::string> policy;
+  std::expected<Keyring, std::string> keyring;
+  std::uint64_t keyring_version = 0;  // of the file when the reading began
+};
+
+void Agent::begin_reload() {
+  reloads_ = std::min(reloads_ + 1, 2U);
+  if (reloads_ > 1) return;
+  out_.info("Reloading configuration...");
+  const auto started = reload_call_.start([this, arguments = arguments_, running = config_,
+                                           version = node_->keyring_file.saved_version()] {
+    const auto read = std::make_shared<Reload>(arguments, running);
+    read->keyring_version = version;
+    return [this, read] {
+      loop_.cancel(slow_reload_);
+      if (stopping_) return;
+      finish_reload(*read);
+      service_manager_.reloaded();
+      if (std::exchange(reloads_, 0) > 1) begin_reload();
+    };
+  });
+  if (!started) {
+    reloads_ = 0;
+    return out_.err("Failed to reload configs: " + started.error());
+  }
+  service_manager_.reloading(EventLoop::now());
+  slow_reload_ = loop_.after(node::SavedFile::write_timeout, [this] {
+    log_.warn("agent: The reload waits for the disk; the previous configuration stays in effect");
+  });
+}
+
+void Agent::finish_reload(Reload& read) {
+  auto& loaded = read.loaded;
+  for (const std::string& warning : loaded ? loaded->warnings : loaded.error().warnings)
+    out_.warn(warning);
+  if (!loaded) return out_.err("Failed to reload configs: " + loaded.error().text);
   if (loaded->config.node_name.empty()) loaded->config.node_name = config_.node_name;
-  if (loaded->config.cell == "auto" && cells_) loaded->config.cell = config_.cell;
+  if (loaded->config.cell == fleet::unassigned_cell && cells_) loaded->config.cell = config_.cell;
   if (const auto error = backend_->validate_reload(loaded->config)) return out_.err(*error);
   apply_config(loaded->config);
-  if (const auto read = rpc_->reload(config_); !read) out_.err("Failed to reload: " + read.error());
-  backend_->reload_keys();
-  if (const auto read = servers_->reload(); !read) out_.err("Failed to reload: " + read.error());
+  read.rpc_tokens ? rpc_->set_tokens(*read.rpc_tokens)
+                  : out_.err("Failed to reload: " + read.rpc_tokens.error());
+  apply_keys(read);
+  servers_->reload();
+  if (servers_->http() == nullptr) return;
+  read.http_tokens ? servers_->set_tokens(*read.http_tokens)
+                   : out_.err("Failed to reload: " + read.http_tokens.error());
+}
+
+// Applies the policy, `key_queries` and the keyring, and logs the results. Ignores a bad file.
+void Agent::apply_keys(const Reload& read) {
+  if (!read.policy) {
+    log_.err("agent: Policy reload failed, policy unchanged: {}", read.policy.error());
+  } else if (*read.policy) {
+    engine_->member().set_policy(*member::Policy::parse(**read.policy));
+    log_.info("agent: Policy reloaded");
+  }
+  member::KeyManager& keys = engine_->member().keys();
+  keys.allow_queries(*config_.key_queries);
+  if (config_.keyring_file.empty()) return;
+  const auto done = [this, &keys](const std::string& error) {
+    if (!error.empty()) return log_.err("agent: Keyring reload failed, keys unchanged: {}", error);
+    log_.info("agent: Keyring reloaded: keys={}", member::key_fingerprints(keys.keyring()));
+  };
+  if (node_->keyring_file.pending() || node_->keyring_file.saved_version() != read.keyring_version)
+    return done("the last key change is not yet on disk");
+  read.keyring ? keys.replace_local(*read.keyring, done) : done(read.keyring.error());
 }
 
 void Agent::apply_config(const Config& fresh) {
@@ -585,18 +638,13 @@ void Agent::stop_with(int status) {
   service_manager_.stopping();
   status_ = status;
   if (!node_) return loop_.stop();
-  const auto end = [this](bool received) {
-    if (!received)
-      log_.warn("agent: Shutting down before all peers have received this agent's events");
+  node_->stop(config_.broadcast_timeout, [this](const Error& error) {
+    if (!error.empty()) {
+      status_ = 1;
+      log_.warn("agent: Shutting down before all peers have received this agent's events: {}",
+                error.text);
+    }
     loop_.stop();
-  };
-  // The drain and each engine have this limit of their own, unless a shard hangs.
-  const Duration limit = broadcast_timeout(config_, backend_->hosted());
-  loop_.after(2 * limit, std::bind_front(end, false));
-  node_->stop(config_.broadcast_timeout, [this, end](const Error& error) {
-    if (!error.empty() || !backbone_) return end(error.empty());
-    backbone_->finish_events(
-        [end](const events::Done& done) { end(done.result == CommandResult::ok); });
   });
 }
 

@@ -14,6 +14,7 @@
 
 #include "agent/agent_backend.h"
 #include "agent/api/rpc/server.h"
+#include "agent/base/background_call.h"
 #include "agent/base/dns/mdns.h"
 #include "agent/base/event_loop.h"
 #include "agent/base/log/async_output.h"
@@ -28,6 +29,7 @@
 #include "agent/host/backbone.h"
 #include "agent/host/engine_runner.h"
 #include "agent/host/engine_settings.h"
+#include "agent/host/seed_lookup.h"
 #include "agent/member_services.h"
 #include "agent/servers.h"
 #include "agent/status/health.h"
@@ -38,7 +40,6 @@
 #include "core/engine/memory_budget.h"
 #include "io/address_watch.h"
 #include "io/storage/file_storage.h"
-#include "node/cell_assignment.h"
 #include "node/member/log/limiter.h"
 #include "node/member/mirror/mirror.h"
 
@@ -59,9 +60,9 @@ class Agent {
   // Startup steps, in call order. A step that returns false has already printed its error.
   bool start_syslog();
   bool read_files();
+  void find_seeds();  // continues with the other steps, at once or from the event loop
   bool open_transports();
   std::expected<EngineOptions, std::string> settings(const Endpoint& advertise) const;
-  bool choose_cell();  // continues with start_node(), at once or from the event loop
   bool start_node();
   bool start_engine();
   void start_components(const EngineOptions& options);
@@ -73,11 +74,15 @@ class Agent {
   bool failed(const std::string& why);
 
   node::IsOwn own_addresses() const;
-  void exit_for_new_address(std::span<const io::InterfaceAddress> at_start);
+  void exit_for_new_address();
+  void check_route_to_seeds();
   void log_suppressed();
   void on_signal(int signal);
   void leave_for_signal();
-  void reload();
+  struct Reload;
+  void begin_reload();
+  void finish_reload(Reload& read);
+  void apply_keys(const Reload& read);
   void apply_config(const Config& fresh);
   void stop_with(int status);
   void shut_down();
@@ -97,6 +102,7 @@ class Agent {
   MembersMirror members_;
   MemberHistory history_;
   NamedFiles files_;  // the contents, at startup, of the files that the configuration names
+  const std::vector<io::InterfaceAddress> first_interfaces_ = io::interface_addresses();
   NodeAddresses addresses_;
   Endpoint advertise_;
   unsigned shards_ = 1;
@@ -107,15 +113,15 @@ class Agent {
 
   // Each component depends only on those above it.
   std::unique_ptr<io::FileStorage> storage_;
+  std::unique_ptr<SeedLookup> seed_lookup_;
   node::Recovered earlier_;
   std::vector<std::unique_ptr<io::Transport>> transports_;  // until the engine starts
   std::unique_ptr<EngineRunner> engine_;
   std::unique_ptr<node::Node> node_;
   std::optional<Health> health_;
   std::optional<io::AddressWatch> address_watch_;
-  std::unique_ptr<Backbone> backbone_;  // null in a flat cluster, like cells_
-  std::unique_ptr<node::CellAssignment> assignment_;
-  std::unique_ptr<Cells> cells_;
+  std::unique_ptr<Cells> cells_;  // null in a flat cluster
+  CallbackHandle assigned_cell_;
   std::unique_ptr<Mdns> mdns_;
   std::unique_ptr<MemberServices> member_services_;
   std::unique_ptr<AgentBackend> backend_;
@@ -124,6 +130,11 @@ class Agent {
   std::unique_ptr<RpcServer> rpc_;
   std::unique_ptr<Servers> servers_;
 
+  BackgroundCall reload_call_{loop_};
+  unsigned reloads_ = 0;  // the running one, and at most one that follows it
+  EventLoop::TimerId slow_reload_ = 0;
+
+  bool joining_ = true;  // at the last check_route_to_seeds()
   bool leaving_for_signal_ = false;
   bool leave_refused_ = false;  // a signal requested a leave, but a client had already started one
   bool stopping_ = false;

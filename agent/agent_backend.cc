@@ -16,7 +16,6 @@
 #include "agent/status/explain.h"
 #include "core/serf/event_limits.h"
 #include "core/swim/scaling.h"
-#include "io/storage/state_files.h"
 #include "node/member/base/go_text.h"
 #include "node/member/commands/command_error.h"
 #include "node/member/mirror/tag_text.h"
@@ -30,7 +29,7 @@ constexpr const char* go_architecture = "arm64";
 constexpr const char* go_architecture = "amd64";
 #endif
 
-// A leave on a signal has three seconds in all. The shutdown waits for what remains.
+// A leave on a signal has three seconds in all. The stop waits for what remains.
 constexpr Duration leave_drain_max = std::chrono::milliseconds(250);
 constexpr std::size_t suspicions_shown_max = 32;
 constexpr unsigned event_request_lines_max = 50;  // per second
@@ -68,7 +67,6 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
                             "agent: Serf members will not receive further events: count={}", count);
                       }),
       swim_(options.swim),
-      tags_(std::move(files.tags)),
       scripts_(std::move(scripts)) {
   EngineRunner::Hooks& hooks = parts_.engine.hooks();
   hooks.hosted = [this] { return hosting_.names(); };
@@ -82,44 +80,18 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
         "agent: Encryption is not enforced; set encrypt_verify_outgoing and "
         "encrypt_verify_incoming once all members have the key");
   }
-  saved_tags_ = tags_file_content();
-  // A change that the configuration has overridden must not return with an older configuration.
-  if (files.runtime_tags != node::RuntimeTags{} && files.runtime_tags.text() != saved_tags_)
-    parts_.node.tags_file.save(saved_tags_);
+  parts_.node.tags.restore(std::move(files.tags), files.runtime_tags,
+                           {.fit = std::bind_front(&AgentBackend::fit, this),
+                            .file_content = [this] { return tags_file_content(); }});
   parts_.engine.commands().user_events().on_warning([this](std::string_view warning) {
     if (event_warnings_.add()) parts_.log.warn("agent: {}", warning);
   });
-  parts_.member_services.on_advertise([this](const TagsRequest& change) {
-    change_tags(change, [this](const Error& error) {
-      if (error.empty() || error.code == ErrorCode::stopped) return;
-      parts_.log.err("agent: Failed to update sequencer tag: {}", error.text);
-    });
-  });
-}
-
-void AgentBackend::reload_keys() {
-  if (const auto text = read_policy_file(parts_.config); !text) {
-    parts_.log.err("agent: Policy reload failed, policy unchanged: {}", text.error());
-  } else if (*text) {
-    member_.set_policy(*member::Policy::parse(**text));
-    parts_.log.info("agent: Policy reloaded");
-  }
-  member::KeyManager& keys = member_.keys();
-  keys.allow_queries(*parts_.config.key_queries);
-  if (parts_.config.keyring_file.empty()) return;
-  const auto done = [&log = parts_.log, &keys](const std::string& error) {
-    if (!error.empty()) return log.err("agent: Keyring reload failed, keys unchanged: {}", error);
-    log.info("agent: Keyring reloaded: keys={}", member::key_fingerprints(keys.keyring()));
-  };
-  if (parts_.node.keyring_file.pending()) return done("the last key change is not yet on disk");
-  const auto keyring = io::read_keyring_file(parts_.config.keyring_file);
-  keyring ? keys.replace_local(*keyring, done) : done(keyring.error());
 }
 
 void AgentBackend::leave_cluster(Done done) {
   parts_.log.routine("leave").info("agent: requesting graceful leave from Serf");
   if (parts_.node.is_leaving() && !parts_.node.has_left()) return done("Leave already in progress");
-  parts_.node.leave(leave_drain_max, std::move(done));
+  parts_.node.leave({leave_drain_max, parts_.config.broadcast_timeout}, std::move(done));
 }
 
 void AgentBackend::leave(Done done) {
@@ -203,40 +175,27 @@ void AgentBackend::respond_to_query(std::uint64_t query, std::string payload, Do
 }
 
 void AgentBackend::change_tags(const TagsRequest& request, Done done) {
-  Tags tags = tags_;
-  for (const std::string& key : request.delete_tags) tags.erase(key);
-  for (const auto& [key, value] : request.tags) tags[key] = value;
-  set_tags(std::move(tags), std::move(done));
+  Tags changed = tags();
+  for (const std::string& key : request.delete_tags) changed.erase(key);
+  for (const auto& [key, value] : request.tags) changed[key] = value;
+  parts_.node.tags.set(std::move(changed), std::move(done));
 }
 
-std::string AgentBackend::tags_file_content() const {
-  const Config& config = parts_.config;
-  if (!config.tags_file.empty()) return node::tags_text(tags_for_file(tags_, config));
-  return runtime_tags(tags_, tags_before_rejection_.value_or(own_tags(config)), config).text();
-}
-
-void AgentBackend::set_tags(Tags tags, Done done) {
-  if (const Error error = admit(); !error.empty()) return done(error);
-  for (const std::string key : {"cell", "zone"}) {
-    if (parts_.cells != nullptr && tags_.contains(key) && tags[key] != tags_[key])
-      return done(
-          fmt::format("the tag '{0}' cannot change; restart the agent with another -{0}", key));
-  }
-  const auto fitted = fit_tags(tags, parts_.config);
-  if (!fitted) return done({ErrorCode::too_large, fitted.error()});
-  if (std::exchange(tags, fitted->tags) != fitted->tags) {
+std::expected<node::FittedTags, std::string> AgentBackend::fit(const Tags& wanted) const {
+  auto fitted = fit_tags(wanted, parts_.config);
+  if (fitted && fitted->tags != wanted) {
     parts_.log.refused("service-reasons")
         .warn(
             "agent: Tags are full, so peers do not see why a check fails; remove or shorten tags");
   }
-  // A check result leaves the file as it is. A client that repeats a change waits for the disk
-  // again.
-  const bool repeated = tags == tags_;
-  tags_ = std::move(tags);
-  const bool differs = std::exchange(saved_tags_, tags_file_content()) != saved_tags_;
-  parts_.node.set_tags(as_bytes(fitted->meta),
-                       repeated || differs ? std::optional(saved_tags_) : std::nullopt,
-                       std::move(done));
+  return fitted;
+}
+
+// A check result leaves the file as it is.
+std::string AgentBackend::tags_file_content() const {
+  const Config& config = parts_.config;
+  if (!config.tags_file.empty()) return node::tags_text(tags_for_file(tags(), config));
+  return runtime_tags(tags(), tags_before_rejection_.value_or(own_tags(config)), config).text();
 }
 
 std::optional<std::string> AgentBackend::validate_reload(const Config& fresh) const {
@@ -245,7 +204,7 @@ std::optional<std::string> AgentBackend::validate_reload(const Config& fresh) co
   if (fresh.services == parts_.config.services) return std::nullopt;
   const Config next = reloaded(parts_.config, fresh);
   const Tags before = tags_before_rejection_.value_or(own_tags(parts_.config));
-  const auto fitted = fit_tags(reloaded_tags(tags_, before, own_tags(next)), next);
+  const auto fitted = fit_tags(reloaded_tags(tags(), before, own_tags(next)), next);
   if (fitted) return std::nullopt;
   return "Failed to reload configs: " + fitted.error();
 }
@@ -263,19 +222,17 @@ void AgentBackend::update_check(const CheckUpdateRequest& request, Done done) {
 
 void AgentBackend::reload_tags(Tags before, const Tags& now, Done done) {
   if (tags_before_rejection_) before = *std::exchange(tags_before_rejection_, std::nullopt);
-  const Tags reloaded_set = reloaded_tags(tags_, before, now);
-  if (reloaded_set == tags_ &&
-      (!parts_.node.tags_file.enabled() || tags_file_content() == saved_tags_))
-    return done("");
-  set_tags(reloaded_set, std::move(done));
-  if (reloaded_set != tags_) tags_before_rejection_ = std::move(before);
+  const Tags reloaded_set = reloaded_tags(tags(), before, now);
+  if (reloaded_set == tags() && !parts_.node.tags.file_is_outdated()) return done("");
+  parts_.node.tags.set(reloaded_set, std::move(done));
+  if (reloaded_set != tags()) tags_before_rejection_ = std::move(before);
 }
 
 void AgentBackend::host_member(const HostMemberRequest& request, Done done) {
   const auto invalid =
       parts_.config.validate_node_names ? validate_node_name(request.name) : std::nullopt;
   if (invalid) return done({ErrorCode::invalid, *invalid});
-  if (const Error error = admit(); !error.empty()) return done(error);
+  if (const Error error = parts_.node.admit(); !error.empty()) return done(error);
   hosting_.host(request, std::move(done));
 }
 
@@ -287,7 +244,7 @@ void AgentBackend::change_member_tags(const MemberTagsRequest& request, Done don
   if (request.member == parts_.config.node_name) {
     return change_tags({.tags = request.tags, .delete_tags = request.delete_tags}, std::move(done));
   }
-  if (const Error error = admit(); !error.empty()) return done(error);
+  if (const Error error = parts_.node.admit(); !error.empty()) return done(error);
   hosting_.change_tags(request, std::move(done));
 }
 
@@ -323,7 +280,7 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   if (!parts_.config.disable_coordinates) {
     stats["serf"]["coordinate_resets"] = text(engine.counters.coordinate_resets);
   }
-  stats["tags"] = tags_;
+  stats["tags"] = tags();
   stats["event_handlers"] = {};
   for (const EventScript& script : scripts_) {
     const EventFilter& filter = script.filter;

@@ -1,7 +1,6 @@
 // The agent's implementation of Backend, shared by the RPC and HTTP servers.
 //
-// Translates requests into operations of the node. Also owns
-// the local member's tags and the hosted members.
+// Translates requests into operations of the node. Also owns the hosted members.
 //
 // Owned by the agent; control thread only.
 #pragma once
@@ -60,14 +59,11 @@ class AgentBackend : public Backend {
   AgentBackend& operator=(const AgentBackend&) = delete;
 
   // Operations that the agent also calls directly.
-  void leave_cluster(Done done);
-  void set_tags(Tags tags, Done done);
+  void leave_cluster(Done done);  // see node::Node::leave()
   // Applies a change of the configured tags from `before` to `now`, keeping tags set by clients. A
   // rejected change is retried on the next reload.
   void reload_tags(Tags before, const Tags& now, Done done);
-  // Applies the policy, `key_queries` and the keyring, and logs the results. Ignores a bad file.
-  void reload_keys();
-  const Tags& tags() const { return tags_; }
+  const Tags& tags() const { return parts_.node.tags.get(); }
   std::size_t hosted() const { return hosting_.size(); }  // excludes the local member
   BenchTally& bench_tally() { return bench_participant_.tally(); }
   // Returns an error if `fresh` changes the services and the resulting tags would not fit.
@@ -98,7 +94,6 @@ class AgentBackend : public Backend {
     return parts_.engine.commands().user_events().permit_large_request(sender);
   }
 
-  Error admit() const override { return parts_.node.admit(); }
   order::Ordering& ordering() override { return parts_.member_services.ordering(); }
   void on_ordering_space(std::function<void()> callback) override {
     parts_.member_services.on_ordering_space(std::move(callback));
@@ -139,6 +134,7 @@ class AgentBackend : public Backend {
  private:
   std::expected<StopRule, std::string> rule_for(std::string_view event,
                                                 std::string_view requested) const;
+  std::expected<node::FittedTags, std::string> fit(const Tags& wanted) const;
   std::string tags_file_content() const;
   Stats stats_from(const starling::Stats& engine) const;
   // Scans all members in batches, yielding to the event loop between batches, then calls `then`.
@@ -166,8 +162,6 @@ class AgentBackend : public Backend {
                                        .members = parts_.members,
                                        .participant = bench_participant_}};
   const SwimOptions swim_;
-  Tags tags_;
-  std::string saved_tags_;  // the latest tags_file_content() that the node has received
   // Set after a reload's tag change was rejected: the configured tags from before that reload.
   std::optional<Tags> tags_before_rejection_;
   const std::vector<EventScript> scripts_;

@@ -7,7 +7,8 @@
 namespace starling::agent {
 
 fleet::FleetOptions fleet_options(const Config& config, const Endpoint& advertise) {
-  fleet::FleetOptions options{.cell = config.cell,
+  fleet::FleetOptions options{.label = config.label,
+                              .cell = config.cell,
                               .zone = config.zone,
                               .advertise = advertise,
                               .directory = config.view == "all",
@@ -31,7 +32,7 @@ fleet::FleetOptions fleet_options(const Config& config, const Endpoint& advertis
 
 Cells::Cells(Parts parts)
     : parts_(std::move(parts)),
-      cell_(parts_.node, parts_.backbone, fleet_options(parts_.config, parts_.advertise),
+      cell_(parts_.node, parts_.engine, fleet_options(parts_.config, parts_.engine.advertise),
             parts_.is_own),
       remote_changes_(
           node_.view.remote_changes.add(std::bind_front(&Cells::on_remote_change, this))) {}
@@ -64,7 +65,7 @@ void Cells::list(Backend::CellsDone done) {
 void Cells::add_stats(Tags& numbers) {
   fleet::Topology& topology = node_.topology;
   numbers["cell"] = parts_.config.cell;
-  numbers["cell_label"] = fleet::labels_of(parts_.config.label, topology.options()).cell;
+  numbers["cell_label"] = fleet::labels_of(topology.options()).cell;
   numbers["cell_bridge"] = topology.bridge_rank() ? "true" : "false";
   numbers["backbone_members"] =
       std::to_string(topology.backbone() ? topology.backbone()->mirror().living() : 0);

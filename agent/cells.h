@@ -18,9 +18,8 @@ class Cells {
   // All references must outlive this object.
   struct Parts {
     const Config& config;
-    fleet::BackboneHost& backbone;
     node::Node& node;
-    Endpoint advertise;
+    const EngineOptions& engine;  // read only by the constructor
     node::IsOwn is_own;
     // Receives the changes of the remote members that match a subscription.
     std::function<void(const events::Member&, MemberStatus before)> on_subscribed;
@@ -28,6 +27,7 @@ class Cells {
   // Create it before the event loop delivers the engine's first event.
   explicit Cells(Parts parts);
 
+  CallbackList<const std::string&>& assigned() { return cell_.assigned; }
   MembersMirror& members() { return node_.view.members(); }
   Directories& directories() { return directories_; }
 

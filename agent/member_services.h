@@ -1,6 +1,6 @@
 // The agent's services on top of its member: ordered events and the KV store.
 //
-// Configures both, and connects them to the journal, the tags and the handlers. Owned by the agent;
+// Configures both, and connects them to the journal and the handlers. Owned by the agent;
 // control thread only.
 #pragma once
 
@@ -11,7 +11,7 @@
 #include "agent/handlers/event.h"
 #include "agent/host/engine_runner.h"
 #include "agent/host/kv_manager.h"
-#include "node/member/services/order_service.h"
+#include "node/ordered_events.h"
 
 namespace starling::agent {
 
@@ -32,27 +32,21 @@ class MemberServices {
   MemberServices(const MemberServices&) = delete;
   MemberServices& operator=(const MemberServices&) = delete;
 
-  order::Ordering& ordering() { return order_.ordering(); }
+  order::Ordering& ordering() { return order_.service().ordering(); }
   // See Backend::on_ordering_space.
   void on_ordering_space(std::function<void()> callback) {
-    order_.wait_for_space(std::move(callback));
-  }
-  // Sets the function that applies order::Host::advertise(). Call before the event loop runs.
-  void on_advertise(std::function<void(const TagsRequest&)> change_tags) {
-    change_tags_ = std::move(change_tags);
+    order_.service().wait_for_space(std::move(callback));
   }
   KvManager& map() { return map_; }
   void add_stats(Tags& numbers) const;
 
  private:
-  void advertise(std::string_view topics, std::uint64_t since);
   void deliver(const order::Delivery& delivery);
 
   const Parts parts_;
-  std::function<void(const TagsRequest&)> change_tags_;
   HandlerEvent delivered_;                   // reused, so that an event needs no allocation
   std::unique_ptr<order::Journal> journal_;  // null unless the agent is a sequencer
-  OrderService order_;
+  node::OrderedEvents order_;
   KvManager map_;
 };
 

@@ -1,4 +1,3 @@
-re2 = dependency('re2')
 # Optional: without it, the agent reports an error when it is configured to listen for HTTP.
 microhttpd = dependency('libmicrohttpd', version: '>=0.9.71', required: get_option('http'))
 # Optional: without it, `starling render` reports an error.
@@ -39,7 +38,7 @@ agent_sources = files(
   'api/rpc/streams.cc',
   'api/single_event.cc',
   'base/acceptor.cc',
-  'base/bounded_regex.cc',
+  'base/background_call.cc',
   'base/container_limits.cc',
   'base/dns/addresses.cc',
   'base/dns/codec.cc',
@@ -116,6 +115,7 @@ agent_sources = files(
   'host/journal_factory.cc',
   'host/kv_manager.cc',
   'host/process_watch.cc',
+  'host/seed_lookup.cc',
   'member_services.cc',
   'servers.cc',
   'status/accusations.cc',
@@ -144,7 +144,7 @@ agent_sources += files(
 )
 agent_sources += custom_target(input: ['api/web/embed.py', 'api/web/page.html'], output: 'page.cc',
   command: [python, '@INPUT@', '@OUTPUT@'])
-agent_dependencies = [io, fleet, journal, re2, json, microhttpd, resolv, dependency('fmt'), dependency('ldns'),
+agent_dependencies = [io, fleet, journal, regex, json, microhttpd, resolv, dependency('fmt'), dependency('ldns'),
   dependency('libcurl')]
 agent_lib = static_library('starling_agent', agent_sources, dependencies: agent_dependencies, cpp_args: version_argument)
 agent = declare_dependency(link_with: agent_lib, dependencies: agent_dependencies, compile_args: version_argument)

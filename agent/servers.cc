@@ -88,8 +88,7 @@ void Servers::on_stats(const starling::Stats& stats) {
   inputs.stream_events_missed = parts_.backend.backpressure().missed();
   inputs.metric_names_dropped = parts_.metrics.dropped();
   inputs.storage_errors = parts_.node.storage_errors();
-  limits_.check(EventLoop::now(), stats, inputs);
-  parts_.node.set_limit_error(limits_.error());
+  limits_.check(EventLoop::now(), stats, inputs, parts_.node.reached_limit());
   stats_history_.add(EventLoop::now(), stats);
   discovery_->on_stats(stats);
 }
@@ -240,15 +239,14 @@ std::expected<void, std::string> Servers::open_http() {
   return {};
 }
 
-std::expected<void, std::string> Servers::reload() {
+void Servers::reload() {
   discovery_->reload();
   if (const auto applied = discovery_->reload_dns(); !applied)
     parts_.log.err("agent: Failed to reload dns_addr: {}", applied.error());
-  if (!http_) return {};
-  auto tokens = read_http_tokens(parts_.config);
-  if (!tokens) return std::unexpected(tokens.error());
-  http_->set_tokens(std::move(*tokens));
-  return {};
+}
+
+void Servers::set_tokens(AccessTokens tokens) {
+  if (http_) http_->set_tokens(std::move(tokens));
 }
 
 }  // namespace starling::agent

@@ -77,9 +77,9 @@ class Servers {
   // Adds the HTTP clients, readiness and the state of discovery to the output of `info`.
   void add_stats(Tags& stats) const;
   Discovery& discovery() { return *discovery_; }
-  // On SIGHUP, reloads the services and the HTTP tokens, but not the TLS certificate. On failure
-  // the error names the invalid file, and the previous value stays in effect.
-  std::expected<void, std::string> reload();
+  // On SIGHUP, these apply the services, the DNS address and the HTTP tokens.
+  void reload();
+  void set_tokens(AccessTokens tokens);
 
  private:
   explicit Servers(const Parts& parts);
@@ -91,7 +91,7 @@ class Servers {
   std::expected<void, std::string> open_http();
 
   const Parts parts_;
-  LimitMonitor limits_{parts_.log, static_cast<std::uint32_t>(parts_.config.members_max)};
+  LimitMonitor limits_{parts_.log};
   StatsHistory stats_history_;
   Accusations accusations_;
   MemberChanges changes_;

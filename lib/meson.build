@@ -33,7 +33,14 @@ else
   library_parts += portable_backends_lib
 endif
 
-libstarling = shared_library('starling', link_whole: library_parts, dependencies: library_dependencies,
+# A static link must not need RE2, because appliances may lack it.
+subset_lib = static_library('starling_tag_subset', 'c/tag_filters_subset.cc', include_directories: root,
+  dependencies: xxhash, cpp_args: engine_arguments)
+with_re2 = re2.found() and not get_option('re2').disabled()
+
+libstarling = shared_library('starling', with_re2 ? 'c/tag_filters_re2.cc' : [], include_directories: root,
+  link_whole: library_parts + (with_re2 ? [] : [subset_lib]),
+  dependencies: library_dependencies + (with_re2 ? [regex] : []),
   version: meson.project_version().split('-')[0],
   # The thread of a name lookup can outlive its node, so dlclose() must not unload the code.
   link_args: ['-Wl,--gc-sections', '-Wl,-z,nodelete',
@@ -42,7 +49,7 @@ libstarling = shared_library('starling', link_whole: library_parts, dependencies
 # Meson 1.0 fails to merge static libraries if the sources of one exactly fill its last unity unit. The parts are thin
 # archives, so `ar t` prints the paths of their objects.
 merge_archives = 'ar=$0 out=$1; shift; rm -f "$out"; for part; do "$ar" t "$part"; done | xargs "$ar" qcsD "$out"'
-libstarling_static = custom_target(input: library_parts, output: 'libstarling.a',
+libstarling_static = custom_target(input: library_parts + [subset_lib], output: 'libstarling.a',
   command: ['sh', '-c', merge_archives, find_program('ar'), '@OUTPUT@', '@INPUT@'],
   install: true, install_dir: get_option('libdir'), install_tag: 'devel')
 

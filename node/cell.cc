@@ -1,25 +1,32 @@
 #include "node/cell.h"
 
+#include "core/swim/tree_position.h"
 #include "node/member/base/address_text.h"
 #include "node/member/base/go_text.h"
+#include "node/member/commands/command_error.h"
 #include "node/order/host.h"
 
 namespace starling::node {
 
-std::string placement_error(const fleet::Call& call, const std::string& error) {
-  if (call.server()) return error;
-  return error + "; a seed needs -cell, the same key and label, and UDP on its gossip port";
+std::string cell_without_seeds(const Options& options, const Recovered& earlier) {
+  if (fleet::is_valid_cell_name(earlier.cell) && fleet::is_assigned_in(earlier.cell, options.zone))
+    return earlier.cell;
+  if (options.start_join.empty() && options.retry_join.empty()) return options.zone + "-1";
+  return std::string(fleet::unassigned_cell);
 }
 
-Cell::Cell(Node& node, fleet::BackboneHost& backbone, const fleet::FleetOptions& options,
+Cell::Cell(Node& node, const EngineOptions& engine, const fleet::FleetOptions& options,
            IsOwn is_own)
-    : fleet(node.member(), backbone, options), node_(node), is_own_(std::move(is_own)) {
+    : fleet(node.member(), engine, options), node_(node), is_own_(std::move(is_own)) {
   context_.redirect_join = [this](member::Lookup& lookup) {
     lookup.done = [this, original = lookup](const member::Lookup::Answer& answer) {
       answer ? redirect(*answer, original) : original.done(answer);
     };
   };
   node_.set_fleet(*this);
+  roles_ = fleet.topology.role_changes.add([this] { is_joined(); });  // before the peers depart
+  node_.tags.fix(fleet::cell_tag);
+  node_.tags.fix(std::string(zone_tag));
   if (node_.snapshot() == nullptr) return;
   for (const std::string& address : member::split(node_.snapshot()->recovered().contacts, ' ')) {
     if (const auto contact = member::numeric_endpoint(address)) fleet.topology.add_seed(*contact);
@@ -45,8 +52,92 @@ void Cell::save_contacts() {
   node_.snapshot()->set_contacts(addresses);
 }
 
+void Cell::request_placement(const std::vector<Endpoint>& seeds, Placed done) {
+  const auto call = placements_.emplace(placements_.end());
+  *call = fleet::request_placement(
+      fleet.channels, fleet.topology.options(), seeds, [this, call, done](auto placement) {
+        const std::unique_ptr<fleet::Call> ended = std::move(*call);
+        placements_.erase(call);
+        if (!placement && !ended->server())
+          placement.error() +=
+              "; a seed needs -cell, the same key and label, and UDP on its gossip port";
+        done(placement, ended->server());
+      });
+}
+
+// Resolves the other configured targets. A seed waits for all of them, because it may start a cell
+// only if none responds. For any other agent, a lookup that hangs costs one second.
+void Cell::collect_seeds(const member::Lookup& first, std::vector<Endpoint> seeds) {
+  struct Collection {
+    std::vector<Endpoint> seeds;
+    std::size_t pending = 1;
+  };
+  const auto found = std::make_shared<Collection>(Collection{std::move(seeds)});
+  const auto ask = [this](Collection& all) {
+    if (std::exchange(all.pending, 0) > 0) request_cell(all.seeds);
+  };
+  const auto resolved = [found, ask](const member::Lookup::Answer& answer) {
+    if (found->pending == 0) return;
+    if (answer)
+      found->seeds.insert(found->seeds.end(), answer->endpoints.begin(), answer->endpoints.end());
+    found->pending == 1 ? ask(*found) : void(--found->pending);
+  };
+  for (const auto* targets : {&node_.options().start_join, &node_.options().retry_join}) {
+    for (const std::string& target : *targets) {
+      if (target == first.target) continue;
+      ++found->pending;
+      context_.host.resolve(
+          {.target = target, .default_port = first.default_port, .done = resolved});
+    }
+  }
+  context_.timers.after(std::chrono::seconds(1), [this, found, ask] {
+    if (std::ranges::none_of(found->seeds, is_own_)) ask(*found);
+  });
+  resolved(member::JoinTarget{});
+}
+
+// All seeds may be starting, so one whose peers do not respond takes the first cell of its zone.
+void Cell::request_cell(std::vector<Endpoint> seeds) {
+  const bool is_seed = std::erase_if(seeds, is_own_) > 0;
+  request_placement(seeds, [this, is_seed](const auto& placement, const auto&) {
+    if (placement || is_seed)
+      return enter_cell(placement ? placement->cell : node_.options().zone + "-1");
+    resume_joins("no seed has assigned a cell: " + placement.error() +
+                 "; if this agent is a seed, also list its own address");
+  });
+}
+
+void Cell::enter_cell(const std::string& cell) {
+  fleet::FleetOptions options = fleet.topology.options();
+  options.cell = cell;
+  const auto on_tag = [this, cell](const Error& error) {
+    if (node_.tags.get().at(fleet::cell_tag) != cell) return resume_joins(error);
+    fleet.topology.assign_cell(cell);
+    if (node_.snapshot() != nullptr) node_.snapshot()->set_cell(cell);
+    context_.log.info("fleet: Entered a cell: cell={}", cell);
+    assigned.notify(cell);
+    resume_joins({});
+  };
+  context_.commands.send(commands::SetLabel{fleet::labels_of(options).cell},
+                         [=, this](const events::Done& done) {
+                           if (done.result != CommandResult::ok)
+                             return resume_joins(member::command_error(done, ""));
+                           node_.tags.generate({{fleet::cell_tag, cell}}, on_tag);
+                         });
+}
+
+void Cell::resume_joins(const Error& error) {
+  for (const auto& [target, lookup] : std::exchange(awaiting_cell_, {}))
+    error.empty() ? redirect(target, lookup) : lookup.done(std::unexpected(error.text));
+}
+
 // Replaces the addresses of seeds with those of members of this cell.
 void Cell::redirect(member::JoinTarget target, const member::Lookup& lookup) {
+  if (!fleet.topology.has_cell()) {
+    awaiting_cell_.emplace_back(target, lookup);
+    if (awaiting_cell_.size() == 1) collect_seeds(lookup, target.endpoints);
+    return;
+  }
   const fleet::FleetOptions& options = fleet.topology.options();
   std::vector<Endpoint> seeds = target.endpoints;
   const bool is_seed = std::erase_if(seeds, is_own_) > 0;
@@ -64,24 +155,20 @@ void Cell::redirect(member::JoinTarget target, const member::Lookup& lookup) {
                     [&](const member::MemberView& row) { std::erase(seeds, row.endpoint); });
     if (seeds.empty()) return lookup.done(target);
   }
-  const auto call = placements_.emplace(placements_.end());
-  *call = fleet::request_placement(
-      fleet.channels, options, seeds,
-      [this, call, seeds, target, is_seed, done = lookup.done](const auto& placement) mutable {
-        const std::unique_ptr<fleet::Call> ended = std::move(*call);
-        placements_.erase(call);
-        // A silent seed may start later. An agent that a seed has refused must stay out.
-        if (!fleet.topology.options().serf && (placement || !ended->server())) {
-          for (const Endpoint& seed : seeds) fleet.topology.add_seed(seed);
-        }
-        if (placement) {
-          on_placement(*placement, *ended->server());
-          target.endpoints = placement->members;
-        } else if (ended->server() || !(fleet.topology.options().serf || is_seed)) {
-          return done(std::unexpected(placement_error(*ended, placement.error())));
-        }
-        done(target);
-      });
+  request_placement(seeds, [this, &options, seeds, target, is_seed, done = lookup.done](
+                               const auto& placement, const auto& seed) mutable {
+    // A silent seed may start later. An agent that a seed has refused must stay out.
+    if (!options.serf && (placement || !seed)) {
+      for (const Endpoint& each : seeds) fleet.topology.add_seed(each);
+    }
+    if (placement) {
+      on_placement(*placement, *seed);
+      target.endpoints = placement->members;
+    } else if (seed || !(options.serf || is_seed)) {
+      return done(std::unexpected(placement.error()));
+    }
+    done(target);
+  });
 }
 
 void Cell::on_placement(const fleet::Placement& placement, const Endpoint& seed) {
@@ -102,6 +189,18 @@ void Cell::on_placement(const fleet::Placement& placement, const Endpoint& seed)
         "auto",
         options.cell, placement.alive, options.cell_size);
   }
+}
+
+// The bridges of other cells repair the events of a cell's only member.
+void Cell::finish_events(member::Handover cell, std::function<void(member::Handover)> done) {
+  fleet.topology.finish_events([this, cell, done](member::Handover backbone) {
+    using enum member::Handover;
+    const member::Member* const engine = fleet.topology.backbone();
+    if (engine == nullptr || cell == acked || cell == unacked || backbone != acked)
+      return done(std::max(cell, backbone));
+    if (engine->lists_starling_peer(MemberStatus::alive)) return done(acked);
+    done(engine->may_be_cut_off() ? peers_failed : cell);
+  });
 }
 
 bool Cell::removes_locally(std::string_view name) {

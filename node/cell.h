@@ -1,7 +1,8 @@
 // Cell: makes a Node a member of a fleet of cells; see docs/concepts/cells.md.
 //
 // It runs the fleet's protocols, directs each join to the node's own cell, and saves contacts in
-// other cells. Node does not refer to it, so the library omits it. Sans-I/O; control thread only.
+// other cells. With fleet::unassigned_cell, a join first asks the seeds for a cell. Node does not
+// refer to it, so the library omits it. Sans-I/O; control thread only.
 #pragma once
 
 #include "node/fleet/node.h"
@@ -12,15 +13,18 @@ namespace starling::node {
 // Returns true for an address at which this node listens, or that it advertises.
 using IsOwn = std::function<bool(const Endpoint&)>;
 
-// Adds the likely causes to the error of a fleet::request_placement() that no seed has accepted.
-std::string placement_error(const fleet::Call& call, const std::string& error);
+// Returns the cell for `-cell auto` that needs no seed: that of the previous run if it is in the
+// same zone, or without join targets the zone's first. Otherwise returns fleet::unassigned_cell.
+std::string cell_without_seeds(const Options& options, const Recovered& earlier);
 
 class Cell final : private Fleet {
  public:
   // Create it before Node::start(), and observe the rules of fleet::Node. `node` must outlive it.
-  Cell(Node& node, fleet::BackboneHost& backbone, const fleet::FleetOptions& options, IsOwn is_own);
+  Cell(Node& node, const EngineOptions& engine, const fleet::FleetOptions& options, IsOwn is_own);
 
   fleet::Node fleet;
+  member::CallbackList<const std::string&>
+      assigned;  // reports the cell that replaces unassigned_cell
 
  private:
   bool is_expected() const override { return expects_fleet_; }
@@ -41,6 +45,16 @@ class Cell final : private Fleet {
                                 std::move(done));
   }
 
+  void finish_events(member::Handover cell, std::function<void(member::Handover)> done) override;
+
+  // Receives the answer of a placement request, and whether a seed has responded.
+  using Placed = std::function<void(const std::expected<fleet::Placement, std::string>&,
+                                    const std::optional<Endpoint>& seed)>;
+  void request_placement(const std::vector<Endpoint>& seeds, Placed done);
+  void collect_seeds(const member::Lookup& first, std::vector<Endpoint> seeds);
+  void request_cell(std::vector<Endpoint> seeds);
+  void enter_cell(const std::string& cell);
+  void resume_joins(const Error& error);
   void save_contacts();
   void redirect(member::JoinTarget target, const member::Lookup& lookup);
   void on_placement(const fleet::Placement& placement, const Endpoint& seed);
@@ -49,6 +63,8 @@ class Cell final : private Fleet {
   member::Context& context_ = node_.member().context();
   const IsOwn is_own_;
   std::list<std::unique_ptr<fleet::Call>> placements_;
+  std::vector<std::pair<member::JoinTarget, member::Lookup>> awaiting_cell_;
+  member::CallbackHandle roles_;
   member::Timer save_contacts_{context_, [this] { save_contacts(); }};
   std::size_t cells_saved_ = 0;
   Instant contacts_saved_at_{};

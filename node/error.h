@@ -1,7 +1,8 @@
 // Error: the result of an operation of a node. A plain value.
 //
 // Programs decide by the code, and people read the text. http_error() maps the codes to HTTP
-// statuses, and capi::code_of() to C results. RPC sends only the text, as Serf does.
+// statuses, and capi::code_of() to C results. RPC sends Serf's text, and for some commands the
+// code.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +11,7 @@
 
 namespace starling {
 
+// Append only: the values are part of the RPC protocol.
 enum class ErrorCode : std::uint8_t {
   ok,
   failed,       // for a reason that has no code of its own

@@ -57,15 +57,25 @@ node_sources = files(
   'order/state.cc',
   'order/subscriber.cc',
   'order/token.cc',
+  'ordered_events.cc',
+  'own_tags.cc',
   'state/formats.cc',
   'state/recovery.cc',
   'state/saved_file.cc',
   'state/snapshot.cc',
   'store.cc',
+  'table_limit.cc',
 )
 node_lib = static_library('starling_node', node_sources, include_directories: root,
   dependencies: [openssl, xxhash], cpp_args: engine_arguments, override_options: simulated_options)
 node = declare_dependency(link_with: node_lib, dependencies: core)
+
+# The agent and the shared library evaluate tag filters with RE2.
+re2 = dependency('re2', required: get_option('agent') or get_option('re2').enabled())
+if re2.found()
+  regex = declare_dependency(dependencies: re2, link_with: static_library('starling_regex',
+    'member/base/bounded_regex.cc', include_directories: root, dependencies: re2, cpp_args: engine_arguments))
+endif
 if not get_option('agent')
   subdir_done()
 endif
@@ -73,7 +83,6 @@ endif
 # Cells are not part of libstarling.
 fleet_sources = files(
   'cell.cc',
-  'cell_assignment.cc',
   'fleet/calls.cc',
   'fleet/cell_list.cc',
   'fleet/channels.cc',

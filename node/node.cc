@@ -11,12 +11,12 @@ namespace {
 using member::JoinState;
 
 constexpr Duration discovery_time = std::chrono::seconds(10);
-// Peers dial a missing seed at least once per retry_interval, but a dial of a host that was down
-// waits up to this long for its next SYN.
+// A peer's dial of a seed whose host was down waits up to this long for its next SYN.
 constexpr Duration redial_time_min = std::chrono::seconds(4);
 constexpr Duration push_pull_time = std::chrono::seconds(1);
 constexpr Duration probe_check_interval = std::chrono::milliseconds(250);
 constexpr Duration drain_check_interval = std::chrono::milliseconds(10);
+constexpr Duration limit_check_interval = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -24,15 +24,17 @@ Node::Node(Parts parts)
     : keyring_file(parts.member.context(), parts.storage, StateFile::keyring, "keyring"),
       tags_file(parts.member.context(), parts.storage, StateFile::tags, "tags"),
       kv_file(parts.member.context(), parts.storage, StateFile::kv, "KV"),
+      tags(parts.member.context(), parts.options, tags_file, [this] { return admit(); }),
       member_(parts.member),
       context_(member_.context()),
       options_(parts.options),
-      seed_(parts.seed) {
+      seed_(parts.seed),
+      table_limit_(static_cast<std::uint32_t>(options_.members_max)) {
   if (parts.storage != nullptr && !parts.storage->path(StateFile::snapshot).empty()) {
     snapshot_.emplace(context_, *parts.storage, member_.mirror(), parts.earlier,
                       Snapshot::Options{});
     snapshot_->set_cell(parts.cell);
-    snapshot_->start([this] { sample_for_snapshot(); });
+    snapshot_->start([this] { sample_engine(); });
   }
   // The members at this node's former address were its own. A peer at its present address may have
   // swapped addresses with it.
@@ -52,11 +54,10 @@ Node::Node(Parts parts)
           .warn("serf: Cannot re-join {}: invalid address: {}", peer.name, peer.address);
     }
   }
-  if (parts.discovers) source_ = PeerSource::discovery;
-  if (!options_.start_join.empty() || !options_.retry_join.empty()) source_ = PeerSource::seeds;
+  if (parts.discovers) search_ = Search::discovering;
+  if (!options_.start_join.empty() || !options_.retry_join.empty()) search_ = Search::dialing;
   if (!earlier_peers_.empty() || (snapshot_ && !snapshot_->recovered().contacts.empty()))
-    source_ = PeerSource::earlier_peers;
-  founded_ = source_ == PeerSource::none;
+    search_ = Search::rejoining;
   if (keyring_file.enabled()) {
     member_.keys().save_with([this](const Keyring& keyring, member::KeyManager::Applied done) {
       keyring_file.save(keyring_text(keyring), std::move(done));
@@ -78,82 +79,105 @@ void Node::start(member::JoinLoop::Options joins) {
   joins.remembered_for = options_.reconnect_timeout;
   joins.seed = seed_;
   joins.on_started = [this, report = joins.on_started](std::size_t reached, const Error& error) {
-    started_ = error.empty();
+    if (error.empty() && phase_ == Phase::starting) phase_ = Phase::serving;
     report(reached, error);
   };
-  if (source_ == PeerSource::discovery) founding_.after(discovery_time);
+  if (search_ == Search::discovering) search_timeout_.after(discovery_time);
   member_.start_joins(std::move(joins));
 }
 
+void Node::advance_search(Search next) {
+  search_ = next;
+  for (member::Service* service : member_.services()) service->on_search(next);
+}
+
 void Node::on_join_update() {
-  const JoinState state = member_.join_monitor().state();
-  if (state == JoinState::joined && snapshot_) snapshot_->on_rejoined();
-  if (founded_ || state != JoinState::own_seed || source_ != PeerSource::seeds) return;
+  const member::JoinMonitor& monitor = member_.join_monitor();
+  if (monitor.state() == JoinState::joined && snapshot_) snapshot_->on_rejoined();
+  if (!expects_peers()) return;
+  // The peers of a seed may all be new members that were quicker than its former cluster.
+  const bool may_be_seed =
+      search_ == Search::own_seed ||
+      (search_ == Search::dialing &&
+       (monitor.reached_all() || phase_ == Phase::starting || !member_.join_loop().has_tried()));
+  if (monitor.has_table() && (monitor.found_cluster() || !may_be_seed || fleet_ != nullptr))
+    return advance_search(Search::found);
+  if (search_ != Search::dialing) return;
+  if (!monitor.reached_only_self()) {
+    if (monitor.has_table())
+      search_check_.after(probe_check_interval);  // a failed dial is no update
+    return;
+  }
   if (fleet_ != nullptr && fleet_->is_expected())
-    return found_cluster();  // a seed has named a new cell
-  // A new seed and a reinstalled one look alike until the peers of the latter have dialed it.
-  founding_.after(std::max(options_.retry_interval, redial_time_min) + push_pull_time);
+    return advance_search(Search::founded);  // a seed has named a new cell
+  // A new seed and a reinstalled one look alike until the peers of the latter have dialed it. In a
+  // fleet, only the bridges do that.
+  advance_search(Search::own_seed);
+  const Duration interval = fleet_ != nullptr
+                                ? options_.retry_interval
+                                : member::JoinLoop::missing_seed_interval(options_.retry_interval);
+  search_timeout_.after(std::max(interval, redial_time_min) + push_pull_time);
   if (!options_.disable_auto_rejoin) probe_check_.after({});
 }
 
 // Peers do not dial a seed that has returned before they noticed its failure, but they probe it.
 void Node::answer_probing_peer() {
-  if (founded_ || !is_alone() || !admit().empty()) return;
+  if (search_ != Search::own_seed || !admit().empty()) return;
   context_.commands.request_stats([this](const Stats* stats) {
-    if (stats == nullptr || stats->join.listed_by.address.empty())
+    if (stats != nullptr && stats->join.found_cluster) member_.join_monitor().poll();
+    const Endpoint peer = stats == nullptr ? Endpoint() : stats->join.probed_by;
+    if (peer.address.empty() || member_.join_loop().has_peer_at(peer))
       return probe_check_.after(probe_check_interval);
-    member_.joiner().dial(stats->join.listed_by, options_.replay_on_join,
-                          [this](const events::Done&) { probe_check_.after(push_pull_time); });
+    member_.joiner().dial(peer, options_.replay_on_join || member_.joiner().has_joined(),
+                          [this](const events::Done&) {
+                            member_.join_monitor().poll();
+                            probe_check_.after(push_pull_time);
+                          });
   });
 }
 
-void Node::found_cluster() {
-  if (!is_alone() && member_.mirror().living() > 1 + context_.host.hosted().size()) {
-    // The peers may depart again before the services have loaded.
-    if (is_starting()) founding_.after(options_.retry_interval);
-    return;
-  }
-  if (std::exchange(founded_, true)) return;
-  for (member::Service* service : member_.services()) service->on_founded();
+void Node::on_search_timeout() {
+  const bool has_peers = member_.mirror().living() > 1 + context_.host.hosted().size();
+  if (search_ != Search::found || !has_peers) return advance_search(Search::founded);
+  // The peers may depart again before the services have loaded.
+  if (is_starting()) search_timeout_.after(options_.retry_interval);
 }
 
 // ---- status -------------------------------------------------------------------------------------
 
-bool Node::is_alone() const {
-  const JoinState state = member_.join_monitor().state();
-  return state == JoinState::alone || state == JoinState::own_seed;
-}
-
 // The first member of a cluster or a cell has no peer to wait for, and stays ready while the second
 // joins.
 bool Node::is_first_member() const {
-  return founded_ || (fleet_ != nullptr && fleet_->is_joined());
+  return search_ == Search::founded || (fleet_ != nullptr && fleet_->is_joined());
+}
+
+bool Node::lacks_cluster() const {
+  return (expects_peers() || member_.join_monitor().state() == JoinState::alone) &&
+         !is_first_member();
 }
 
 ViewStatus Node::table() const {
-  const JoinState state = member_.join_monitor().state();
-  if (is_alone() && !is_first_member()) {
-    const bool waits = state == JoinState::own_seed && source_ == PeerSource::seeds;
-    return {.incomplete = waits ? "joining the cluster: this member is its only seed, and waits "
-                                  "one retry_interval for peers to find it"
-                                : "joining the cluster: no peer has sent its member list",
+  const bool loading = member_.join_monitor().state() == JoinState::loading;
+  if (lacks_cluster() && !loading) {
+    return {.incomplete = search_ == Search::own_seed
+                              ? "joining the cluster: this member is its only seed, and waits a "
+                                "few seconds for former peers to find it"
+                              : "joining the cluster: no peer has sent its member list",
             .loading = true};
   }
   if (!limit_error_.empty()) return {.incomplete = limit_error_};
-  if (state == JoinState::loading)
-    return {.incomplete = "loading the member list", .loading = true};
+  if (loading) return {.incomplete = "loading the member list", .loading = true};
   return fleet_ != nullptr ? fleet_->view() : ViewStatus{};
 }
 
 Status Node::status() const {
-  if (stop_.result) return {Phase::stopped, "stopped"};
-  if (leave_.started) return {leave_.result ? Phase::left : Phase::draining, "leaving the cluster"};
-  if (stop_.started) return {Phase::draining, "stopping"};
-  if (!started_) return {Phase::starting, "starting"};
+  if (phase_ == Phase::starting) return {phase_, "starting"};
+  if (phase_ == Phase::stopped) return {phase_, "stopped"};
+  if (phase_ != Phase::serving) return {phase_, is_leaving() ? "leaving the cluster" : "stopping"};
   if (const ViewStatus view = table(); !view.incomplete.empty())
-    return {!view.loading ? Phase::serving
-            : is_alone()  ? Phase::joining
-                          : Phase::loading,
+    return {!view.loading     ? Phase::serving
+            : lacks_cluster() ? Phase::joining
+                              : Phase::loading,
             std::string(view.incomplete)};
   const member::JoinMonitor& monitor = member_.join_monitor();
   if (monitor.state() == JoinState::refused)
@@ -167,12 +191,12 @@ Status Node::status() const {
 }
 
 bool Node::is_starting() const {
-  if (!started_) return true;
-  if (is_alone() && !is_first_member()) return !member_.join_loop().has_tried();
-  return member_.join_monitor().state() == JoinState::loading ||
-         std::ranges::any_of(member_.services(), [](const member::Service* service) {
-           return !service->loading().empty();
-         });
+  if (phase_ == Phase::starting || member_.join_monitor().state() == JoinState::loading)
+    return true;
+  if (lacks_cluster()) return !member_.join_loop().has_tried();
+  return std::ranges::any_of(member_.services(), [](const member::Service* service) {
+    return !service->loading().empty();
+  });
 }
 
 std::string Node::service_fault() const {
@@ -184,16 +208,6 @@ std::string Node::service_fault() const {
 
 // ---- leaving and stopping -----------------------------------------------------------------------
 
-bool Node::Step::add(Done done) {
-  result ? done(*result) : waiting.push_back(std::move(done));
-  return !std::exchange(started, true);
-}
-
-void Node::Step::finish(const Error& error) {
-  result = error;
-  for (const Done& done : std::exchange(waiting, {})) done(error);
-}
-
 void Node::drain(Instant until, std::function<void(bool drained)> then) {
   const bool drained = member_.user_events().drained() &&
                        std::ranges::all_of(member_.services(), &member::Service::drained);
@@ -201,38 +215,90 @@ void Node::drain(Instant until, std::function<void(bool drained)> then) {
   context_.timers.after(drain_check_interval, [=, this] { drain(until, then); });
 }
 
-void Node::leave(Duration drain_max, Done done) {
-  if (!leave_.add(std::move(done))) return;
+void Node::leave(Patience patience, Done done) {
+  if (phase_ > Phase::serving && !is_leaving()) return done(admit());
+  const Done report = [this, done](const Error& error) {
+    done(has_left() ? error : *leave_result_);
+  };
+  if (phase_ == Phase::stopped) return report(stop_result_);
+  awaiting_stop_.push_back(report);
+  if (is_leaving()) return;
+  phase_ = Phase::draining;
+  leave_result_ = {ErrorCode::timeout, "this member stopped before its leave was broadcast"};
   if (snapshot_) snapshot_->leave();
-  drain(context_.host.now() + drain_max, [this](bool) {
-    member_.leave([this](const events::Done& answer) {
-      leave_.finish(member::command_error(answer, "timeout while waiting for graceful leave"));
+  drain(context_.host.now() + patience.leave_after, [this, patience](bool) {
+    phase_ = std::max(phase_, Phase::leaving);
+    member_.leave([this, patience](const events::Done& answer) {
+      leave_result_ = member::command_error(answer, "timeout while waiting for graceful leave");
+      stop(patience.drain_max, [](const Error&) {});
     });
   });
 }
 
 void Node::stop(Duration drain_max, Done done) {
-  if (!stop_.add(std::move(done))) return;
+  if (phase_ == Phase::stopped) return done(stop_result_);
+  awaiting_stop_.push_back(std::move(done));
+  if (std::exchange(phase_, Phase::stopping) == Phase::stopping) return;
+  member_.stop_joins();
   drain(context_.host.now() + drain_max, [this](bool drained) {
-    context_.commands.send(commands::FinishEvents{}, [this, drained](const events::Done& answer) {
-      if (drained && answer.result == CommandResult::ok) return stop_.finish({});
-      stop_.finish(
-          {ErrorCode::timeout, "peers may not have received the last events or KV writes"});
+    // Each engine has a time limit of its own, unless a shard hangs.
+    stop_timeout_.after(2 * options_.broadcast_timeout + std::chrono::seconds(1));
+    member_.finish_events([this, drained](member::Handover cell) {
+      fleet_ != nullptr ? fleet_->finish_events(cell, std::bind_front(&Node::end, this, drained))
+                        : end(drained, cell);
     });
   });
 }
 
-// ---- saved state --------------------------------------------------------------------------------
+void Node::end(bool drained, member::Handover handover) {
+  using enum member::Handover;
+  if (phase_ == Phase::stopped) return;
+  // The last member of a cluster has no peer that could miss its data.
+  const bool misses_cluster =
+      fleet_ != nullptr && fleet_->is_expected() ? !fleet_->is_joined() : expects_peers();
+  const char* const cause = !drained || handover == unacked ? "they were not acknowledged in time"
+                            : handover == peers_failed ? "its peers have failed, or it is cut off"
+                            : handover == no_peer && misses_cluster
+                                ? "it has not joined its cluster"
+                                : nullptr;
+  if (cause != nullptr) {
+    stop_result_ = {ErrorCode::timeout,
+                    member::format_text("the last events or KV writes of this member may be lost: "
+                                        "{}; send them again through another member",
+                                        cause)};
+  }
+  phase_ = Phase::stopped;
+  for (const Done& done : std::exchange(awaiting_stop_, {})) done(stop_result_);
+}
+
+// ---- the engine's statistics and the saved state ------------------------------------------------
 
 void Node::on_member(const events::Member& event) {
   if (snapshot_) snapshot_->on_member(event);
+  if (std::cmp_greater_equal(member_.mirror().living(), options_.members_max))
+    limit_check_.after(limit_check_interval);
 }
 
-void Node::sample_for_snapshot() {
-  if (std::exchange(sampling_, true)) return;
+void Node::on_trace(const events::Trace& trace) {
+  if (trace.kind == TraceKind::member_refused) limit_check_.after({});
+  if (trace.kind == TraceKind::alive_ignored) limit_check_.after(limit_check_interval);
+}
+
+void Node::sample_engine() {
+  if (std::exchange(sampling_, true)) return limit_check_.after(limit_check_interval);
   context_.commands.request_stats([this](const Stats* stats) {
     sampling_ = false;
-    if (stats == nullptr) return;
+    if (stats == nullptr) return limit_check_.after(limit_check_interval);
+    const std::string_view before = table_limit_.name();
+    table_limit_.check(*stats);
+    if (table_limit_.needs_checks()) limit_check_.after(limit_check_interval);
+    if (const std::string_view limit = table_limit_.name(); limit != before) {
+      limit_error_ = limit.empty()
+                         ? ""
+                         : member::format_text("limit reached: limit={}; raise members_max", limit);
+      if (limit.empty()) context_.log.info("agent: Limit cleared: limit={}", before);
+    }
+    if (!snapshot_) return;
     snapshot_->on_numbers({.member_time = stats->member_time,
                            .event_time = stats->event_time,
                            .query_time = stats->query_time,
@@ -262,7 +328,7 @@ std::uint64_t Node::storage_errors() const {
 // ---- operations ---------------------------------------------------------------------------------
 
 Error Node::admit() const {
-  if (!leave_.started && !stop_.started) return {};
+  if (phase_ <= Phase::serving) return {};
   return {ErrorCode::stopped, "this member is leaving or has stopped; use another member"};
 }
 
@@ -320,27 +386,6 @@ void Node::request_keys(std::optional<member::KeyChange> change, const std::stri
   if (fleet_ != nullptr) return fleet_->request_keys(change, argument, std::move(done));
   change ? member_.keys().change(*change, argument, std::move(done))
          : member_.keys().list(std::move(done), argument);
-}
-
-// The broadcast does not wait for the disk: an operator must be able to drain a host whose disk has
-// failed.
-void Node::set_tags(Bytes meta, std::optional<std::string> content, Done done) {
-  if (const Error error = admit(); !error.empty()) return done(error);
-  const auto first = std::make_shared<std::optional<Error>>();
-  const auto on_half = [first, done](const Error& error) {
-    if (!*first) return void(*first = error);
-    done((*first)->empty() ? error : **first);
-  };
-  context_.commands.send(
-      commands::SetMeta{.name = {}, .meta = meta}, [on_half](const events::Done& answer) {
-        on_half(member::command_error(answer, "timeout waiting for update broadcast"));
-      });
-  if (!content) return on_half({});
-  tags_file.save(std::move(*content), [on_half](Error error) {
-    if (!error.empty())
-      error.text += "; the tags are in effect, and will be saved when the disk works";
-    on_half(error);
-  });
 }
 
 }  // namespace starling::node

@@ -1,6 +1,7 @@
 // Node: the lifecycle of a cluster member, the same in the agent, the library and the simulator.
 //
-//   starting → joining → loading → serving → draining → left → stopped
+//   starting → joining → loading → serving ─► draining → leaving ─► stopping → stopped
+//                                          └───────────────────────┘
 //
 // The node alone admits the operations of clients, decides readiness, and chooses between its cell
 // and the fleet. It keeps the saved state current. It performs no I/O: the host supplies a
@@ -10,21 +11,22 @@
 
 #include "node/member/base/callback_list.h"
 #include "node/member/member.h"
-#include "node/options.h"
-#include "node/state/saved_file.h"
+#include "node/own_tags.h"
 #include "node/state/snapshot.h"
+#include "node/table_limit.h"
 #include "node/view_status.h"
 
 namespace starling::node {
 
 enum class Phase : std::uint8_t {
   starting,  // until start_join has ended
-  joining,   // no peer has sent its table or acknowledged this member
+  joining,   // it has no cell, has not found its cluster, or no peer has acknowledged it
   loading,   // the member table or the KV store is incomplete
   serving,
   draining,  // refuses operations, and completes those that it has accepted
-  left,
-  stopped,  // the host may destroy the engine
+  leaving,   // broadcasts its leave
+  stopping,  // waits until peers have its events and KV writes
+  stopped,   // the host may destroy the engine
 };
 
 struct Status {
@@ -54,6 +56,8 @@ class Fleet {
   virtual void forget_query(member::QueryTicket ticket) = 0;
   virtual void request_keys(std::optional<member::KeyChange> change, const std::string& argument,
                             member::KeyManager::Done done) = 0;
+  // Continues Member::finish_events(), which had the result `cell`, on the backbone.
+  virtual void finish_events(member::Handover cell, std::function<void(member::Handover)> done) = 0;
 };
 
 class Node final : private member::Service {
@@ -80,12 +84,16 @@ class Node final : private member::Service {
   void set_fleet(Fleet& fleet) { fleet_ = &fleet; }
   // Starts the joins. Of `joins`, it uses the callbacks, `is_own` and `retries_max`. Call once.
   void start(member::JoinLoop::Options joins = {});
-  // Refuses further operations, waits at most `drain_max` for the accepted ones, and leaves the
-  // cluster. Further calls share the result. stop() must follow.
-  void leave(Duration drain_max, Done done);
-  // Drains like leave(), and then waits until peers have acknowledged the events and KV writes of
-  // this node. Fails with ErrorCode::timeout if they may lack some. Further calls share the result.
+  // Refuses further operations, waits at most `drain_max` for the accepted ones, and then until a
+  // peer has acknowledged the events and KV writes of this node. Fails with ErrorCode::timeout if
+  // the cluster may lack some. Further calls share the result.
   void stop(Duration drain_max, Done done);
+  // Leaves the cluster when the accepted operations have ended, but at the latest after
+  // `leave_after`, and then stops. Reports the first error of both. Further calls share the result.
+  struct Patience {
+    Duration leave_after, drain_max;
+  };
+  void leave(Patience patience, Done done);
   // Passes all unsaved state to the storage. The host calls it last, and then waits for the
   // storage.
   void close();
@@ -99,14 +107,14 @@ class Node final : private member::Service {
   ViewStatus table() const;
   // Returns false once the first join attempts, and the loading after them, have ended.
   bool is_starting() const;
-  // Whether leave() was called, and whether it has succeeded.
-  bool is_leaving() const { return leave_.started; }
-  bool has_left() const { return leave_.result && leave_.result->empty(); }
-  // Whether the node must hear from a cluster before it answers for one.
-  bool expects_peers() const { return source_ != PeerSource::none; }
-  // These make the node unready for a reason that the host has found, until it passes "": a limit
-  // keeps members out of the table, or peers cannot reach the advertised address.
-  void set_limit_error(std::string error) { limit_error_ = std::move(error); }
+  // Whether leave() was called, and whether the leave was broadcast.
+  bool is_leaving() const { return leave_result_.has_value(); }
+  bool has_left() const { return leave_result_ && leave_result_->empty(); }
+  // Whether the node must still hear from a cluster before it answers for one.
+  bool expects_peers() const { return search_ < member::ClusterSearch::found; }
+  // See TableLimit::name().
+  std::string_view reached_limit() const { return table_limit_.name(); }
+  // Makes the node unready until the host passes "", because peers cannot reach its address.
   void set_address_error(std::string error) { address_error_ = std::move(error); }
   // Returns why a service does not work, or "".
   std::string service_fault() const;
@@ -130,8 +138,6 @@ class Node final : private member::Service {
   // Changes the keys of all members, or lists them; see member::KeyManager.
   void request_keys(std::optional<member::KeyChange> change, const std::string& argument,
                     member::KeyManager::Done done);
-  // Broadcasts the encoded tags, and meanwhile saves `content`, if it is set, as the tags file.
-  void set_tags(Bytes meta, std::optional<std::string> content, Done done);
 
   // ---- parts
 
@@ -139,29 +145,24 @@ class Node final : private member::Service {
   const Options& options() const { return options_; }
   Snapshot* snapshot() { return snapshot_ ? &*snapshot_ : nullptr; }
   SavedFile keyring_file, tags_file, kv_file;
+  OwnTags tags;
   member::CallbackList<> closing;  // notified by close(), before it flushes the files
 
  private:
-  // The strongest reason to expect an existing cluster.
-  enum class PeerSource : std::uint8_t { none, discovery, seeds, earlier_peers };
-  // A step of the lifecycle that runs once, however many callers wait for it.
-  struct Step {
-    bool started = false;
-    std::optional<Error> result;
-    std::vector<Done> waiting;
-    bool add(Done done);  // returns true for the first caller
-    void finish(const Error& error);
-  };
+  using Search = member::ClusterSearch;
 
   void on_member(const events::Member& event) override;
+  void on_trace(const events::Trace& trace) override;
   bool take(const events::User&) override { return false; }
-  void sample_for_snapshot();
+  void sample_engine();
+  void advance_search(Search next);
   void on_join_update();
-  bool is_alone() const;
-  bool is_first_member() const;
-  void found_cluster();
   void answer_probing_peer();
+  void on_search_timeout();
+  bool lacks_cluster() const;
+  bool is_first_member() const;
   void drain(Instant until, std::function<void(bool drained)> then);
+  void end(bool drained, member::Handover handover);
 
   member::Member& member_;
   member::Context& context_;
@@ -169,14 +170,21 @@ class Node final : private member::Service {
   const std::uint64_t seed_;
   Fleet* fleet_ = nullptr;
   std::optional<Snapshot> snapshot_;
-  bool sampling_ = false;
   std::vector<member::JoinLoop::FormerPeer> earlier_peers_;
-  PeerSource source_ = PeerSource::none;
-  bool started_ = false, founded_ = false;
-  member::Timer founding_{context_, [this] { found_cluster(); }};
-  member::Timer probe_check_{context_, [this] { answer_probing_peer(); }};
-  Step leave_, stop_;
+
+  Phase phase_ = Phase::starting;  // `serving` also stands for `joining` and `loading`
+  Search search_ = Search::founded;
+  std::optional<Error> leave_result_;  // from the call of leave() on
+  Error stop_result_;
+  std::vector<Done> awaiting_stop_;
+  TableLimit table_limit_;
   std::string limit_error_, address_error_;
+  bool sampling_ = false;
+  member::Timer search_timeout_{context_, [this] { on_search_timeout(); }};
+  member::Timer search_check_{context_, [this] { on_join_update(); }};
+  member::Timer probe_check_{context_, [this] { answer_probing_peer(); }};
+  member::Timer stop_timeout_{context_, [this] { end(false, member::Handover::unacked); }};
+  member::Timer limit_check_{context_, [this] { sample_engine(); }};
 };
 
 }  // namespace starling::node

@@ -43,7 +43,7 @@ class Backend {
   using BenchDone = std::function<void(const BenchResponse&, const std::string& error)>;
   using CellsDone = std::function<void(const CellsResponse&, const std::string& error)>;
   // The outcome is valid even when there is an error.
-  using KeysDone = std::function<void(const KeyOutcome&, const std::string& error)>;
+  using KeysDone = std::function<void(const KeyOutcome&, const Error& error)>;
 
   virtual ~Backend() = default;
 
@@ -74,8 +74,7 @@ class Backend {
   virtual std::shared_ptr<void> permit_large_request(
       const std::shared_ptr<EventSender>& sender) = 0;
 
-  // Ordered events. Call admit() before a publication or a commit; see node::Node.
-  virtual Error admit() const { return {}; }
+  // Ordered events.
   virtual order::Ordering& ordering() = 0;
   // Calls `callback` once, when Ordering::has_space() is true again and the callbacks that were
   // registered earlier have run. Call only after has_space() has returned false.

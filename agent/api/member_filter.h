@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "agent/base/bounded_regex.h"
 #include "agent/host/requests.h"
+#include "node/member/base/bounded_regex.h"
 #include "node/member/mirror/info.h"
 
 namespace starling::agent {

@@ -65,16 +65,17 @@ std::expected<order::Subscription, std::string> subscription_of(const FollowRequ
   return subscription;
 }
 
-std::expected<void, std::string> commit(order::Ordering& ordering, const CommitRequest& request,
-                                        std::shared_ptr<order::OutcomeListener> listener,
-                                        std::uint64_t tag) {
+std::expected<void, Error> commit(order::Ordering& ordering, const CommitRequest& request,
+                                  std::shared_ptr<order::OutcomeListener> listener,
+                                  std::uint64_t tag) {
   if (request.remove != request.cursor.empty()) {
-    return std::unexpected("a commit must either have a cursor or delete the consumer");
+    return std::unexpected(
+        Error{ErrorCode::invalid, "a commit must either have a cursor or delete the consumer"});
   }
   std::optional<order::Cursor> cursor;
   if (!request.remove) {
     auto parsed = order::parse_cursor(request.cursor);
-    if (!parsed) return std::unexpected(parsed.error());
+    if (!parsed) return std::unexpected(Error{ErrorCode::invalid, parsed.error()});
     cursor = std::move(*parsed);
   }
   return ordering.commit(order_now(), request.consumer, cursor, std::move(listener), tag);

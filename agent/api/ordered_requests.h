@@ -57,9 +57,9 @@ struct CommitRequest {
   bool remove = false;  // delete the consumer; `cursor` must then be empty
 };
 // Validates the request and calls Ordering::commit(), whose contract applies.
-std::expected<void, std::string> commit(order::Ordering& ordering, const CommitRequest& request,
-                                        std::shared_ptr<order::OutcomeListener> listener,
-                                        std::uint64_t tag);
+std::expected<void, Error> commit(order::Ordering& ordering, const CommitRequest& request,
+                                  std::shared_ptr<order::OutcomeListener> listener,
+                                  std::uint64_t tag);
 
 struct TopicsRequest {
   std::optional<std::string> skip;  // a topic that should skip the events it is waiting for

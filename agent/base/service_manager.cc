@@ -80,11 +80,13 @@ void ServiceManager::alive(Instant now, std::string_view not_ready_reason,
   if (ping_due) last_ping_ = now;
 }
 
-void ServiceManager::reload(Instant now, const std::function<void()>& read) {
+void ServiceManager::reloading(Instant now) {
   const auto us = std::chrono::duration_cast<std::chrono::microseconds>(now.time_since_epoch());
   // Before the agent is ready, READY=1 would make systemd consider startup complete.
   if (ready_) send(fmt::format("RELOADING=1\nMONOTONIC_USEC={}\n", us.count()));
-  read();
+}
+
+void ServiceManager::reloaded() {
   if (ready_) send("READY=1\n");
 }
 

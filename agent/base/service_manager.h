@@ -36,8 +36,9 @@ class ServiceManager {
   // sends READY=1 regardless, and the reason only as the status.
   void alive(Instant now, std::string_view not_ready_reason, const starling::Stats& stats,
              bool started = false);
-  // Calls `read`, which reloads the configuration, between RELOADING=1 and READY=1.
-  void reload(Instant now, const std::function<void()>& read);
+  // Send RELOADING=1 and READY=1, unless the agent is still starting.
+  void reloading(Instant now);
+  void reloaded();
   void stopping();
 
  private:

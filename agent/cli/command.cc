@@ -200,9 +200,9 @@ std::expected<bool, std::string> is_known(RpcClient& client, const std::string& 
   const auto done = client.members_filtered(request, compare);
   if (done) return known;
   // A member of the agent's own cell is known without a directory.
-  request.cell_only = done.error().starts_with(no_directory_error);
+  request.cell_only = done.error().code == ErrorCode::not_ready;
   if (request.cell_only && client.members_filtered(request, compare) && known) return true;
-  return std::unexpected(done.error());
+  return std::unexpected(done.error().text);
 }
 
 std::string own_cell(RpcClient& client) {

@@ -187,8 +187,8 @@ int run_event(std::span<const std::string> arguments, Console& console) {
   if (!options.order.empty()) return publish(*client, request, options, console);
   const auto warning = client->event(request);
   if (!warning) {
-    const int status = console.fail("Error sending event: " + warning.error());
-    if (warning.error().contains("user event exceeds") && !options.starling_only &&
+    const int status = console.fail("Error sending event: " + warning.error().text);
+    if (warning.error().code == ErrorCode::too_large && !options.starling_only &&
         options.gossip.empty()) {
       console.out
           << "\nHint: a starling agent sends up to 16 MiB with -starling-only. Serf members "

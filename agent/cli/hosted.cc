@@ -21,7 +21,7 @@ int run_hosted(std::span<const std::string> arguments, Console& console) {
   MemberPrinter printer(console, options.format.format, false);
   const auto done = client->hosted([&](const MemberInfo& member) { printer.add(member); });
   if (!done) {
-    return console.fail("Error retrieving hosted members: " + done.error());
+    return console.fail("Error retrieving hosted members: " + done.error().text);
   }
   return printer.finish();
 }

@@ -91,7 +91,7 @@ int watch(RpcClient& client, const MembersFilteredRequest& filter, const Members
       printer.add(member);
     });
     if (!done && interrupt.interrupted()) return 0;
-    if (!done) return console.fail("Error retrieving members: " + done.error());
+    if (!done) return console.fail("Error retrieving members: " + done.error().text);
     if (options.format.json()) {
       print_differences(before, now, console);
     } else if (first || now != before) {
@@ -129,7 +129,7 @@ int run_members(std::span<const std::string> arguments, Console& console) {
   MemberPrinter printer(console, options.format.format, options.detailed);
   const auto done =
       client->members_filtered(filter, [&](const MemberInfo& member) { printer.add(member); });
-  if (!done) return printer.fail("Error retrieving members: " + done.error());
+  if (!done) return printer.fail("Error retrieving members: " + done.error().text);
   return printer.finish();
 }
 

@@ -138,7 +138,7 @@ int run_reachability(std::span<const std::string> arguments, Console& console) {
           ? client->members_filtered({.name = {}, .status = {}, .tags = {}, .cell_only = true}, add)
           : client->members(add);
   if (!listed) {
-    return console.fail("Error getting members: " + listed.error());
+    return console.fail("Error getting members: " + listed.error().text);
   }
   if (!json)
     console.out << "Total members: " << members << ", live members: " << result.live.size() << "\n";

@@ -74,8 +74,8 @@ std::string address_text(const IpAddress& address) {
 }
 
 // Returns the instances that are up, sorted by name.
-std::expected<std::vector<ServedInstance>, std::string> instances_of(RpcClient& client,
-                                                                     const RenderFlags& options) {
+std::expected<std::vector<ServedInstance>, Error> instances_of(RpcClient& client,
+                                                               const RenderFlags& options) {
   std::set<ServedInstance> found;
   const InstanceFilter filter{.service = options.service,
                               .status = std::string(serving_status),
@@ -112,11 +112,11 @@ std::expected<RenderInput, std::string> input_of(RpcClient& client, const Render
     return input;
   }
   auto instances = instances_of(client, options);
-  if (!instances && instances.error().starts_with(no_directory_error)) {
-    input.incomplete = "Member list is incomplete: " + instances.error();
+  if (!instances && instances.error().code == ErrorCode::not_ready) {
+    input.incomplete = "Member list is incomplete: " + instances.error().text;
     return input;
   }
-  if (!instances) return std::unexpected(instances.error());
+  if (!instances) return std::unexpected(instances.error().text);
   input.instances = std::move(*instances);
   return input;
 }

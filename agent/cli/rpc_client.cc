@@ -208,6 +208,7 @@ std::expected<RpcClient::Response, std::string> RpcClient::call(std::string_view
     const std::uint64_t sequence = (*header)->sequence;
     if (sequence != sequence_ && !subscriptions_.contains(sequence)) continue;
     Response response{.error = (*header)->error, .body = {}, .warning = (*header)->warning};
+    if ((*header)->code > 0) response.code = static_cast<ErrorCode>(std::min((*header)->code, 255));
     const bool is_record = sequence != sequence_;
     // To an unauthenticated client the agent sends only a header, whatever the command.
     const bool has_body = body == Body::present && response.error != "Authentication required";
@@ -261,11 +262,13 @@ std::expected<std::uint64_t, std::string> RpcClient::subscribe(std::string_view 
 }
 
 template <class Request>
-std::expected<void, std::string> RpcClient::list(std::string_view command, const Request& request,
-                                                 const OnMember& on_member) {
-  const auto header = call_plain(command, request);
+std::expected<void, Error> RpcClient::list(std::string_view command, const Request& request,
+                                           const OnMember& on_member) {
+  const auto header = call(command, request, Body::none);
+  if (!header) return std::unexpected(header.error());
+  const Error error(header->code, header->error);
   // An empty list follows this error, and the connection stays usable.
-  if (!header && !header.error().starts_with(no_directory_error)) return header;
+  if (!error.empty() && error.code != ErrorCode::not_ready) return std::unexpected(error);
   MembersDecoder decoder;
   for (;;) {
     Bytes chunk = as_bytes(received());
@@ -273,28 +276,29 @@ std::expected<void, std::string> RpcClient::list(std::string_view command, const
     const auto fed = decoder.feed(chunk, on_member);
     if (!fed) return std::unexpected("invalid response from the agent");
     consumed_ += before - chunk.size();
-    if (decoder.complete()) return header;
+    if (decoder.complete())
+      return error.empty() ? std::expected<void, Error>() : std::unexpected(error);
     if (const auto more = receive_more(-1); !more) return std::unexpected(more.error());
   }
 }
 
-std::expected<void, std::string> RpcClient::members_filtered(const MembersFilteredRequest& filter,
-                                                             const OnMember& on_member) {
+std::expected<void, Error> RpcClient::members_filtered(const MembersFilteredRequest& filter,
+                                                       const OnMember& on_member) {
   return list("members-filtered", filter, on_member);
 }
 
-std::expected<void, std::string> RpcClient::members(const OnMember& on_member) {
+std::expected<void, Error> RpcClient::members(const OnMember& on_member) {
   return list("members", NoRequest{}, on_member);
 }
 
-std::expected<void, std::string> RpcClient::hosted(const OnMember& on_member) {
+std::expected<void, Error> RpcClient::hosted(const OnMember& on_member) {
   return list("hosted", NoRequest{}, on_member);
 }
 
-std::expected<std::string, std::string> RpcClient::event(const EventRequest& request) {
+std::expected<std::string, Error> RpcClient::event(const EventRequest& request) {
   const auto response = call("event", request, Body::none);
   if (!response) return std::unexpected(response.error());
-  if (!response->error.empty()) return std::unexpected(response->error);
+  if (!response->error.empty()) return std::unexpected(Error{response->code, response->error});
   return response->warning;
 }
 

@@ -40,14 +40,15 @@ class RpcClient {
   int socket() const { return socket_; }
 
   // Member lists are decoded incrementally: `on_member` is called once per member, in the order
-  // sent. A call that fails may already have delivered some members.
+  // sent. A call that fails may already have delivered some members. ErrorCode::not_ready
+  // means that no directory is available.
   using OnMember = std::function<void(MemberInfo&&)>;
-  std::expected<void, std::string> members_filtered(const MembersFilteredRequest& filter,
-                                                    const OnMember& on_member);
-  std::expected<void, std::string> members(const OnMember& on_member);
-  std::expected<void, std::string> hosted(const OnMember& on_member);
+  std::expected<void, Error> members_filtered(const MembersFilteredRequest& filter,
+                                              const OnMember& on_member);
+  std::expected<void, Error> members(const OnMember& on_member);
+  std::expected<void, Error> hosted(const OnMember& on_member);
   // Returns the agent's warning, which is empty if all members can receive the event.
-  std::expected<std::string, std::string> event(const EventRequest& request);
+  std::expected<std::string, Error> event(const EventRequest& request);
   // The result's error is empty.
   std::expected<PublishResult, std::string> publish(const PublishRequest& request);
   std::expected<void, std::string> commit(const CommitRequest& request);
@@ -102,6 +103,7 @@ class RpcClient {
     std::string error;
     std::string body;
     std::string warning;
+    ErrorCode code = ErrorCode::failed;
   };
 
   explicit RpcClient(int socket) : socket_(socket) {}
@@ -117,8 +119,8 @@ class RpcClient {
   std::expected<KeysResponse, std::string> call_keys(std::string_view command,
                                                      const Request& request);
   template <class Request>
-  std::expected<void, std::string> list(std::string_view command, const Request& request,
-                                        const OnMember& on_member);
+  std::expected<void, Error> list(std::string_view command, const Request& request,
+                                  const OnMember& on_member);
   template <class Request>
   std::expected<std::uint64_t, std::string> subscribe(std::string_view command,
                                                       const Request& request);

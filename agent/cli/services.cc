@@ -98,7 +98,7 @@ int run_services(std::span<const std::string> arguments, Console& console) {
       visit_instances(*client, filter, [&](const MemberInfo& member, const ServiceTag& tag) {
         instances.insert(listed_instance(member, tag));
       });
-  if (!done) return console.fail("Error retrieving members: " + done.error());
+  if (!done) return console.fail("Error retrieving members: " + done.error().text);
   options.request.format.json() ? print_instances_json(instances, console)
                                 : print_instances(instances, console);
   return 0;
@@ -106,8 +106,8 @@ int run_services(std::span<const std::string> arguments, Console& console) {
 
 }  // namespace
 
-std::expected<void, std::string> visit_instances(RpcClient& client, const InstanceFilter& filter,
-                                                 const InstanceVisitor& visit) {
+std::expected<void, Error> visit_instances(RpcClient& client, const InstanceFilter& filter,
+                                           const InstanceVisitor& visit) {
   const bool all = filter.service.empty();
   std::set<std::string> seen;
   const auto ask = [&](const std::string& key, const std::string& value) {

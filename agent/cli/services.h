@@ -20,7 +20,7 @@ using InstanceVisitor = std::function<void(const MemberInfo& member, const Servi
 
 // Calls `visit` once for each matching instance, whether it is up or not. The agent filters the
 // members, so that a large member list is not transferred. Returns the error of a failed request.
-std::expected<void, std::string> visit_instances(RpcClient& client, const InstanceFilter& filter,
-                                                 const InstanceVisitor& visit);
+std::expected<void, Error> visit_instances(RpcClient& client, const InstanceFilter& filter,
+                                           const InstanceVisitor& visit);
 
 }  // namespace starling::agent::cli

@@ -25,8 +25,9 @@ std::expected<NodeAddresses, std::string> node_addresses(
     }
     addresses.advertise = *advertise;
   }
-  if (config.interface.empty() && !addresses.advertise && io::is_wildcard(bind->address))
-    addresses.seeds = io::seed_addresses(config);
+  addresses.follows_seeds =
+      config.interface.empty() && !addresses.advertise && io::is_wildcard(bind->address);
+  if (addresses.follows_seeds) addresses.seeds = io::seed_addresses(config);
   if (config.interface.empty()) return addresses;
 
   std::vector<IpAddress> own;

@@ -18,7 +18,8 @@ inline constexpr std::uint16_t gossip_port = 7946;
 struct NodeAddresses {
   Endpoint bind;
   std::optional<Endpoint> advertise;  // as configured
-  std::vector<IpAddress> seeds;       // only if they decide the advertised address
+  bool follows_seeds = false;         // the route to the seeds decides the advertised address
+  std::vector<IpAddress> seeds;       // only then
   std::string note;                   // "Using interface 'I' address 'A'", or empty
 };
 // Determines the addresses from -bind, -advertise and -iface. The error is a message for the

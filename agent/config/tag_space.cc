@@ -46,7 +46,7 @@ std::string tag_space_advice(const Tags& tags) {
 
 }  // namespace
 
-std::expected<FittedTags, std::string> fit_tags(Tags tags, const Config& config) {
+std::expected<node::FittedTags, std::string> fit_tags(Tags tags, const Config& config) {
   const auto protocol = static_cast<std::uint8_t>(config.protocol);
   std::vector<ServiceSpec> checked = valid_services(config.services);
   std::erase_if(checked, [](const ServiceSpec& service) { return !service.check; });
@@ -60,7 +60,7 @@ std::expected<FittedTags, std::string> fit_tags(Tags tags, const Config& config)
     meta = metadata_of(tags, protocol);
   }
   if (!meta) return std::unexpected(meta.error());
-  return FittedTags{.tags = std::move(tags), .meta = std::move(*meta)};
+  return node::FittedTags{.tags = std::move(tags), .meta = std::move(*meta)};
 }
 
 }  // namespace starling::agent

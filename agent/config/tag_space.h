@@ -8,16 +8,12 @@
 #include <string>
 
 #include "agent/config/config.h"
+#include "node/own_tags.h"
 
 namespace starling::agent {
 
-struct FittedTags {
-  Tags tags;         // without the reasons that do not fit
-  std::string meta;  // the encoding of `tags`
-};
-
-// `config` supplies the services and the protocol version. The error begins with Serf's message and
-// adds the required size and the remedy.
-std::expected<FittedTags, std::string> fit_tags(Tags tags, const Config& config);
+// The result omits the reasons that do not fit. `config` supplies the services and the protocol
+// version. The error begins with Serf's message and adds the required size and the remedy.
+std::expected<node::FittedTags, std::string> fit_tags(Tags tags, const Config& config);
 
 }  // namespace starling::agent

@@ -11,7 +11,6 @@
 #include <string>
 #include <vector>
 
-#include "agent/base/bounded_regex.h"
 #include "agent/base/dns/resolver.h"
 #include "agent/base/event_loop.h"
 #include "agent/base/log/log.h"
@@ -21,6 +20,7 @@
 #include "io/thread/doorbell.h"
 #include "io/thread/shard_group.h"
 #include "io/transport.h"
+#include "node/member/base/bounded_regex.h"
 #include "node/member/member.h"
 
 namespace starling::agent {
@@ -44,6 +44,8 @@ class EngineRunner final : private member::Host {
     std::function<void(const std::string&)> on_name_lost = [](const std::string&) {};
     std::function<std::vector<std::string>()> hosted = [] { return std::vector<std::string>(); };
     std::function<bool(std::string_view)> hosts = [](std::string_view) { return false; };
+    std::function<std::expected<std::unique_ptr<Runner>, std::string>(EngineOptions, MemberOptions)>
+        start_engine;  // only in a cell
   };
 
   static std::expected<std::unique_ptr<EngineRunner>, std::string> start(
@@ -77,6 +79,10 @@ class EngineRunner final : private member::Host {
   void wake_shard() override { transport_.front()->wake(); }
   void request_poll(Instant due) override;
   void resolve(Lookup lookup) override;
+  std::expected<std::unique_ptr<Runner>, std::string> start_engine(EngineOptions options,
+                                                                   MemberOptions member) override {
+    return hooks_.start_engine(std::move(options), member);
+  }
   bool admit_log(std::string_view kind, unsigned lines_per_second) override {
     return log_.limited(kind, lines_per_second).admitted();
   }

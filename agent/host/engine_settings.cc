@@ -2,8 +2,11 @@
 
 #include <algorithm>
 
+#include <unistd.h>
+
 #include <fmt/format.h>
 
+#include "agent/base/random_seed.h"
 #include "agent/config/service_tag.h"
 #include "agent/config/services.h"
 #include "agent/config/shard_choice.h"
@@ -11,6 +14,7 @@
 #include "agent/host/hosting.h"
 #include "core/swim/tree_position.h"
 #include "io/environment.h"
+#include "io/errno_text.h"
 #include "io/storage/state_files.h"
 #include "io/storage/text_file.h"
 #include "node/fleet/topology.h"
@@ -146,6 +150,14 @@ Incarnation clock_incarnation() {
   return incarnation_at(static_cast<std::uint64_t>(since_1970 / std::chrono::microseconds(1)));
 }
 
+std::expected<void, std::string> begin_run(EngineOptions& options) {
+  if (::getentropy(options.entropy.data(), options.entropy.size()) != 0)
+    return std::unexpected("getentropy failed: " + io::errno_text(errno));
+  options.seed = random_seed();
+  options.clock_incarnation = clock_incarnation();
+  return {};
+}
+
 Duration broadcast_timeout(const Config& config, std::size_t hosted) {
   return std::max(config.broadcast_timeout,
                   static_cast<std::int64_t>(hosted) * broadcast_per_hosted);
@@ -154,17 +166,15 @@ Duration broadcast_timeout(const Config& config, std::size_t hosted) {
 std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in) {
   fleet::Labels labels{.cell = in.config.label};
   if (!in.config.cell.empty())
-    labels =
-        fleet::labels_of(in.config.label, {.cell = in.config.cell, .serf = in.config.cell_serf});
+    labels = fleet::labels_of(
+        {.label = in.config.label, .cell = in.config.cell, .serf = in.config.cell_serf});
   auto common = node::engine_options(in.config, labels.cell);
   if (!common) return common;
   EngineOptions options = std::move(*common);
   options.fleet_label = labels.fleet;
   options.advertise = in.advertise;
   options.bind_port_or_zero = in.bind_port;
-  options.seed = in.seed;
-  options.clock_incarnation = in.clock_incarnation;
-  options.entropy = in.entropy;
+  if (const auto drawn = begin_run(options); !drawn) return std::unexpected(drawn.error());
   options.environment = io::system_environment();
   options.ungrouped = in.config.io == "dpdk";
   options.keyring = in.files.keyring;

@@ -1,5 +1,5 @@
 // Builds EngineOptions from the agent's configuration, the files that it names, and the snapshot of
-// the previous run. All functions are stateless.
+// the previous run. All functions are stateless; any thread.
 #pragma once
 
 #include <expected>
@@ -34,16 +34,17 @@ std::expected<NamedFiles, std::string> read_named_files(const Config& config);
 // Returns incarnation_at() of the current wall clock time.
 Incarnation clock_incarnation();
 
+// Sets the options that differ at each start of an engine: the entropy, the seed and the clock's
+// incarnation.
+std::expected<void, std::string> begin_run(EngineOptions& options);
+
 struct EngineInputs {
   const Config& config;
   const NamedFiles& files;
   const node::Recovered* earlier = nullptr;  // state recovered from the snapshot, if any
   Endpoint advertise;
   std::uint16_t bind_port = 0;
-  std::uint64_t seed = 0;
-  Entropy entropy{};
   unsigned cores = 1;  // for `-shards auto`
-  Incarnation clock_incarnation{};
 };
 
 // The error is a message for the user.

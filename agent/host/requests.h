@@ -58,8 +58,6 @@ struct MembersFilteredRequest {
   Tags tags;
   bool cell_only = false;  // list only the agent's own cell
 };
-// Begins the error of a lookup that no directory has served.
-inline constexpr std::string_view no_directory_error = "no directory is available";
 
 struct CellStatus {
   std::string name, zone;

@@ -1,4 +1,4 @@
-// LimitMonitor turns the counts of limit_table() into warnings, metrics and a readiness error.
+// LimitMonitor turns the counts of limit_table() into warnings and metrics.
 // Control thread only.
 #pragma once
 
@@ -16,14 +16,13 @@ class LimitMonitor {
   static constexpr Duration warning_interval = std::chrono::minutes(1);  // per limit
 
   // `log` must outlive the monitor.
-  LimitMonitor(Log& log, std::uint32_t members_max) : log_(log), members_max_(members_max) {}
+  explicit LimitMonitor(Log& log) : log_(log) {}
 
   // Logs the warnings that are due. Call once per second. The engine's totals in `inputs` are
-  // replaced with those of `stats`.
-  void check(Instant now, const starling::Stats& stats, LimitInputs inputs);
-  // Returns the reason why the member list is wrong, or an empty string. It lasts until the table
-  // has space and a later comparison with a peer has reached no limit, or all peers have left.
-  std::string error() const;
+  // replaced with those of `stats`. The warning of the limit `lasting`, from
+  // node::Node::reached_limit(), is repeated.
+  void check(Instant now, const starling::Stats& stats, LimitInputs inputs,
+             std::string_view lasting = {});
   // Returns the series for /metrics, as of the last check.
   std::string metrics() const;
 
@@ -31,14 +30,9 @@ class LimitMonitor {
   struct State {
     std::uint64_t total = 0, logged = 0;
     Instant next_warning = Instant::min();
-    bool unready = false;
-    std::uint64_t comparisons = 0;  // completed when the table last lacked space
   };
 
   Log& log_;
-  const std::uint32_t members_max_;
-  bool was_full_ = false;
-  bool isolated_ = false;  // peers have failed, and none has been alive since
   std::vector<State> states_ = std::vector<State>(limit_table().size());
 };
 

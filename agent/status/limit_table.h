@@ -30,7 +30,7 @@ struct LimitRow {
   // nullptr if the component calls Log::count_limit() instead.
   std::uint64_t LimitInputs::*counter = nullptr;
   std::string_view option = {};  // the configuration key to raise; empty if the size is fixed
-  bool unready = false;          // reaching the limit leaves the member list wrong
+  bool unready = false;          // node::TableLimit makes the node unready
 };
 
 std::span<const LimitRow> limit_table();

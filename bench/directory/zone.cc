@@ -87,9 +87,7 @@ class Zone {
     config.node_name = config.cell = "feeds";
     config.encrypt_key = options_.key;
     const NamedFiles files;
-    EngineInputs inputs{.config = config, .files = files, .seed = random_seed()};
-    if (getentropy(inputs.entropy.data(), inputs.entropy.size()) != 0) fail("getentropy failed");
-    EngineOptions options = must(engine_options(inputs));
+    EngineOptions options = must(engine_options({.config = config, .files = files}));
     std::vector<std::unique_ptr<io::Transport>> transports;
     transports.push_back(must(io::open_transport({.bind = loopback(0),
                                                   .choice = io::TransportChoice::sockets,
@@ -108,7 +106,7 @@ class Zone {
   }
 
   void host_bridges(EngineOptions& options) const {
-    options.label = fleet::labels_of("", {}).backbone;
+    options.label = fleet::labels_of({}).backbone;
     options.swim.probe_interval = std::chrono::seconds(30);  // of each hosted member
     for (unsigned cell = 0; cell < options_.cells; ++cell) {
       for (unsigned row = 0; row < fleet::Topology::bridges_per_cell; ++row) {

@@ -94,8 +94,9 @@ struct UserEvent {
 };
 
 // Prepares for the engine's destruction. Further UserEvent commands fail with not_alive. Completes
-// when this node's children in the tree have acked its whole sender log, or have stopped
-// responding. Errors: broadcast_timeout, with the number of unacked packets in Done::number, and
+// when a peer has acked this node's whole sender log, and its other children in the tree have done
+// so too or have stopped responding. Without a live starling peer, it completes at once.
+// Done::number is the number of packets without an ack. Errors: broadcast_timeout, and
 // leave_in_progress while an earlier such command is waiting.
 struct FinishEvents {};
 
@@ -151,6 +152,14 @@ struct ChangeKeys {
   // 16, 24 or 32 bytes. For `replace`, all keys, primary first, each preceded by a length byte.
   Bytes key;
   static constexpr auto views = std::tuple(&ChangeKeys::key);
+};
+
+// Replaces EngineOptions::label with one of the same size. Use it only before the first join.
+// Completes when all shards use it. Errors: refused for another size, and no_capacity while a
+// change of keys or of the label is in progress.
+struct SetLabel {
+  std::string_view label;
+  static constexpr auto views = std::tuple(&SetLabel::label);
 };
 
 // Starts a query. Completes when the query is queued for gossip. On success, events::QueryAck and
@@ -268,7 +277,7 @@ struct PingMember {
 using Any = std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, Host, Unhost,
                          Abandon, Fail, Stats, Coordinate, Explain, ChangeKeys, Query, Respond,
                          Acknowledge, EndQuery, TraceEvent, DirectMessage, FinishEvents,
-                         SendMessage, Broadcast, SetLocalState, PingMember>;
+                         SendMessage, Broadcast, SetLocalState, PingMember, SetLabel>;
 
 }  // namespace commands
 

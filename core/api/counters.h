@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "core/base/time.h"
 #include "wire/base/types.h"
 
 namespace starling {
@@ -62,7 +63,11 @@ struct JoinEvidence {
   // table contained the member.
   bool listed = false;
   bool listed_elsewhere = false;  // a peer's table had a hosted member's name at another address
-  Endpoint listed_by = {};        // the sender of the first such ping
+  // This node has joined another one, or the joining peer came from an existing cluster: its table
+  // had an earlier run of this member, or further addresses. A new member's table has neither.
+  bool found_cluster = false;
+  Endpoint probed_by = {};  // the last peer that has pinged this member without being in its table
+  Instant probed_at{};
 };
 
 // The statistics behind `serf info` and /metrics. Trivially copyable, so that it can pass through
@@ -107,7 +112,11 @@ inline void Stats::add(const Stats& other) {
 #undef COUNTER
   join.table_received |= other.join.table_received;
   join.table_loading |= other.join.table_loading;
-  if (join.listed_by.address.empty()) join.listed_by = other.join.listed_by;
+  join.found_cluster |= other.join.found_cluster;
+  if (other.join.probed_at > join.probed_at) {
+    join.probed_by = other.join.probed_by;
+    join.probed_at = other.join.probed_at;
+  }
   join.listed |= other.join.listed;
   join.listed_elsewhere |= other.join.listed_elsewhere;
   members += other.members;

@@ -324,10 +324,15 @@ void apply_ping(DetectorState& detector, Instant now, const Ping& ping, const Pi
     return;
   }
   ++shard.counters.pings_answered;
-  if ((!shard.join_evidence.listed || shard.live_others == 0) && !ping.node.empty() &&
+  JoinEvidence& evidence = shard.join_evidence;
+  if (!(evidence.listed && evidence.found_cluster) && !ping.node.empty() &&
       shard.hosted.find(ping.source.node) == nullptr) {
-    shard.join_evidence.listed = true;
-    shard.join_evidence.listed_by = to;
+    evidence.listed = true;
+    // Another shard may have the row, so the reader of `probed_by` checks again.
+    if (!shard.members.find(hash_name(ping.source.node))) {
+      evidence.probed_by = to;
+      evidence.probed_at = now;
+    }
   }
   if (ping.digest_summary.size() == digest_summary_brief.size()) {
     return send_message(shard, to, Ack{.sequence = ping.sequence, .payload = {}}, 0);

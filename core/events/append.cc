@@ -224,6 +224,12 @@ void end_append(LogState& state, Instant now) {
   if (state.own.open.size > 0) close_packet(state, now);
 }
 
+void resend_end_of_log(LogState& state, Instant now) {
+  SenderLog& log = *state.own.log;
+  if (log.oldest < log.complete) return begin_relay(state, now, log, 0, log.complete - 1);
+  if (state.own.event_written == 0) close_packet(state, now);  // all packets are evicted
+}
+
 Instant raise_epoch(LogState& state, Instant now) {
   OwnLog& own = state.own;
   if (own.log == nullptr || own.log->epoch >= own.epoch_min) return Instant::max();

@@ -32,5 +32,7 @@ bool append_event(LogState& state, Instant now, std::uint64_t request_id,
 void end_append(LogState& state, Instant now);
 // Raises the epoch if an earlier run requires it. Returns when to call it again.
 Instant raise_epoch(LogState& state, Instant now);
+// Sends the last packet of this node's log to all children again, or else an empty one.
+void resend_end_of_log(LogState& state, Instant now);
 
 }  // namespace starling

@@ -314,6 +314,8 @@ void apply_log_ack(LogState& state, Instant now, SenderLog& log, const LogAck& a
   if (link == nullptr) return;
   link->acked = std::max(link->acked, std::min(ack.complete, log.complete));
   link->next = std::max(link->next, link->acked);
+  if (&log == state.own.log)
+    state.own.acked = std::max(state.own.acked, std::min(ack.complete, log.complete));
   state.mark_ready(log);
   if (ack.sent_at == 0) return;
 
@@ -338,8 +340,10 @@ void apply_log_ack(LogState& state, Instant now, SenderLog& log, const LogAck& a
                                 .received = ack.received});
 }
 
-std::uint64_t unacked_packets(LogState& state, const SenderLog& log) {
-  std::uint64_t acked = log.complete;
+std::uint64_t unacked_packets(LogState& state) {
+  if (state.own.log == nullptr) return 0;
+  const SenderLog& log = *state.own.log;
+  std::uint64_t acked = state.own.acked;
   for (std::uint32_t at = log.relay.first_link; at != list_end; at = link_at(state, at).next_link) {
     acked = std::min(acked, link_at(state, at).acked);
   }

@@ -19,8 +19,9 @@ void begin_relay(LogState& state, Instant now, SenderLog& log, std::uint8_t dept
 // tx buffers.
 Instant relay_log(LogState& state, Instant now, SenderLog& log);
 void apply_log_ack(LogState& state, Instant now, SenderLog& log, const LogAck& ack);
-// Returns the most packets that any child has not acked.
-std::uint64_t unacked_packets(LogState& state, const SenderLog& log);
+// Returns the number of packets of this node's log that no peer has acked, or that a current child
+// has not.
+std::uint64_t unacked_packets(LogState& state);
 // Releases all links of the log.
 void end_relay(LogState& state, SenderLog& log);
 

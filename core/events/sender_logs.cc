@@ -20,6 +20,7 @@ namespace {
 constexpr std::uint32_t served_logs_max = 64;
 // Serving a log sends up to four datagrams besides its packets, and at least one of those.
 constexpr std::size_t served_log_packets_min = 5;
+constexpr Duration finish_retry_interval = std::chrono::milliseconds(100);
 
 struct LogMessageVisitor {
   LogState& state;
@@ -87,12 +88,20 @@ void SenderLogs::finish(Instant now, std::uint64_t request_id) {
 
 Instant SenderLogs::continue_finish(Instant now) {
   if (finish_request_id_ == 0) return Instant::max();
-  const SenderLog* const log = state_.own.log;
-  const std::uint64_t unacked = log == nullptr ? 0 : unacked_packets(state_, *log);
-  if (unacked > 0 && now < finish_until_) return finish_until_;
+  const std::uint64_t unacked = unacked_packets(state_);
+  const bool waits = unacked > 0 && !state_.tree.occupied().empty();
+  if (waits && now < finish_until_) {
+    // The links were abandoned, or the peers are newer than the log. The last packet makes each
+    // child request the earlier ones that it lacks.
+    const SenderLog& log = *state_.own.log;
+    if (log.relay.links == 0 && now >= finish_retry_at_) {
+      finish_retry_at_ = now + finish_retry_interval;
+      resend_end_of_log(state_, now);
+    }
+    return log.relay.links == 0 ? std::min(finish_until_, finish_retry_at_) : finish_until_;
+  }
   state_.shard.report.done(now, std::exchange(finish_request_id_, 0),
-                           unacked > 0 ? CommandResult::broadcast_timeout : CommandResult::ok,
-                           unacked);
+                           waits ? CommandResult::broadcast_timeout : CommandResult::ok, unacked);
   return Instant::max();
 }
 

@@ -74,7 +74,7 @@ class SenderLogs final : private LogListener {
   LogState state_;
   bool in_batch_ = false, finishing_ = false;
   std::uint64_t finish_request_id_ = 0;  // of the waiting command; 0 if none
-  Instant finish_until_{};
+  Instant finish_until_{}, finish_retry_at_{};
   std::uint32_t known_peers_ = 0;  // log peers at the end of the previous poll
 };
 

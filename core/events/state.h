@@ -58,6 +58,7 @@ struct OwnLog {
 
   SenderLog* log = nullptr;  // nullptr until the first event
   std::uint64_t epoch_min = 0;
+  std::uint64_t acked = 0;   // a peer has acked all packets before this one
   bool began_alone = false;  // the epoch does not yet reflect the event clock of any peer
   Instant next_epoch_change = Instant::min();
   FlowControl flow;

@@ -77,6 +77,11 @@ void install_keyring(KeyState& keys, const Keyring& keyring) {
   keys.shard.cipher.rekey(keys.keyring);
 }
 
+void install_label(KeyState& keys, std::string_view label) {
+  std::ranges::copy(label, keys.label.begin());
+  keys.shard.policy.label.label = {keys.label.data(), label.size()};
+}
+
 // Publishes to the other shards whether this shard's digest is complete.
 void publish_digest_epoch(KeyState& keys) {
   ShardState& shard = keys.shard;
@@ -138,6 +143,24 @@ void change_keys(KeyState& keys, Instant now, std::uint64_t request_id,
       [&keys](ShardState&, ShardId to, std::uint64_t number) { send_keys(keys, to, number); });
 }
 
+void set_label(KeyState& keys, Instant now, std::uint64_t request_id,
+               const commands::SetLabel& command) {
+  ShardState& shard = keys.shard;
+  // The sizes of queues and packets depend on that of the label.
+  if (command.label.size() != shard.options.label.size())
+    return shard.report.done(now, request_id, CommandResult::refused);
+  if (request_pending(shard, Purpose::keys))
+    return shard.report.done(now, request_id, CommandResult::no_capacity);
+  install_label(keys, command.label);
+  if (shard.alone()) return shard.report.done(now, request_id, CommandResult::ok);
+  keys.change.request_id = request_id;
+  request_from_shards(
+      shard, now, Purpose::keys, other_shards(shard),
+      [](ShardState& own, ShardId to, std::uint64_t number) {
+        post(own, to, key_messages::Label{.request = number, .label = own.policy.label.label});
+      });
+}
+
 void install_shard_keys(KeyState& keys, Instant now, ShardId from,
                         const key_messages::Keys& message) {
   // A keyring may arrive twice, but an older one never follows a newer one.
@@ -183,6 +206,10 @@ struct KeyMessageVisitor {
 
   void operator()(const key_messages::Keys& incoming) {
     install_shard_keys(keys, now, from, incoming);
+  }
+  void operator()(const key_messages::Label& incoming) {
+    install_label(keys, incoming.label);
+    post(keys.shard, from, key_messages::KeysApplied{.request = incoming.request});
   }
   void operator()(const key_messages::KeysApplied& incoming) {
     on_shard_keys_installed(keys, now, from, incoming);

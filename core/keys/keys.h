@@ -1,4 +1,4 @@
-// Keyring changes at run time.
+// Changes of the keyring and of the label at run time.
 //
 // See protocol/serf section 11 and protocol/memberlist section 18. Shard 0 validates a change and
 // sends its whole keyring to the other shards, so a lost shard message only needs a retry. The
@@ -29,5 +29,8 @@ void on_timer(KeyState& keys, Instant now, TimerId id);
 // Executes commands::ChangeKeys on shard 0, one change at a time. Errors use Serf's messages.
 void change_keys(KeyState& keys, Instant now, std::uint64_t request_id,
                  const commands::ChangeKeys& command);
+// Executes commands::SetLabel on shard 0.
+void set_label(KeyState& keys, Instant now, std::uint64_t request_id,
+               const commands::SetLabel& command);
 
 }  // namespace starling

@@ -15,11 +15,18 @@ struct Keys {
   static constexpr auto views = std::tuple(&Keys::keyring);
 };
 
+struct Label {
+  std::uint64_t request = 0;
+  std::string_view label;
+  static constexpr auto views = std::tuple(&Label::label);
+};
+
+// The response to both.
 struct KeysApplied {
   std::uint64_t request = 0;
 };
 
-using Any = std::variant<Keys, KeysApplied>;
+using Any = std::variant<Keys, KeysApplied, Label>;
 using Codec = ChannelRecords<Channel::keys, Any>;
 Codec records_of(const auto& message);
 

@@ -27,6 +27,7 @@ struct KeyState {
 
   Keyring keyring;  // the keys that ShardState::cipher uses
   KeyChange change;
+  std::array<char, label_bytes_max> label;  // of ShardState::policy, after commands::SetLabel
 };
 
 // On the other shards: installs the keyring from shard 0 and acknowledges it.

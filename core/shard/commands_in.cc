@@ -62,6 +62,9 @@ struct CommandVisitor {
   void operator()(const commands::ChangeKeys& command) {
     change_keys(*components.keys, now, request_id, command);
   }
+  void operator()(const commands::SetLabel& command) {
+    set_label(*components.keys, now, request_id, command);
+  }
   void operator()(const commands::Query& command) {
     start_query(*components.query, now, request_id, command);
   }

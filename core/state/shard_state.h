@@ -137,7 +137,7 @@ struct ShardState {
   SequenceNumber next_sequence();
 
   const EngineOptions options;
-  const EnvelopePolicy policy;
+  EnvelopePolicy policy;  // only commands::SetLabel changes it
   const ShardId id;
   const std::uint32_t shards;
   const Instant created;

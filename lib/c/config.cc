@@ -5,7 +5,7 @@
 #include "io/environment.h"
 #include "node/member/base/address_text.h"
 #include "node/member/base/format.h"
-#include "node/member/mirror/tag_text.h"
+#include "node/own_tags.h"
 
 namespace starling::capi {
 namespace {
@@ -82,11 +82,9 @@ Result<std::string> initial_meta(const starling_config& config, const Settings& 
 }  // namespace
 
 Result<std::string> encode_own_tags(member::Tags tags, const Settings& settings) {
-  if (!settings.zone.empty()) tags.emplace("zone", settings.zone);
-  if (!settings.detect.empty()) tags.emplace(detect_tag, settings.detect);
-  auto meta = member::metadata_of(tags, settings.engine.versions.delegate_current);
-  if (!meta) return std::unexpected(Failure{STARLING_ETOOLARGE, meta.error()});
-  return std::move(*meta);
+  auto fitted = node::with_option_tags(std::move(tags), settings);
+  if (!fitted) return std::unexpected(Failure{STARLING_ETOOLARGE, fitted.error()});
+  return std::move(fitted->meta);
 }
 
 Result<Settings> settings_of(const starling_config& config, NodeKind kind) {

@@ -106,8 +106,7 @@ class ManagedNode final : public starling_node {
   Instant unread_since_{};  // the last read, or the arrival of an event in an empty queue
   Instant held_until_{};    // see starling_hold_senders()
   std::optional<std::string> join_error_;  // empty after a successful "start_join"
-  std::optional<ErrorCode> leave_result_;
-  std::optional<node::RuntimeTags> restored_tags_;  // set if they differ from their file
+  std::optional<Error> leave_result_;
 };
 
 ManagedNode::~ManagedNode() {
@@ -142,11 +141,10 @@ Result<node::Storage*> ManagedNode::open_storage(Settings& settings) {
   if (!files->keyring.empty()) engine.keyring = files->keyring;
   if (engine.services.kv) saved_kv = std::move(files->kv);
   if (files->tags != node::RuntimeTags{} && !engine.plain_memberlist()) {
-    const node::RuntimeTags tags{settings.tags, files->tags.applied_to(settings.tags)};
-    const auto meta = encode_own_tags(tags.current, settings);
+    settings.saved_tags = files->tags;
+    const auto meta = encode_own_tags(files->tags.applied_to(settings.tags), settings);
     if (!meta) return invalid(meta.error().text + "; to drop the saved tags, remove " + paths.tags);
     engine.meta = *meta;
-    if (tags != files->tags) restored_tags_ = tags;
   }
   return &*storage_;
 }
@@ -201,7 +199,6 @@ Result<void> ManagedNode::join_at_start() {
     return io::listens_at(bound, endpoint, io::interface_addresses());
   };
   address_watch_.emplace(inner(), settings().engine.advertise.address);
-  if (restored_tags_) inner().tags_file.save(restored_tags_->text());
   inner().start({.is_own = is_own, .on_started = [this](std::size_t, const Error& error) {
                    join_error_ = error.text;
                  }});
@@ -215,9 +212,10 @@ int ManagedNode::leave_within(Duration timeout) {
   std::unique_lock guard(shared_->mutex);
   unread_since_ = held_until_ = {};  // the application reads no more events
   work_.ring();
-  leave([this](const Error& error) { leave_result_ = error.code; }, timeout / 2);
+  inner().leave({timeout / 2, drain_max}, [this](const Error& error) { leave_result_ = error; });
   polled_.wait_for(guard, timeout, [this] { return leave_result_ || stopped_; });
-  if (stopped_ || leave_result_ == ErrorCode::ok) return STARLING_OK;
+  if (stopped_) return STARLING_OK;
+  if (leave_result_) return leave_result_->empty() ? STARLING_OK : fail(*leave_result_);
   return fail(STARLING_ETIMEOUT, "peers may not have received the leave or the last events");
 }
 

@@ -5,6 +5,7 @@
 #include "core/serf/event_limits.h"
 #include "io/address.h"
 #include "io/errno_text.h"
+#include "lib/c/tag_filters.h"
 #include "node/member/base/go_text.h"
 #include "node/member/log/trace_log.h"
 #include "node/order/cursor.h"
@@ -130,6 +131,8 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
                                   .storage = *storage,
                                   .earlier = settings_.earlier,
                                   .seed = random()});
+  if (!options.plain_memberlist())
+    node_->tags.restore(settings_.saved_tags.applied_to(settings_.tags), settings_.saved_tags, {});
   if (config.kv != nullptr) kv = config.kv(*this);
   if (config.ordering != nullptr) ordering = config.ordering(*this);
   return {};
@@ -166,12 +169,6 @@ bool Node::resolve_numeric(const member::Lookup& lookup) {
   if (!parsed || parsed->endpoint.port == 0) return false;
   lookup.done(member::JoinTarget{.text = lookup.target, .endpoints = {parsed->endpoint}});
   return true;
-}
-
-void Node::leave(node::Done done, Duration leave_after) {
-  node_->leave(leave_after, [this, done](const Error& left) {
-    node_->stop(drain_max, [left, done](const Error& error) { done(left.empty() ? error : left); });
-  });
 }
 
 int Node::admit() const {
@@ -247,7 +244,7 @@ std::uint64_t Node::wall_us() {
 
 member::TagCompiler Node::tag_compiler() {
   const auto matcher = callbacks_.match_tag;
-  if (matcher.function == nullptr) return Host::tag_compiler();
+  if (matcher.function == nullptr) return default_tag_compiler();
   return [matcher](std::string_view expression) {
     const auto match = [matcher, pattern = std::string(expression)](std::string_view value) {
       return matcher.function(matcher.context, pattern.c_str(), std::string(value).c_str()) != 0;

@@ -50,10 +50,8 @@ class Node : public member::Host {
   // See starling_next_event(). Takes the lock itself.
   virtual int next_event(starling_event& event, int timeout_ms) = 0;
 
-  // Leaves when the pending requests have ended, but at the latest after `leave_after`. Calls
-  // `done` when peers have the last events, with the first failure, if there is one.
-  static constexpr Duration drain_max = std::chrono::years(1);  // every request ends by itself
-  void leave(node::Done done, Duration leave_after = drain_max);
+  // The limit of a drain, which needs none: every request ends by itself.
+  static constexpr Duration drain_max = std::chrono::years(1);
   // Returns STARLING_ESTOPPED if the node is leaving, has left or has lost its name.
   int admit() const;
   // Return a code. With STARLING_OK, the engine's result completes the request.

@@ -7,6 +7,7 @@
 #include "node/member/log/level.h"
 #include "node/member/policy/policy.h"
 #include "node/options.h"
+#include "node/state/formats.h"
 #include "node/state/recovery.h"
 
 namespace starling::capi {
@@ -28,6 +29,7 @@ struct Settings : node::Options {
   // Derived by settings_of().
   EngineOptions engine;
   node::Recovered earlier;
+  node::RuntimeTags saved_tags;
   std::vector<std::string> warnings;
 };
 

@@ -1,6 +1,6 @@
 // The functions of lib/include/starling/ordering.h.
 #include "lib/c/node.h"
-#include "node/member/services/order_service.h"
+#include "node/ordered_events.h"
 
 using namespace starling;
 using namespace starling::capi;
@@ -43,15 +43,6 @@ void report_as_user_event(Node* node, const order::Delivery& delivery) {
   }
 }
 
-order::OrderOptions order_options(Node& node) {
-  const Settings& settings = node.settings();
-  order::OrderOptions options = member::default_order_options(settings.engine, node.random());
-  options.verified_topics = settings.order_verified;
-  options.gap_time = settings.order_gap_time;
-  options.retention_bytes = static_cast<std::size_t>(settings.order_retention);
-  return options;
-}
-
 // Completes publications and commits, whose tags are their request ids.
 class Outcomes final : public order::OutcomeListener {
  public:
@@ -83,8 +74,8 @@ class OrderedEvents final : public OptionalService {
  public:
   explicit OrderedEvents(Node& node)
       : node_(node),
-        service_(node.member(), order_options(node),
-                 {.deliver = std::bind_front(report_as_user_event, &node)}) {}
+        events_(node.inner(), node.settings().engine, {},
+                std::bind_front(report_as_user_event, &node), node.random()) {}
 
   int publish(starling_request id, order::Publication publication) {
     if (const int code = check_space()) return code;
@@ -127,9 +118,8 @@ class OrderedEvents final : public OptionalService {
     if (const int code = node_.admit()) return code;
     return service_.ordering().has_space() ? STARLING_OK : fail(STARLING_EBUSY);
   }
-  int accepted(const std::expected<void, std::string>& result) {
-    if (!result) return fail(STARLING_EINVAL, result.error());
-    return STARLING_OK;
+  int accepted(const std::expected<void, Error>& result) {
+    return result ? STARLING_OK : fail(result.error());
   }
   // `read_bytes` is the size of the event that the application has just read.
   void read_ahead(starling_request id, std::size_t read_bytes) {
@@ -152,7 +142,8 @@ class OrderedEvents final : public OptionalService {
 
   Node& node_;
   const std::shared_ptr<Outcomes> outcomes_ = std::make_shared<Outcomes>(node_);
-  member::OrderService service_;
+  node::OrderedEvents events_;
+  member::OrderService& service_ = events_.service();
   std::map<starling_request, Subscribed> subscriptions_;
 };
 

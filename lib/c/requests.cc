@@ -2,7 +2,6 @@
 // introspection.cc.
 #include "lib/c/node.h"
 #include "node/member/base/go_text.h"
-#include "node/state/formats.h"
 
 using namespace starling;
 using namespace starling::capi;
@@ -45,7 +44,7 @@ node::Done completion(Node* node, starling_request id) {
 }
 
 member::KeyManager::Done key_completion(Node* node, starling_request id) {
-  return [=](const member::KeyOutcome& outcome, std::string error) {
+  return [=](const member::KeyOutcome& outcome, Error error) {
     constexpr std::size_t error_bytes_max = 1'024;
     OwnedEvent event{.fields = {.count = outcome.num_resp}};
     if (outcome.keys) {
@@ -54,8 +53,8 @@ member::KeyManager::Done key_completion(Node* node, starling_request id) {
       }
     }
     for (const auto& [name, message] : outcome.messages) {
-      if (error.empty() || error.size() > error_bytes_max) break;
-      error += member::format_text("; {}: {}", name, message);
+      if (error.empty() || error.text.size() > error_bytes_max) break;
+      error.text += member::format_text("; {}: {}", name, message);
     }
     node->requests.complete(id, error, std::move(event));
   };
@@ -93,7 +92,7 @@ starling_request starling_join(starling_node* node, const char* seed) {
 
 starling_request starling_leave(starling_node* node) {
   return request(node, [&](starling_request id) {
-    node->leave(completion(node, id));
+    node->inner().leave({Node::drain_max, Node::drain_max}, completion(node, id));
     return STARLING_OK;
   });
 }
@@ -110,11 +109,9 @@ starling_request starling_set_tags(starling_node* node, const char* const* keys_
                                    size_t count) {
   if (has_null(keys_and_values, 2 * count)) return fail_null();
   return request(node, serf, [&](starling_request id) -> int {
-    const node::RuntimeTags tags{.configured = node->settings().tags,
-                                 .current = tags_from(keys_and_values, count)};
-    const auto meta = encode_own_tags(tags.current, node->settings());
-    if (!meta) return fail(meta.error());
-    node->inner().set_tags(as_bytes(*meta), tags.text(), completion(node, id));
+    member::Tags tags = tags_from(keys_and_values, count);
+    if (const auto meta = encode_own_tags(tags, node->settings()); !meta) return fail(meta.error());
+    node->inner().tags.set(std::move(tags), completion(node, id));
     return STARLING_OK;
   });
 }

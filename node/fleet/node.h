@@ -12,9 +12,9 @@ namespace starling::fleet {
 class Node final : member::FleetLink {
  public:
   // Create the node before the first poll of `cell`, whose engine needs the labels_of() `options`.
-  // `cell` and `host` must outlive it, and `cell` must not be polled afterwards.
-  Node(member::Member& cell, BackboneHost& host, const FleetOptions& options)
-      : topology(cell, host, options), channels(cell, ~options.seed) {
+  // `engine` has that engine's options. `cell` must outlive it, and must not be polled afterwards.
+  Node(member::Member& cell, const EngineOptions& engine, const FleetOptions& options)
+      : topology(cell, engine, options), channels(cell, ~options.seed) {
     cell.context().fleet = this;
   }
   ~Node() override { channels.context().fleet = nullptr; }

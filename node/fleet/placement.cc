@@ -39,8 +39,8 @@ bool is_assigned_in(std::string_view cell, std::string_view zone) {
 std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& options,
                                         std::vector<Endpoint> seeds, PlacementDone done) {
   const auto placement = std::make_shared<Placement>();
-  const PlacementRequest request{options.cell, options.zone, options.serf, options.cell_size,
-                                 options.advertise};
+  const PlacementRequest request{options.cell == unassigned_cell ? "" : options.cell, options.zone,
+                                 options.serf, options.cell_size, options.advertise};
   // The seeds of a Serf cell may be Serf agents, which never respond.
   const Duration timeout = std::chrono::seconds(options.serf ? 1 : 5);
   const Duration attempts = std::ssize(seeds) * Call::attempt_interval;
@@ -71,7 +71,8 @@ PlacementServer::PlacementServer(Topology& topology, Channels& channels, CellLis
       context_(channels.context()),
       server_(channels,
               {.kind = ChannelKind::placement,
-               .available = [this] { return cells_.waiting() < recent_cells_max; },
+               .available =
+                   [this] { return topology_.has_cell() && cells_.waiting() < recent_cells_max; },
                .handler =
                    [this](Bytes message, const std::shared_ptr<Reply>& reply) {
                      const auto request = decode_fields<PlacementRequest>(message);
@@ -131,7 +132,7 @@ void PlacementServer::respond(const PlacementRequest& request, const std::vector
     placement.alive = cell->summary.alive;
     placement.members = cell->bridges;
   } else if (request.cell.empty()) {
-    placement.members = {request.gossip};  // its engine has not started yet
+    placement.members = {request.gossip};  // it asks again with the name
   } else {
     Recent& recent = recent_[placement.cell];
     if (recent.founders.empty() || now >= recent.founded + founder_lifetime) {

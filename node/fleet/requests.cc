@@ -120,14 +120,14 @@ void Requests::request_keys(const CellKeyRequest& request, member::KeyManager::D
                                           "run 'starling force-leave {}{}' if it will not return",
                                           lost->name, cell_name_prefix, lost->name));
     }
-    fleet::request_keys(topology_.cell(), request,
-                        [this, request, all = *cells, done](const member::KeyOutcome& local,
-                                                            const std::string& error) {
-                          // No member of this cell has accepted the request, so it is invalid or
-                          // denied.
-                          if (local.num_err == local.num_resp) return done(local, error);
-                          request_remote_keys(request, all, local, error, done);
-                        });
+    fleet::request_keys(
+        topology_.cell(), request,
+        [this, request, all = *cells, done](const member::KeyOutcome& local, const Error& error) {
+          // No member of this cell has accepted the request, so it is invalid or
+          // denied.
+          if (local.num_err == local.num_resp) return done(local, error);
+          request_remote_keys(request, all, local, error, done);
+        });
   });
 }
 

@@ -35,6 +35,11 @@ Roster::Roster(Topology& topology, Channels& channels)
   fetch_.after({});
 }
 
+// A cell that cannot reach the backbone still serves its own members.
+std::string_view Roster::loading() const {
+  return loaded_ || topology_.has_waited_for_fleet() ? "" : "loading the list of directories";
+}
+
 std::optional<Endpoint> Roster::address_of(std::string_view name) const {
   const auto found = rows_.find(name);
   if (found == rows_.end()) return std::nullopt;
@@ -67,10 +72,12 @@ void Roster::on_backbone_member(const events::Member& event) {
 void Roster::publish() {
   announced_ &= topology_.connected();
   if (!topology_.connected()) return;
+  loaded_ = true;
   const bool changed = rows_ != on_backbone_;
   if (changed) apply(on_backbone_);
   const bool was_announced = std::exchange(announced_, topology_.is_first_bridge());
-  if (!announced_ || (was_announced && !changed)) return;
+  // A later member of the cell fetches the roster.
+  if (!announced_ || (was_announced && !changed) || topology_.cell().mirror().living() <= 1) return;
   const std::array stamp{static_cast<std::byte>(StampKind::roster)};
   const std::string payload = encode_fields(rows_);
   topology_.cell().commands().send(
@@ -106,6 +113,7 @@ void Roster::receive(Bytes encoded) {
 }
 
 void Roster::apply(Rows rows) {
+  loaded_ = true;
   std::erase_if(rows, [](const auto& entry) {
     const auto row = decode_row(as_bytes(entry.second));
     return !row || row->name != entry.first;

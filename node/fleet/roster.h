@@ -31,6 +31,7 @@ class Roster final : member::Service {
 
   void on_member(const events::Member&) override {}
   bool take(const events::User& event) override;
+  std::string_view loading() const override;
   void on_backbone_member(const events::Member& event);
   void publish();
   void fetch();
@@ -43,6 +44,7 @@ class Roster final : member::Service {
   Channels& channels_;
   Rows rows_, on_backbone_;
   std::vector<Endpoint> directories_;
+  bool loaded_ = false;
   bool announced_ = false;  // this agent is the first bridge, and has broadcast rows_
   CallServer server_;
   std::unique_ptr<Call> call_;

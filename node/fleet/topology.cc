@@ -38,19 +38,39 @@ bool lists_alive(member::Member& cluster, std::string_view name) {
   return row && row->status == MemberStatus::alive;
 }
 
+EngineOptions backbone_options(EngineOptions options, const FleetOptions& fleet) {
+  options.label = labels_of(fleet).backbone;
+  options.keyring = {};
+  options.entropy = {};
+  options.meta = {};
+  options.shards = 1;
+  options.ungrouped = false;
+  options.hosted = std::vector<HostedMember>();
+  options.traces = 0;
+  options.swim.streams = true;
+  options.events = {};
+  options.capacity.members_max = 65'536;
+  options.capacity.hosted_max = 1;
+  // Bridges change while a fleet grows, and each former one would otherwise stay for a day.
+  options.serf = {.reconnect_timeout = options.serf.reconnect_timeout,
+                  .tombstone_timeout = std::chrono::minutes(10),
+                  .coordinates = false};
+  return options;
+}
+
 }  // namespace
 
-Labels labels_of(std::string_view cluster_label, const FleetOptions& options) {
-  const std::string cluster(cluster_label);
+Labels labels_of(const FleetOptions& options) {
+  const std::string& cluster = options.label;
   return {.cell = options.serf ? cluster : hashed_label("cell " + options.cell + " " + cluster, 5),
           .backbone = hashed_label("backbone " + cluster, 4),
           .fleet = hashed_label("fleet " + cluster, 6)};
 }
 
-Topology::Topology(member::Member& cell, BackboneHost& host, FleetOptions options)
+Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptions options)
     : cell_(cell),
-      host_(host),
       options_(std::move(options)),
+      backbone_options_(std::make_unique<EngineOptions>(backbone_options(engine, options_))),
       started_(now()),
       rng_(options_.seed),
       tick_(cell.context(), [this] { tick(); }),
@@ -76,6 +96,19 @@ Topology::~Topology() {
   cell_.direct().read({DirectMessageKind::contacts_request, DirectMessageKind::contacts}, {});
   if (backbone_ != nullptr) stop_backbone();
   cell_.detach(*this);
+}
+
+void Topology::assign_cell(std::string cell) {
+  options_.cell = std::move(cell);
+  started_ = now();
+  if (delayed_until_ != Instant{}) delayed_until_ = started_ + start_delay;
+  bridges_ = {{hash_name(cell_.name()), options_.advertise}};
+  update_role_.after({});
+}
+
+void Topology::finish_events(std::function<void(member::Handover)> done) {
+  finishing_ = true;
+  backbone_ != nullptr ? backbone_->finish_events(std::move(done)) : done(member::Handover::acked);
 }
 
 void Topology::add_seed(const Endpoint& seed) {
@@ -240,10 +273,11 @@ void Topology::request_from_seed() {
 }
 
 void Topology::update_role() {
+  if (!has_cell() || finishing_) return;
   const bool permanent = options_.directory || options_.sequencer;
   if (!permanent && now() < delayed_until_) return update_role_.at(delayed_until_);
-  if (left_) stop_backbone();
   const bool alive = lists_alive(cell_, cell_.name());
+  if (left_ && alive) stop_backbone();  // an agent that leaves still needs it for finish_events()
   if (alive && (permanent || bridge_rank())) {
     needed_at_ = now();
     if (backbone_ == nullptr) start_backbone();
@@ -267,18 +301,22 @@ void Topology::update_loaded() {
             (sees_other_cells_ ? synchronized_ || settled : settled && !expects_other_cells_);
 }
 
+bool Topology::has_waited_for_fleet() const {
+  return now() >= started_ + cell_merge_time_max;
+}
+
 bool Topology::has_cell_table() {
   using enum member::JoinState;
   const member::JoinState state = cell_.join_monitor().state();
   if (has_cell_table_ || state == loading) return has_cell_table_;
-  if (state == alone || state == own_seed)
+  if (state == alone)
     return has_cell_table_ = loaded_ && siblings_.size() == siblings_.count(cell_.name());
   // The table may come from a peer that has just restarted too.
   const auto listed = [this](const auto& sibling) {
     return cell_.mirror().row_of(sibling.first).has_value();
   };
-  return has_cell_table_ = (loaded_ && std::ranges::all_of(siblings_, listed)) ||
-                           now() >= started_ + cell_merge_time_max;
+  return has_cell_table_ =
+             (loaded_ && std::ranges::all_of(siblings_, listed)) || has_waited_for_fleet();
 }
 
 member::Tags Topology::backbone_tags() {
@@ -337,10 +375,28 @@ void Topology::merge_cell() {
 void Topology::start_backbone() {
   summary_ = encode_fields(summarize());
   published_ = backbone_tags();
-  backbone_ = host_.start_backbone(published_, cell_.keys().keyring());
-  if (backbone_ == nullptr) return;
-  backbone_rows_ = backbone_->mirror().changes().add(
-      [this](const auto& change) { on_backbone_member(change.event.name); });
+  EngineOptions options = *backbone_options_;
+  options.keyring = cell_.keys().keyring();
+  const auto meta = member::metadata_of(published_, options.versions.delegate_current);
+  options.meta = meta.value_or("");
+  auto runner =
+      meta ? cell_.context().host.start_engine(
+                 std::move(options), {.resolve_name_conflicts = false, .key_queries = false})
+           : std::unexpected(meta.error());
+  const member::Logger& log = cell_.context().log;
+  if (!runner)
+    return log.refused("backbone")
+        .err("fleet: Failed to start the backbone engine, will retry: {}", runner.error());
+  runner_ = std::move(*runner);
+  backbone_ = &runner_->member();
+  backbone_rows_ = backbone_->mirror().changes().add([this, &log](const auto& change) {
+    const events::Member& row = change.event;
+    if (row.change)
+      log.routine("backbone-member")
+          .debug("fleet: Backbone member changed: name={} status={}", row.name,
+                 to_text(row.status));
+    on_backbone_member(row.name);
+  });
   backbone_->direct().read({DirectMessageKind::backbone_ping}, [this](const ReplyTo& from, Bytes) {
     backbone_->direct().reply(from,
                               std::array{static_cast<std::byte>(DirectMessageKind::backbone_ack)});
@@ -364,7 +420,7 @@ void Topology::stop_backbone() {
   lost_directories_.clear();
   joining_.clear();
   isolated_ = loaded_ = sees_other_cells_ = synchronized_ = leaving_ = left_ = false;
-  host_.stop_backbone();
+  runner_.reset();
 }
 
 // A response leads to a join if its sender is missing from the backbone; see on_contacts().

@@ -15,7 +15,11 @@
 
 namespace starling::fleet {
 
+// The name of the cell until a seed has assigned one; see Topology::assign_cell().
+inline constexpr std::string_view unassigned_cell = "auto";
+
 struct FleetOptions {
+  std::string label;  // the cluster's; see labels_of()
   std::string cell, zone;
   Endpoint advertise;      // the agent's gossip address in its cell
   bool directory = false;  // list the members of all cells
@@ -32,18 +36,8 @@ struct FleetOptions {
 struct Labels {
   std::string cell, backbone, fleet;
 };
-// `cluster_label` is the label that a flat cluster would have. It separates fleets.
-Labels labels_of(std::string_view cluster_label, const FleetOptions& options);
-
-// Runs the second engine of a bridge or directory. Topology calls it from a timer of the cell.
-class BackboneHost {
- public:
-  virtual ~BackboneHost() = default;
-  // Starts a member with the agent's name, `tags` and `keyring`. It is valid until
-  // stop_backbone(). After a failure, the host logs it and returns null, and Topology retries.
-  virtual member::Member* start_backbone(const member::Tags& tags, const Keyring& keyring) = 0;
-  virtual void stop_backbone() = 0;
-};
+// FleetOptions::label is the label that a flat cluster would have. It separates fleets.
+Labels labels_of(const FleetOptions& options);
 
 class Topology final : member::Service {
  public:
@@ -56,9 +50,16 @@ class Topology final : member::Service {
   // A member of the backbone that gets no ack for this long leaves its duties to the others.
   static constexpr Duration isolation_time = std::chrono::seconds(4);
 
-  // `cell` and `host` must outlive the topology. The cell's member must carry cell_tag.
-  Topology(member::Member& cell, BackboneHost& host, FleetOptions options);
+  // `cell` must outlive the topology, and carry cell_tag. The backbone's engine takes its options
+  // from `engine`, which are those of the cell.
+  Topology(member::Member& cell, const EngineOptions& engine, FleetOptions options);
   ~Topology() override;
+
+  // Replaces unassigned_cell, in which the agent takes no role. The caller sets the label and tag.
+  void assign_cell(std::string cell);
+  bool has_cell() const { return options_.cell != unassigned_cell; }
+  // As in member::Member. The backbone then runs until this object is destroyed, or does not start.
+  void finish_events(std::function<void(member::Handover)> done);
 
   // Adds the gossip address of any agent of the fleet.
   void add_seed(const Endpoint& seed);
@@ -85,6 +86,8 @@ class Topology final : member::Service {
   // Returns true once the agent has loaded its cell's member table, or has found on the backbone
   // that the cell has no other member. A restarted agent can reach the backbone before its cell.
   bool has_cell_table();
+  // Returns true once the agent has been in its cell for 30 s, after which it serves what it has.
+  bool has_waited_for_fleet() const;
   // Returns true if no bridge of a lower rank is on the backbone.
   bool is_first_bridge() const;
   // Returns true if the backbone has members of this cell that the cell itself does not reach.
@@ -125,9 +128,9 @@ class Topology final : member::Service {
   std::optional<member::MemberView> random_backbone_row();
 
   member::Member& cell_;
-  BackboneHost& host_;
-  const FleetOptions options_;
-  const Instant started_;
+  FleetOptions options_;
+  const std::unique_ptr<const EngineOptions> backbone_options_;  // without keys and tags
+  Instant started_;                                              // when the agent got its cell
   Instant delayed_until_ = started_ + start_delay;
   Rng rng_;
   member::Timer tick_, update_role_;
@@ -138,7 +141,8 @@ class Topology final : member::Service {
   std::vector<Contact> contacts_;  // the latest response; its sender's backbone member is first
   Instant next_request_{};
 
-  member::Member* backbone_ = nullptr;
+  std::unique_ptr<member::Runner> runner_;
+  member::Member* backbone_ = nullptr;  // that of `runner_`
   member::Tags published_;
   std::string summary_;  // the value of summary_tag
   Instant backbone_started_{}, next_summary_{}, acked_at_{}, whole_at_{};
@@ -150,7 +154,7 @@ class Topology final : member::Service {
   bool synchronized_ = false;      // it has joined a peer in another cell
   std::set<std::string> joining_;  // the peers of the joins in progress
   Instant join_started_{};         // of the latest join
-  bool leaving_ = false, left_ = false, has_cell_table_ = false;
+  bool leaving_ = false, left_ = false, finishing_ = false, has_cell_table_ = false;
 };
 
 }  // namespace starling::fleet

@@ -117,14 +117,24 @@ void KvReplica::set_members(std::size_t members, Instant now) {
     failed_requests_ = 0;
     ask_at_ = now;
     if (!ready_) settle_at_ = now + settle_time;
+    if (const auto from = std::exchange(unshared_from_, std::nullopt)) {
+      map_.visit(all_keys, [&](const KeyVersion&, const MapEntry& entry) {
+        if (entry.timestamp >= *from) unsent_.emplace(entry.key);
+      });
+    }
   }
   members_ = members;
-  if (members_ <= 1 && expects_join_) settle_at_ = Instant::max();
+  if (awaits_cluster_ || (members_ <= 1 && expects_join_)) settle_at_ = Instant::max();
+}
+
+void KvReplica::await_cluster(bool awaits, Instant now) {
+  if (ready_ || std::exchange(awaits_cluster_, awaits) == awaits) return;
+  settle_at_ = awaits || members_ <= 1 ? Instant::max() : now + settle_time;
 }
 
 void KvReplica::on_founded(Instant now) {
-  if (ready_ || members_ > 1 || !std::exchange(expects_join_, false)) return;
-  settle_at_ = now + settle_time;
+  if (ready_ || !std::exchange(expects_join_, false)) return;
+  settle_at_ = std::min(settle_at_, now + settle_time);
 }
 
 void KvReplica::take(const ReplyTo& from, Bytes message, Time time) {
@@ -251,7 +261,7 @@ std::string KvReplica::snapshot(Time time) {
 
 std::expected<MapEntry, Error> KvReplica::write(LwwMap::Write write, Time time) {
   advance(time.now);
-  if (unsent_.size() == unsent_keys_max && can_broadcast()) broadcast_writes();
+  if (unsent_.size() >= unsent_keys_max && can_broadcast()) broadcast_writes();
   if (write.timestamp == Timestamp{}) write.writer = options_.name;
   const auto entry = [&]() -> std::expected<MapEntry, Error> {
     if (!ready_ && (write.deletes || file_)) return std::unexpected(not_ready());
@@ -267,7 +277,11 @@ std::expected<MapEntry, Error> KvReplica::write(LwwMap::Write write, Time time) 
   }
   has_unconfirmed_ = true;
   confirmed_ = std::min(confirmed_, entry->timestamp);  // the clock may have been set back
-  if (members_ > 1) unsent_.emplace(write.key);
+  if (members_ > 1) {
+    unsent_.emplace(write.key);
+  } else {
+    unshared_from_ = std::min(entry->timestamp, unshared_from_.value_or(entry->timestamp));
+  }
   changed(*entry);
   return entry;
 }
@@ -296,7 +310,9 @@ void KvReplica::broadcast_writes() {
 
 void KvReplica::on_broadcast_done(bool succeeded) {
   --broadcasts_;
-  if (!succeeded) ++counters_.broadcasts_failed;
+  if (succeeded) return;
+  ++counters_.broadcasts_failed;
+  broadcast_failed_ = true;
 }
 
 void KvReplica::take_broadcast(Bytes payload, Time time) {
@@ -344,7 +360,11 @@ Duration KvReplica::pause_after_request() {
 }
 
 MapSums KvReplica::own_sums() const {
-  return {.is_ready = ready_, .total = map_.total(), .history = history_, .parts = {}};
+  return {.is_ready = ready_,
+          .awaits_cluster = awaits_cluster_,
+          .total = map_.total(),
+          .history = history_,
+          .parts = {}};
 }
 
 bool KvReplica::respond(const ReplyTo& to, Bytes message, Instant now) {
@@ -369,6 +389,7 @@ void KvReplica::apply(const ReplyTo& from, const MapSums& sums, Time time) {
   if (!from.proven) return;
   if (sums.parts) return show_difference(from, *sums.parts, time.now);
   ++responses_;
+  if (sums.awaits_cluster && settle_at_ != Instant::max()) settle_at_ = time.now + settle_time;
   if (file_ && sums.history != HistoryId::none && sums.history == file_->header().history) {
     delegate_->on_file_discarded();
     merge_file(time.clock, true);
@@ -382,12 +403,13 @@ void KvReplica::apply(const ReplyTo& from, const MapSums& sums, Time time) {
 
 void KvReplica::on_equal(const MapSums& peer, Timestamp clock) {
   confirmed_ = clock;
+  broadcast_failed_ = false;
   unsaved_ |= std::exchange(has_unconfirmed_, false);
   if (peer.history != HistoryId::none && (history_ == HistoryId::none || peer.history < history_)) {
     history_ = peer.history;
     unsaved_ = true;
   }
-  if (!ready_ && peer.is_ready && !file_) become_ready(clock);
+  if (!ready_ && peer.is_ready && !file_ && !awaits_cluster_) become_ready(clock);
 }
 
 void KvReplica::show_difference(const ReplyTo& to, const MapParts& theirs, Instant now) {

@@ -77,6 +77,9 @@ class KvReplica {
   void set_members(std::size_t members, Instant now);
   // Reports that the member starts a new cluster. The replica then becomes ready without a peer.
   void on_founded(Instant now);
+  // While `awaits` is true, the member is a seed whose peers are all new, so their stores prove
+  // nothing. Neither this replica nor those that compare with it become ready by settle_time.
+  void await_cluster(bool awaits, Instant now);
   // Handles a direct message of one of the KV kinds.
   void take(const ReplyTo& from, Bytes message, Time time);
   // Handles the payload of an event with the stamp StampKind::kv.
@@ -96,6 +99,9 @@ class KvReplica {
   bool ready() const { return ready_; }
   // Returns true if the broadcasts of all writes have completed.
   bool drained() const { return unsent_.empty() && broadcasts_ == 0; }
+  // Returns true if the sender log lacks a write, because there was no peer or its broadcast has
+  // not succeeded.
+  bool has_unshared_writes() const { return unshared_from_ || !drained() || broadcast_failed_; }
 
   // Whether the file should be rewritten: after a change, and periodically, so that its age shows
   // how long the replica was offline.
@@ -150,7 +156,7 @@ class KvReplica {
   Counters counters_;
 
   bool ready_ = false;
-  bool expects_join_;
+  bool expects_join_, awaits_cluster_ = false;
   Instant settle_at_ = Instant::max();
 
   std::optional<MapFile> file_;  // a stale file that awaits the decision
@@ -161,6 +167,8 @@ class KvReplica {
   Instant saved_at_{};
 
   std::set<std::string, std::less<>> unsent_;  // keys
+  std::optional<Timestamp> unshared_from_;     // of the first write while there was no peer
+  bool broadcast_failed_ = false;              // since the replica was last equal to a peer
   std::size_t broadcasts_ = 0;                 // not yet completed
 
   Instant ask_at_;

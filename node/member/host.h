@@ -7,10 +7,12 @@
 
 #include <expected>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "core/api/events.h"
+#include "core/api/options.h"
 #include "node/error.h"
 #include "node/member/base/join_target.h"
 #include "node/member/base/tag_expression.h"
@@ -45,6 +47,21 @@ struct Lookup {
   std::function<void(const Answer&)> done;
 };
 
+class Member;
+
+struct MemberOptions {
+  bool resolve_name_conflicts = true;  // start votes; the member always responds to those of peers
+  bool key_queries = true;             // see KeyManager::allow_queries()
+};
+
+// An engine that a host runs and polls, with its Member. Destroying it ends both and frees the
+// port.
+class Runner {
+ public:
+  virtual ~Runner() = default;
+  virtual Member& member() = 0;
+};
+
 class Host {
  public:
   virtual ~Host() = default;
@@ -61,6 +78,14 @@ class Host {
   // Starts a lookup. The host calls `lookup.done` once on the control thread, during this call or
   // later, but not after the Member is destroyed.
   virtual void resolve(Lookup lookup) = 0;
+
+  // Starts a second engine on a port of its own, or returns why it cannot. The host sets the
+  // address, the entropy, the seed and the clock's incarnation in `options`, and may lower its
+  // capacities. It polls the new Member only after this call, and discards its events.
+  virtual std::expected<std::unique_ptr<Runner>, std::string> start_engine(
+      EngineOptions /*options*/, MemberOptions) {
+    return std::unexpected("this host runs only one engine");
+  }
 
   // Returns false to suppress a line that a peer or client has triggered. `kind` is a static string
   // that names the rate limit; see LogLimiter.

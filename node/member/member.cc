@@ -1,8 +1,16 @@
 #include "node/member/member.h"
 
+#include "core/swim/versions.h"
 #include "wire/stamp.h"
 
 namespace starling::member {
+namespace {
+
+bool has_logs(const MemberView& row) {
+  return (row.versions.abilities & ability_logs) != 0;
+}
+
+}  // namespace
 
 Member::Member(Engine& engine, const EngineOptions& engine_options, MembersMirror& mirror,
                Host& host, MemberOptions options)
@@ -75,6 +83,8 @@ void Member::route(const Event& event) {
     if (direct_.take(*message)) return;
   } else if (const auto* gap = event.as<events::Gap>()) {
     for (Service* service : services_) service->on_gap(*gap);
+  } else if (const auto* trace = event.as<events::Trace>()) {
+    for (Service* service : services_) service->on_trace(*trace);
   }
   context_.host.on_event(event);
   if (const auto* query = event.as<events::Query>()) queries_.on_event(*query);
@@ -135,12 +145,39 @@ void Member::apply(const Event& event, const events::Member& row) {
   queries_.on_member(row.name, is_live_status(before));
   conflicts_.on_member(event.at, row);
   if (row.change == MemberEventKind::join && row.name != name_) join_monitor_.on_peer();
+  if (row.change == MemberEventKind::reap && before == MemberStatus::failed && has_logs(earlier))
+    lost_peers_ = true;
+  // A peer that joins or leaves shows that this member is not cut off.
+  if ((row.change == MemberEventKind::join || row.change == MemberEventKind::leave) &&
+      row.name != name_ && !context_.host.hosts(row.name))
+    lost_peers_ = false;
   context_.host.on_member(event, before);
 }
 
 void Member::leave(CommandQueue::OnDone done) {
   join_loop_.stop();
   context_.commands.send(commands::Leave{}, std::move(done));
+}
+
+void Member::finish_events(std::function<void(Handover)> done) {
+  context_.commands.send(commands::FinishEvents{}, [this, done](const events::Done& answer) {
+    if (answer.result != CommandResult::ok) return done(Handover::unacked);
+    if (answer.number == 0 && std::ranges::none_of(services_, &Service::has_unshared_data))
+      return done(Handover::acked);
+    // A peer may have appeared after the engine had begun to refuse events.
+    if (lists_starling_peer(MemberStatus::alive)) return done(Handover::unacked);
+    done(may_be_cut_off() ? Handover::peers_failed : Handover::no_peer);
+  });
+}
+
+bool Member::lists_starling_peer(MemberStatus status) const {
+  bool found = false;
+  MembersMirror::Walk walk;
+  mirror_.visit_more(walk, SIZE_MAX, [&](const MemberView& row) {
+    found = found || (row.status == status && has_logs(row) && row.name != name_ &&
+                      !context_.host.hosts(row.name));
+  });
+  return found;
 }
 
 }  // namespace starling::member

@@ -23,6 +23,20 @@
 
 namespace starling::member {
 
+// How far a member is in the search for its cluster. It only advances.
+//
+// Each of the first four states ends in `found`, and `dialing` may first become `own_seed`. If that
+// does not happen in time, `discovering` and `own_seed` end in `founded`, as does a `found` after
+// them whose peers have all departed. So does `dialing` if a seed names a new cell.
+enum class ClusterSearch : std::uint8_t {
+  rejoining,    // it had peers in its previous run, and never starts a cluster
+  dialing,      // it has join targets
+  discovering,  // the host looks for peers
+  own_seed,     // all join targets are this member, and no existing cluster has contacted it
+  found,        // it has received the table of its cluster
+  founded,      // it has started a cluster, and needs no peer
+};
+
 // An optional protocol on top of a Member; see node/member/services/. Member refers to no
 // implementation, so a static link omits the unused ones.
 class Service {
@@ -38,22 +52,28 @@ class Service {
   // Offers a user event that has a stamp. Returns true to withhold it from the Host.
   virtual bool take(const events::User& event) = 0;
   virtual void on_gap(const events::Gap&) {}
-  // Called when the member has stopped waiting for a cluster, and starts a new one.
-  virtual void on_founded() {}
+  virtual void on_trace(const events::Trace&) {}
+  // Called when the search for a cluster has advanced.
+  virtual void on_search(ClusterSearch) {}
   // Returns why the service is still loading, as a static string, or "".
   virtual std::string_view loading() const { return {}; }
   // Returns why the service does not work, or "".
   virtual std::string fault() const { return {}; }
   // Returns true if the engine has taken all operations that the service has accepted.
   virtual bool drained() const { return true; }
+  // Returns true if the service has accepted data while the member had no peer to send it to.
+  virtual bool has_unshared_data() const { return false; }
   virtual void on_keyring(const Keyring&) {}
   // Called after the policy has changed.
   virtual void on_policy() {}
 };
 
-struct MemberOptions {
-  bool resolve_name_conflicts = true;  // start votes; the member always responds to those of peers
-  bool key_queries = true;             // see KeyManager::allow_queries()
+// Whether peers have the events and KV writes of a member that is about to end.
+enum class Handover : std::uint8_t {
+  acked,         // a peer has all of them, or there are none
+  no_peer,       // no starling peer was there to receive some, and none is listed as failed
+  peers_failed,  // likewise, but this member may be cut off from its peers
+  unacked,       // live peers have not acked them within the broadcast timeout
 };
 
 class Member {
@@ -81,8 +101,16 @@ class Member {
 
   // Call at most once.
   void start_joins(JoinLoop::Options options) { join_loop_.start(std::move(options), mirror_); }
+  void stop_joins() { join_loop_.stop(); }
   // Stops the join loop and sends commands::Leave.
   void leave(CommandQueue::OnDone done);
+  // Sends commands::FinishEvents, after which the engine refuses events. Call at most once.
+  void finish_events(std::function<void(Handover)> done);
+  // Returns true if a starling member of another node has this status. Scans the mirror.
+  bool lists_starling_peer(MemberStatus status) const;
+  // Returns true if starling peers have failed, which a member without live peers cannot tell from
+  // its own isolation.
+  bool may_be_cut_off() const { return lost_peers_ || lists_starling_peer(MemberStatus::failed); }
 
   // Sets or replaces the policy of signed commands. The first call must precede the creation of
   // services and the first poll().
@@ -125,6 +153,7 @@ class Member {
   Joiner joiner_;
   JoinLoop join_loop_;
   std::vector<Service*> services_;
+  bool lost_peers_ = false;  // a failed peer was reaped, and no peer has joined or left since
 };
 
 }  // namespace starling::member

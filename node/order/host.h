@@ -4,6 +4,7 @@
 
 #include "core/api/commands.h"
 #include "core/api/direct_sender.h"
+#include "node/error.h"
 #include "node/order/api.h"
 
 namespace starling::order {
@@ -19,6 +20,8 @@ class Host : public DirectSender {
   // engine's ring is. The host must pass each completion to Ordering::on_broadcast_done(), in
   // order. Ordering bounds the bytes that are outstanding.
   virtual void broadcast(const commands::UserEvent& event) = 0;
+  // Returns why the member accepts no publication or commit, or success.
+  virtual Error admit() { return {}; }
   // Returns false if the broadcasts of `sender` reach fewer members than those of this member.
   virtual bool reaches_all_members(std::string_view /*sender*/) { return true; }
   // Sets `sequencer_tag` to `topics`, and `since_tag` to `since` unless that is 0. Removes both

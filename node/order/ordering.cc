@@ -39,6 +39,15 @@ class Ordering::Impl {
     state.request_poll();
   }
   void set_time(Now now) { state.now = {std::max(state.now.at, now.at), now.wall_us}; }
+  // Runs a request of a client, if the host admits it.
+  std::expected<void, Error> accept(Now now, const auto& request) {
+    if (Error error = state.host.admit(); !error.empty()) return std::unexpected(std::move(error));
+    set_time(now);
+    state.request_poll();
+    if (const auto valid = request(); !valid)
+      return std::unexpected(Error{ErrorCode::invalid, valid.error()});
+    return {};
+  }
 
   void count_peer(const events::Member& member);
   std::optional<std::string> colliding_list(std::string_view list) const;
@@ -324,21 +333,19 @@ bool Ordering::has_space() {
   return !full;
 }
 
-std::expected<void, std::string> Ordering::publish(Now now, const Publication& publication,
-                                                   std::shared_ptr<OutcomeListener> listener,
-                                                   std::uint64_t tag) {
-  impl_->set_time(now);
-  impl_->state.request_poll();
-  return impl_->publisher.publish(publication, std::move(listener), tag);
+std::expected<void, Error> Ordering::publish(Now now, const Publication& publication,
+                                             std::shared_ptr<OutcomeListener> listener,
+                                             std::uint64_t tag) {
+  return impl_->accept(
+      now, [&] { return impl_->publisher.publish(publication, std::move(listener), tag); });
 }
 
-std::expected<void, std::string> Ordering::commit(Now now, std::string_view name,
-                                                  const std::optional<Cursor>& cursor,
-                                                  std::shared_ptr<OutcomeListener> listener,
-                                                  std::uint64_t tag) {
-  impl_->set_time(now);
-  impl_->state.request_poll();
-  return impl_->publisher.commit(name, cursor, std::move(listener), tag);
+std::expected<void, Error> Ordering::commit(Now now, std::string_view name,
+                                            const std::optional<Cursor>& cursor,
+                                            std::shared_ptr<OutcomeListener> listener,
+                                            std::uint64_t tag) {
+  return impl_->accept(
+      now, [&] { return impl_->publisher.commit(name, cursor, std::move(listener), tag); });
 }
 
 std::expected<std::unique_ptr<Consumer>, std::string> Ordering::subscribe(

@@ -74,11 +74,10 @@ class Ordering {
   bool has_space();
   // Returns true if every publication and commit of this member has its outcome.
   bool drained() const;
-  // Accepts an event, or returns why it is invalid. Call only if has_space() is true. One member's
-  // total order events of one group keep the order of these calls.
-  std::expected<void, std::string> publish(Now now, const Publication& publication,
-                                           std::shared_ptr<OutcomeListener> listener,
-                                           std::uint64_t tag);
+  // Accepts an event, or returns why it is invalid or refused. Call only if has_space() is true.
+  // One member's total order events of one group keep the order of these calls.
+  std::expected<void, Error> publish(Now now, const Publication& publication,
+                                     std::shared_ptr<OutcomeListener> listener, std::uint64_t tag);
 
   // Creates a consumer, or returns why the subscription is invalid. Call next() on it at once.
   std::expected<std::unique_ptr<Consumer>, std::string> subscribe(Now now,
@@ -86,10 +85,9 @@ class Ordering {
   // Stores the cursor of the durable consumer `name` in the journals of the cursor's groups. A
   // committed position only advances. Without a cursor, deletes the name from all known groups. The
   // outcome follows within five seconds. Call only if has_space() is true.
-  std::expected<void, std::string> commit(Now now, std::string_view name,
-                                          const std::optional<Cursor>& cursor,
-                                          std::shared_ptr<OutcomeListener> listener,
-                                          std::uint64_t tag);
+  std::expected<void, Error> commit(Now now, std::string_view name,
+                                    const std::optional<Cursor>& cursor,
+                                    std::shared_ptr<OutcomeListener> listener, std::uint64_t tag);
   // Makes the local consumers that wait for the journal of the topic's group deliver a gap, and
   // continue with the next event that this member has. Returns false if none waits.
   bool skip(std::string_view topic);

@@ -31,6 +31,8 @@ class SavedFile {
   void flush();
 
   bool pending() const { return saved_ < latest_; }
+  // Changes with each write that succeeds.
+  std::uint64_t saved_version() const { return saved_; }
   bool writing() const { return writes_ > 0; }
   // Returns why the file is outdated, or "".
   const std::string& fault() const { return fault_; }

@@ -5,6 +5,7 @@
 
 #include "core/api/options.h"
 #include "node/member/base/address_text.h"
+#include "node/state/saved_file.h"
 
 namespace starling::node {
 namespace {
@@ -94,6 +95,9 @@ void Snapshot::tick() {
   if (!ask_) return;
   timer_.after(options_.tick_interval);
   ask_();
+  if (operations_ > 0 && fault_.empty() &&
+      context_.host.now() - progress_at_ >= SavedFile::write_timeout)
+    lost("write " + storage_.path(StateFile::snapshot) + ": the disk does not respond");
   write_pending();
   compact_if_needed();
 }
@@ -180,8 +184,17 @@ void Snapshot::write_pending(bool sync) {
     timings_.lines += static_cast<std::uint64_t>(count);
     timings_.appending += context_.host.now() - start;
   };
-  storage_.submit(StateFile::snapshot, sync ? FileOp::append_and_sync : FileOp::append,
-                  std::move(lines), done);
+  submit(sync ? FileOp::append_and_sync : FileOp::append, std::move(lines), done);
+}
+
+void Snapshot::submit(FileOp op, std::string bytes, Storage::Done done) {
+  if (operations_++ == 0) progress_at_ = context_.host.now();
+  storage_.submit(StateFile::snapshot, op, std::move(bytes),
+                  [this, done](const std::string& error) {
+                    --operations_;
+                    progress_at_ = context_.host.now();
+                    done(error);
+                  });
 }
 
 // Records that lines were lost, which schedules a compaction.
@@ -196,7 +209,7 @@ void Snapshot::lost(std::string_view why) {
 // Runs one step of a compaction, and then starts the next.
 void Snapshot::compact(FileOp op, std::string part) {
   compacted_bytes_ += part.size();
-  storage_.submit(StateFile::snapshot, op, std::move(part), [this, op](const std::string& error) {
+  submit(op, std::move(part), [this, op](const std::string& error) {
     if (!walk_) return;
     if (error.empty() && op != FileOp::finish_compaction) return send_part();
     walk_.reset();
@@ -252,8 +265,7 @@ void Snapshot::send_part() {
 }
 
 void Snapshot::abandon_compaction() {
-  if (walk_)
-    storage_.submit(StateFile::snapshot, FileOp::abandon_compaction, {}, [](const std::string&) {});
+  if (walk_) submit(FileOp::abandon_compaction, {}, [](const std::string&) {});
   walk_.reset();
 }
 

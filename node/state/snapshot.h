@@ -7,8 +7,8 @@
 // line stores an upper bound of the incarnation, raised before it is reached, so that a restarted
 // agent can start above every incarnation it has used. Owned by Node; control thread only.
 //
-// At most 16 MiB are queued. Further lines are dropped, and a
-// compaction repairs the file at least 5 seconds after the failure.
+// A write that takes SavedFile::write_timeout is a fault. At most 16 MiB are queued. Further lines
+// are dropped, and a compaction repairs the file at least 5 seconds after the failure.
 #pragma once
 
 #include <functional>
@@ -49,7 +49,7 @@ class Snapshot {
   const Recovered& recovered() const { return recovered_; }
 
   // Records the agent's cell, and forgets the recovered members if it has changed. `cell` is empty
-  // for a flat cluster and a Serf cell, whose members can join each other. Call it before start().
+  // for a flat cluster and a Serf cell, whose members can join each other.
   void set_cell(const std::string& cell);
   // Records the addresses of a few agents in other cells, separated by spaces.
   void set_contacts(const std::string& addresses);
@@ -97,6 +97,7 @@ class Snapshot {
   void write_clock(std::string_view prefix, std::uint64_t time, std::uint64_t& written);
   void raise_incarnation_bound(std::uint32_t incarnation);
   void compact(FileOp op, std::string part = {});
+  void submit(FileOp op, std::string bytes, Storage::Done done);
   void lost(std::string_view why);
   void compact_if_needed();
   void send_part();
@@ -124,6 +125,8 @@ class Snapshot {
   std::optional<member::MembersMirror::Walk> walk_;  // set during a compaction
   Instant compaction_begun_{};
   std::uint64_t bytes_ = 0, compacted_bytes_ = 0, queued_bytes_ = 0;
+  std::size_t operations_ = 0;  // submitted, and not yet ended
+  Instant progress_at_{};       // when the running one began
   Timings timings_;
   std::string fault_;
   std::uint64_t errors_ = 0;

@@ -270,7 +270,7 @@ std::size_t OrderWorkload::publish(Member& member, Request request) {
                                                  .fallback = request.fallback,
                                                  .optimistic = request.optimistic},
                                                 outcomes_, call);
-  if (!accepted) on_outcome(call, {.error = accepted.error()});
+  if (!accepted) on_outcome(call, {.error = accepted.error().text});
   return call;
 }
 

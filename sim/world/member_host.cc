@@ -44,6 +44,18 @@ void MemberHost::resolve(member::Lookup lookup) {
       member::JoinTarget{.text = lookup.target, .endpoints = {world_.links().endpoint(*node)}});
 }
 
+std::expected<std::unique_ptr<member::Runner>, std::string> MemberHost::start_engine(
+    EngineOptions options, member::MemberOptions member_options) {
+  if (!second_node) return Host::start_engine(std::move(options), member_options);
+  const EngineOptions machine = world_.engine_options(*second_node);
+  options.advertise = machine.advertise;
+  options.seed = machine.seed;
+  options.entropy = machine.entropy;
+  options.capacity = machine.capacity;
+  options.clock_incarnation = incarnation_at(simulated_wall_us(nullptr, now()));
+  return std::make_unique<MemberHost>(world_, *second_node, options, member_options);
+}
+
 bool MemberHost::hosts(std::string_view name) {
   return std::ranges::find(hosted_, name) != hosted_.end();
 }

@@ -10,14 +10,14 @@
 
 namespace starling::sim {
 
-class MemberHost : public member::Host {
+class MemberHost : public member::Host, public member::Runner {
  public:
   // `world` must outlive the host. See World::start_application().
   MemberHost(World& world, NodeId node, const EngineOptions& options,
              member::MemberOptions member_options = {});
   ~MemberHost() override { world_.stop(node_, false); }
 
-  member::Member& member() { return member_; }
+  member::Member& member() final { return member_; }
   Engine& engine() { return engine_; }
   // Returns the number of log lines that contain `text`.
   std::size_t logged(std::string_view text) const;
@@ -28,6 +28,9 @@ class MemberHost : public member::Host {
   void request_poll(Instant due) override;
   // Resolves name_of() a node to its current address, during the call.
   void resolve(member::Lookup lookup) override;
+  // Starts the engine on `second_node`, which supplies its capacities.
+  std::expected<std::unique_ptr<member::Runner>, std::string> start_engine(
+      EngineOptions options, member::MemberOptions member_options) override;
   void log(member::LogLevel, std::string_view text) override { lines.emplace_back(text); }
   void on_event(const Event& event) override {
     if (event_hook) event_hook(event);
@@ -38,6 +41,7 @@ class MemberHost : public member::Host {
   bool hosts(std::string_view name) override;
 
   member::MembersMirror mirror;
+  std::optional<NodeId> second_node;
   std::vector<std::string> lines, lost;
   std::vector<member::SeenQuery> seen;
   std::function<void(const Event&)> event_hook;

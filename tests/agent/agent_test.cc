@@ -96,9 +96,10 @@ TEST(Agent, InvalidRequestsReturnErrorsAndAgentKeepsRunning) {
   EXPECT_EQ(client->tags({.tags = {{"x", std::string(600, 'y')}}, .delete_tags = {}}).error(),
             "Encoded length of tags exceeds limit of 512 bytes: 607 are needed; remove or shorten "
             "tags, or move large values to the KV store");
-  EXPECT_EQ(
-      client->event({.name = "e", .payload = std::string(600, 'x'), .gossip = "count"}).error(),
-      "user event exceeds configured limit of 512 bytes before encoding");
+  EXPECT_EQ(client->event({.name = "e", .payload = std::string(600, 'x'), .gossip = "count"})
+                .error()
+                .text,
+            "user event exceeds configured limit of 512 bytes before encoding");
   EXPECT_EQ(client->event({.name = "e", .payload = std::string(20000, 'x')}).value_or("failed"), "")
       << "the limit does not apply to sender logs without Serf members";
   EXPECT_EQ(client->join({.existing = {"127.0.0.1:1"}, .replay = false}).error(),

@@ -1,6 +1,9 @@
 #include "agent/cells.h"
 
+#include <fstream>
+
 #include "tests/agent/running_agent.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::agent {
 namespace {
@@ -28,8 +31,18 @@ TEST(Cells, ConnectionStaysUsableWhenNoDirectoryListsTheMembers) {
   RunningAgent agent("a", {"-cell", "east"});
   cli::RpcClient client = agent.connect().value();
   const auto listed = client.members([](const MemberInfo&) {});
-  EXPECT_TRUE(!listed && listed.error().starts_with(no_directory_error));
+  EXPECT_TRUE(!listed && listed.error().code == ErrorCode::not_ready);
   EXPECT_EQ(client.stats().value()["starling"]["directories"], "0");
+}
+
+TEST(Cells, SnapshotKeepsTheCellUnlessTheZoneHasChanged) {
+  const test::TemporaryDirectory directory;
+  const std::string path = std::string(directory.path()) + "/snapshot";
+  for (const auto& [zone, cell] : Tags{{"east", "east-7"}, {"west", "west-1"}}) {
+    std::ofstream(path) << node::cell_prefix << "east-7\n";
+    RunningAgent agent("a", {"-cell", "auto", "-zone", zone, "-snapshot", path});
+    EXPECT_EQ(agent.connect().value().stats().value()["tags"]["cell"], cell);
+  }
 }
 
 }  // namespace

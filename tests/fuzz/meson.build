@@ -52,7 +52,7 @@ fuzz_sources = ['fuzz.cc', get_option('fuzzers') ? [] : 'driver_main.cc']
 foreach name : fuzz_targets
   fuzz_sources += name + '_fuzz.cc'
 endforeach
-fuzz_program = executable('fuzz', fuzz_sources, dependencies: [cli, test_support], link_with: [capi_lib, rtnetlink_lib],
+fuzz_program = executable('fuzz', fuzz_sources, dependencies: [cli, test_support], link_with: [capi_lib, subset_lib, rtnetlink_lib],
   link_args: get_option('fuzzers') ? '-fsanitize=fuzzer' : [])
 
 foreach name : fuzz_targets

@@ -95,6 +95,7 @@ def conformance_filtered_query(stage, kind):
     for origin, pattern, names in (
         (serf, "^web-[0-9]+$", {"member"}),
         (serf, r"web-\d{2}", {"member"}),
+        (serf, r"(?i)^WEB-(\d)+$", {"member"}),
         (agent, "^(db|web)$", {"serf"}),
         (member, "b", {"serf", "member"}),
     ):
@@ -226,6 +227,38 @@ def conformance_leave_keeps_acknowledged_writes(stage, kind):
         expect("is leaving" in str(failure), f"a write during the leave is refused, but: {failure}")
     expect_equal(member.process.wait(30), 0, "the exit status")
     eventually(stage, "the agent has the acknowledged writes", agent.entries, acknowledged)
+
+
+@check(60, KINDS)
+def conformance_leave_during_an_outage_fails(stage, kind):
+    with private_network(stage) as space:
+        agent = start(stage, "agent", "agent")
+        member = start(stage, kind, "member", agent, ["kv"])
+        eventually(stage, "the member is ready", member.check_ready)
+        space.run(
+            "nft",
+            "add table ip loss; add chain ip loss in { type filter hook input priority 0; };"
+            f"add rule ip loss in ip daddr {agent.address} udp dport 7946 drop",
+        )
+        member.kv("set", "key", "1")
+        member.quit()
+        expect_equal(member.process.wait(30), 1, "the exit status")
+
+
+@check(40, KINDS)
+def conformance_full_table_makes_unready(stage, kind):
+    agent = start(stage, "agent", "agent")
+    member = start(stage, kind, "member", agent, members_max=2)
+    eventually(stage, "the member is ready", member.check_ready)
+    start(stage, "agent", "third", agent)
+
+    def reason():
+        try:
+            return False, member.check_ready()
+        except Failure as failure:
+            return "limit=members" in str(failure), failure
+
+    stage.wait("the member names the limit", reason, 20)
 
 
 @check(40, KINDS)

@@ -1,6 +1,7 @@
 """Faults of the agent's own host: its disk and its address."""
 import json
 import os
+import signal
 
 from harness import Space, check, expect, expect_equal, new_key
 from readiness import expect_readyz, get, private_network, resolve, serving
@@ -53,3 +54,38 @@ def agent_advertises_the_route_to_its_seed_and_follows_a_new_address(stage):
         expect_equal(agent.process.wait(30), 1, "the exit status")
         agent.start()
         expect_equal(agent.members()["a"]["addr"], "10.2.0.3:7946", "the address after a restart")
+
+
+@check(60, {"command": (False,), "late-route": (True,)})
+def agent_advertises_the_route_to_a_discovered_seed(stage, late):
+    far = Space(stage, "far")
+    with private_network(stage) as space:
+        for name in ("other", "uplink"):
+            space.cable_to(far, name, name)
+        space.ip("addr add 10.1.0.2/24 dev other")
+        far.ip("addr add 10.2.0.1/24 dev uplink")
+        stage.started("starling", "seed", address="10.2.0.1", prefix=far.prefix, handle="")
+        if not late:
+            space.ip("addr add 10.2.0.2/24 dev uplink")
+        agent = serving(stage, "a", "-bind=0.0.0.0", "-retry-join=exec=echo 10.2.0.1")
+        if late:
+            space.ip("addr add 10.2.0.2/24 dev uplink")
+            expect_equal(agent.process.wait(30), 1, "the exit status")
+            agent.start()
+        expect_readyz(stage, agent, "ready")
+        expect_equal(agent.members()["a"]["addr"], "10.2.0.2:7946", "the advertised address")
+
+
+@check(40)
+def blocked_disk_delays_only_the_reload(stage):
+    """A pipe without a writer blocks a read as a frozen disk does."""
+    file = stage.directory / "more.json"
+    file.write_text("{}")
+    agent = serving(stage, "a", f"-config-file={file}", "-service=web:80")
+    file.unlink()
+    os.mkfifo(file)
+    agent.signal(signal.SIGHUP)
+    agent.expect_logged("The reload waits for the disk")
+    expect_equal((get(agent, "/readyz")[0], resolve(agent, "web.service")), (200, (0, 1, False)), "the answers")
+    file.write_text('{"tags": {"read": "late"}}')
+    stage.wait("the reload ends", lambda: ("read" in (seen := agent.members()["a"]["tags"]), seen), 10)

@@ -11,6 +11,15 @@ import threading
 import starling
 
 
+def leave_and_exit(node):
+    status = 1
+    try:
+        node.leave()
+        status = 0
+    finally:
+        os._exit(status)
+
+
 def run_command(node, words):
     """Returns the rows of the reply, or None."""
     match words:
@@ -19,7 +28,7 @@ def run_command(node, words):
         case ["join", seed]:
             node.join(seed)
         case ["quit"]:
-            threading.Thread(target=lambda: (node.leave(), os._exit(0))).start()
+            threading.Thread(target=leave_and_exit, args=[node]).start()
         case ["ready"]:
             node.check_ready()
         case ["counters"]:

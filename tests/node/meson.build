@@ -1,4 +1,5 @@
 node_tests = files(
+  'cell_test.cc',
   'fleet/calls_test.cc',
   'fleet/cell_list_test.cc',
   'fleet/channels_test.cc',
@@ -17,6 +18,7 @@ node_tests = files(
   'kv/kv_replica_test.cc',
   'kv/lww_map_test.cc',
   'member/base/address_text_test.cc',
+  'member/base/bounded_regex_test.cc',
   'member/base/callback_list_test.cc',
   'member/base/durations_test.cc',
   'member/base/format_test.cc',
@@ -71,9 +73,10 @@ node_tests = files(
   'order/state_test.cc',
   'order/subscriber_test.cc',
   'order/token_test.cc',
+  'table_limit_test.cc',
 )
 test_programs += {
-  'program': executable('node_test', node_tests, dependencies: [sim, test_support, gtest]),
+  'program': executable('node_test', node_tests, dependencies: [sim, regex, test_support, gtest]),
   'suite': 'batch',
   'shards': 2,
 }

@@ -1,105 +1,10 @@
-// Runs the shipped Node and Store in virtual time.
 #include "node/node.h"
 
-#include <gtest/gtest.h>
-
-#include "node/member/mirror/tag_text.h"
-#include "node/store.h"
-#include "sim/world/member_host.h"
+#include "node/ordered_events.h"
+#include "tests/node/node_cluster.h"
 
 namespace starling::node {
 namespace {
-
-using namespace std::chrono_literals;
-
-// Whole files in memory. A write takes 10 ms, unless the disk is frozen.
-struct MemoryDisk final : Storage {
-  const std::string& path(StateFile file) const override { return paths[std::to_underlying(file)]; }
-  void submit(StateFile file, FileOp op, std::string bytes, Done done) override {
-    timers->after(10ms, [=, this] {
-      if (frozen) return submit(file, op, bytes, done);
-      if (!full) files[file] = bytes;
-      done(full ? "no space" : "");
-    });
-  }
-
-  const std::array<std::string, state_file_count> paths{"", "keyring", "tags", "kv"};
-  std::map<StateFile, std::string> files;
-  member::Timers* timers = nullptr;
-  bool frozen = false, full = false;
-};
-
-struct NodeProcess : sim::MemberHost {
-  NodeProcess(sim::World& world, sim::NodeId id, const EngineOptions& engine, MemoryDisk& disk,
-              Options given, Recovered earlier, bool discovers)
-      : MemberHost(world, id, engine),
-        options(std::move(given)),
-        node({.member = member(),
-              .options = options,
-              .advertise = engine.advertise,
-              .storage = &disk,
-              .earlier = std::move(earlier),
-              .discovers = discovers,
-              .seed = engine.seed}),
-        store(node, {},
-              disk.files.contains(StateFile::kv)
-                  ? std::optional(*kv::MapFile::read(disk.files[StateFile::kv]))
-                  : std::nullopt,
-              engine.seed) {
-    disk.timers = &member().context().timers;
-    node.start();
-  }
-  bool ready() const { return node.status().not_ready.empty(); }
-  std::size_t keys() const { return store.replica().map().keys(); }
-
-  const Options options;
-  Node node;
-  Store store;
-};
-
-struct NodeCluster {
-  explicit NodeCluster(std::uint64_t seed = 1) : rng(seed) {}
-  NodeProcess& start(std::uint16_t number, Options options = {.retry_join = {"n000"}},
-                     Recovered earlier = {}, bool discovers = false) {
-    nodes[number].reset();
-    const sim::NodeId id{number};
-    EngineOptions engine = world.engine_options(id);
-    engine.seed = rng.next();
-    engine.meta = *member::metadata_of({}, 5);
-    return nodes[number].emplace(world, id, engine, disks[number], std::move(options),
-                                 std::move(earlier), discovers);
-  }
-  bool start_all() {
-    for (std::uint16_t number = 0; number < nodes.size(); ++number) start(number);
-    return within(1min, [&] {
-      return std::ranges::all_of(nodes, [](const auto& each) { return each->ready(); });
-    });
-  }
-  bool within(Duration time, const std::function<bool()>& done) {
-    return world.run_until(world.now() + time, done);
-  }
-  void run_for(Duration time) { world.run_until(world.now() + time); }
-  // Calls `meanwhile` every few milliseconds until the node has left and stopped, and then ends it.
-  void leave(
-      std::uint16_t number, const std::function<void()>& meanwhile = [] {}) {
-    Node& node = nodes[number]->node;
-    meanwhile();
-    node.leave(250ms, [&](const Error&) {
-      node.stop(5s, [](const Error& error) { EXPECT_EQ(error.text, ""); });
-    });
-    for (int step = 0; step < 10'000 && node.status().phase != Phase::stopped; ++step) {
-      meanwhile();
-      run_for(3ms);
-    }
-    EXPECT_TRUE(node.has_left());
-    nodes[number].reset();
-  }
-
-  Rng rng;
-  sim::World world{{.nodes = 4, .swim = SwimOptions::of(Profile::lan), .checked = false}};
-  std::array<MemoryDisk, 3> disks;
-  std::array<std::optional<NodeProcess>, 3> nodes;
-};
 
 TEST(NodeLifecycle, NoAcknowledgedWriteIsLostInTwoHundredLeaves) {
   for (std::uint64_t seed = 0; seed < 200; ++seed) {
@@ -111,7 +16,7 @@ TEST(NodeLifecycle, NoAcknowledgedWriteIsLostInTwoHundredLeaves) {
           cluster.nodes[2]->store.write({.key = std::to_string(acknowledged)}).has_value();
     };
     for (std::uint64_t i = 0; i < seed; ++i) write();
-    cluster.leave(2, write);
+    ASSERT_EQ(cluster.leave(2, write).text, "") << seed;
     cluster.run_for(3s);
     ASSERT_GT(acknowledged, seed);
     for (const int peer : {0, 1}) ASSERT_EQ(cluster.nodes[peer]->keys(), acknowledged) << seed;
@@ -120,18 +25,22 @@ TEST(NodeLifecycle, NoAcknowledgedWriteIsLostInTwoHundredLeaves) {
 
 TEST(NodeLifecycle, DrainingNodeRefusesEveryOperation) {
   NodeCluster cluster;
-  NodeProcess& a = cluster.start(0, {});
-  a.node.leave(1s, [](const Error&) {});
+  NodeProcess& a = cluster.start(0, {.options = {}});
+  OrderedEvents ordered(a.node, cluster.world.engine_options({}), {}, {}, 1);
+  order::Ordering& ordering = ordered.service().ordering();
+  a.node.leave({1s, 1s}, [](const Error&) {});
   std::vector<ErrorCode> codes{
       a.store.write({.key = "k"}).error().code,
+      ordering.publish(ordered.service().now(), {.name = "e"}, nullptr, 0).error().code,
+      ordering.commit(ordered.service().now(), "c", {}, nullptr, 0).error().code,
       a.node.submit_event({.name = "e"}, Scope::fleet, nullptr).error.code};
   const auto record = [&](const Error& error) { codes.push_back(error.code); };
   a.node.join({"n001"}, false, [&](std::size_t, const Error& error) { record(error); });
   a.node.send_query({.name = "q"}, Scope::fleet, {}, record);
   a.node.force_leave("x", false, record);
-  a.node.set_tags({}, {}, record);
-  EXPECT_EQ(codes, std::vector(6, ErrorCode::stopped));
-  EXPECT_EQ(a.node.status().phase, Phase::draining);
+  a.node.tags.set({}, record);
+  EXPECT_EQ(codes, std::vector(8, ErrorCode::stopped));
+  EXPECT_EQ(a.node.status().phase, Phase::leaving);
 }
 
 TEST(NodeLifecycle, ReinstalledSeedIsFoundWithinOneIntervalAndIsNotReadyBefore) {
@@ -140,11 +49,11 @@ TEST(NodeLifecycle, ReinstalledSeedIsFoundWithinOneIntervalAndIsNotReadyBefore) 
     ASSERT_TRUE(cluster.start_all());
     ASSERT_TRUE(cluster.nodes[1]->store.write({.key = "k"}));
     cluster.run_for(7min);
-    seed % 2 == 0 ? cluster.leave(0) : cluster.nodes[0].reset();
+    seed % 2 == 0 ? void(cluster.leave(0)) : cluster.nodes[0].reset();
     cluster.run_for(seed * seed * 200ms);
     cluster.disks[0].files.clear();
     const NodeProcess& fresh = cluster.start(0);
-    ASSERT_TRUE(cluster.within(31s, [&] { return fresh.node.table().incomplete.empty(); })) << seed;
+    ASSERT_TRUE(cluster.within(12s, [&] { return fresh.node.table().incomplete.empty(); })) << seed;
     EXPECT_EQ(fresh.mirror.living(), 3U) << seed;
     ASSERT_TRUE(cluster.within(10s, [&] { return fresh.ready(); })) << seed;
     EXPECT_EQ(fresh.keys(), 1U) << seed;
@@ -152,13 +61,13 @@ TEST(NodeLifecycle, ReinstalledSeedIsFoundWithinOneIntervalAndIsNotReadyBefore) 
 }
 
 TEST(NodeLifecycle, NewSeedBecomesReadyAlthoughItsFirstPeerLeavesAtOnce) {
-  for (const Duration delay : {1s, 30s}) {
+  for (const Duration delay : {1s, 10s}) {
     NodeCluster cluster;
     const NodeProcess& seed = cluster.start(0);
     cluster.run_for(delay);
     cluster.start(1);
     cluster.run_for(2s);
-    cluster.leave(1);
+    EXPECT_EQ(cluster.leave(1).text, "");
     EXPECT_TRUE(cluster.within(40s, [&] { return seed.ready(); }));
   }
 }
@@ -167,13 +76,13 @@ TEST(NodeLifecycle, LoneNodeIsReadyOnlyIfItMayStartACluster) {
   const auto ready_within = [](Duration time, Options options, Recovered earlier = {},
                                bool discovers = false) {
     NodeCluster cluster;
-    const NodeProcess& a = cluster.start(0, std::move(options), std::move(earlier), discovers);
+    const NodeProcess& a = cluster.start(0, {std::move(options), std::move(earlier), discovers});
     return cluster.within(time, [&] { return a.ready(); });
   };
   EXPECT_TRUE(ready_within(1ms, {}));
-  EXPECT_FALSE(ready_within(30s, {.retry_join = {"n000"}}));
-  EXPECT_TRUE(ready_within(37s, {.retry_join = {"n000"}}));
-  EXPECT_FALSE(ready_within(1h, {.retry_join = {"n000", "n003"}}));
+  EXPECT_FALSE(ready_within(10s, {.retry_join = {"n000"}}));
+  EXPECT_TRUE(ready_within(17s, {.retry_join = {"n000"}}));
+  EXPECT_FALSE(ready_within(1h, {.retry_join = {"n000", "n005"}}));
   EXPECT_FALSE(ready_within(1h, {.retry_join = {"n000"}}, {.nodes = {{"b", "10.0.0.3:7946"}}}));
   EXPECT_FALSE(
       ready_within(1h, {}, {.nodes = {{"n000", "10.0.0.3:7946"}, {"b", "10.0.0.0:7946"}}}));
@@ -187,17 +96,18 @@ TEST(NodeStorage, StoreSurvivesACrashOfAllNodesASecondAfterTheWrite) {
   ASSERT_TRUE(cluster.nodes[1]->store.write({.key = "k"}));
   cluster.run_for(1s);
   ASSERT_TRUE(cluster.start_all());
-  for (const auto& each : cluster.nodes) EXPECT_EQ(each->keys(), 1U);
+  for (const int each : {0, 1, 2}) EXPECT_EQ(cluster.nodes[each]->keys(), 1U);
 }
 
 TEST(NodeStorage, FullOrFrozenDiskIsReportedAndWritingResumes) {
   for (bool MemoryDisk::*fault : {&MemoryDisk::full, &MemoryDisk::frozen}) {
     NodeCluster cluster;
-    NodeProcess& a = cluster.start(0, {});
+    NodeProcess& a = cluster.start(0, {.options = {}});
     cluster.disks[0].*fault = true;
     std::vector<ErrorCode> codes;
     for (const char* content : {"old", "new"})
-      a.node.set_tags({}, content, [&](const Error& error) { codes.push_back(error.code); });
+      a.node.tags.set({{"state", content}},
+                      [&](const Error& error) { codes.push_back(error.code); });
     cluster.run_for(7s);
     EXPECT_EQ(codes, std::vector(2, ErrorCode::not_saved));
     cluster.run_for(1min);
@@ -206,9 +116,152 @@ TEST(NodeStorage, FullOrFrozenDiskIsReportedAndWritingResumes) {
     EXPECT_TRUE(a.ready());
     cluster.disks[0].*fault = false;
     cluster.run_for(2s);
-    EXPECT_EQ(cluster.disks[0].files[StateFile::tags], "new");
+    EXPECT_TRUE(cluster.disks[0].files[StateFile::tags].contains("new"));
     EXPECT_EQ(a.node.storage_fault(), "");
   }
+}
+
+TEST(NodeStorage, FrozenSnapshotIsReportedAndWritingResumes) {
+  NodeCluster cluster;
+  cluster.disks[0].paths = {"snapshot"};
+  cluster.disks[0].frozen = true;
+  const NodeProcess& a = cluster.start(0, {.options = {}});
+  cluster.run_for(7s);
+  EXPECT_EQ(a.node.storage_fault(), "write snapshot: the disk does not respond");
+  cluster.disks[0].frozen = false;
+  EXPECT_TRUE(cluster.within(10s, [&] { return a.node.storage_fault().empty(); }));
+}
+
+// The longest outage lasts until the node lists its peers as failed.
+TEST(NodeLifecycle, LeaveDuringAnOutageReportsUnacknowledgedData) {
+  for (const Duration outage : {0s, 3s, 120s}) {
+    for (const bool event : {false, true}) {
+      NodeCluster cluster;
+      ASSERT_TRUE(cluster.start_all());
+      cluster.isolate(2);
+      cluster.run_for(outage);
+      NodeProcess& leaver = *cluster.nodes[2];
+      event ? void(leaver.member().commands().send(commands::UserEvent{.name = "e"}, {}))
+            : void(leaver.store.write({.key = "k"}).value());
+      cluster.run_for(outage);
+      EXPECT_EQ(cluster.leave(2).code, ErrorCode::timeout) << outage.count() << event;
+    }
+  }
+}
+
+TEST(NodeLifecycle, StopDuringAnOutageSucceedsIfPeersHaveAllData) {
+  NodeCluster cluster;
+  ASSERT_TRUE(cluster.start_all());
+  ASSERT_TRUE(cluster.nodes[2]->store.write({.key = "k"}));
+  cluster.run_for(1s);
+  cluster.isolate(2);
+  cluster.run_for(2min);
+  EXPECT_EQ(cluster.leave(2).text, "");
+}
+
+TEST(NodeLifecycle, LeaveThatOutlastsAnOutageDeliversTheWrites) {
+  for (std::uint64_t seed = 0; seed < 20; ++seed) {
+    NodeCluster cluster(seed);
+    ASSERT_TRUE(cluster.start_all());
+    cluster.isolate(2);
+    ASSERT_TRUE(cluster.nodes[2]->store.write({.key = "k"}));
+    cluster.world.at_instant(cluster.world.now() + seed * 200ms,
+                             [&] { cluster.world.links().heal_all(); });
+    ASSERT_EQ(cluster.leave(2).text, "") << seed;
+    EXPECT_TRUE(cluster.within(1min, [&] {
+      return cluster.nodes[0]->keys() + cluster.nodes[1]->keys() == 2;
+    })) << seed;
+  }
+}
+
+TEST(NodeLifecycle, WriteBeforeTheJoinIsDeliveredOrReported) {
+  for (int delay_ms = 0; delay_ms < 300; delay_ms += delay_ms / 2 + 1) {
+    NodeCluster cluster;
+    const NodeProcess& first = cluster.start(0, {.options = {}});
+    cluster.run_for(1s);
+    ASSERT_TRUE(cluster.start(1).store.write({.key = "k"}));
+    cluster.run_for(delay_ms * 1ms);
+    const Error error = cluster.leave(1);
+    EXPECT_TRUE(!error.empty() || first.keys() == 1) << delay_ms;
+    EXPECT_TRUE(error.empty() || delay_ms < 100) << delay_ms << error.text;
+  }
+  NodeCluster cluster;
+  ASSERT_TRUE(cluster.start(1).store.write({.key = "k"}));
+  EXPECT_TRUE(cluster.leave(1).text.contains("has not joined"));
+  ASSERT_TRUE(cluster.start(0, {.options = {}}).store.write({.key = "k"}));
+  EXPECT_EQ(cluster.leave(0).text, "") << "the last member of a cluster";
+}
+
+TEST(NodeLifecycle, StoppedNodeDialsNoSeed) {
+  NodeCluster cluster;
+  NodeProcess& a = cluster.start(1);
+  cluster.run_for(3s);
+  a.node.stop(1s, [](const Error&) {});
+  const NodeProcess& seed = cluster.start(0, {.options = {}});
+  cluster.run_for(2min);
+  EXPECT_EQ(a.node.status().phase, Phase::stopped);
+  EXPECT_EQ(seed.mirror.size(), 1U);
+}
+
+TEST(NodeLifecycle, ReinstalledSeedWaitsForItsClusterAlthoughNewMembersAreQuicker) {
+  for (std::uint64_t seed = 0; seed < 40; ++seed) {
+    NodeCluster cluster(seed);
+    ASSERT_TRUE(cluster.start_all());
+    ASSERT_TRUE(cluster.nodes[1]->store.write({.key = "k"}));
+    cluster.run_for(7min);
+    seed % 2 == 0 ? void(cluster.leave(0)) : cluster.nodes[0].reset();
+    cluster.run_for(seed * seed * 200ms);
+    cluster.disks[0].files.clear();
+    const NodeProcess &fresh = cluster.start(0), &newcomer = cluster.start(3);
+    cluster.run_for(seed * 1ms);
+    cluster.start(4);
+    ASSERT_TRUE(cluster.within(12s, [&] { return fresh.node.table().incomplete.empty(); })) << seed;
+    EXPECT_TRUE(fresh.mirror.find("n001") && fresh.mirror.find("n002")) << seed;
+    for (const NodeProcess* each : {&newcomer, &fresh}) {
+      ASSERT_TRUE(cluster.within(20s, [&] { return each->ready(); })) << seed;
+      EXPECT_EQ(each->keys(), 1U) << seed;
+    }
+  }
+}
+
+TEST(NodeLifecycle, FullTableMakesTheNodeUnreadyUntilItHasSpace) {
+  NodeCluster cluster;
+  ASSERT_TRUE(cluster.start_all());
+  const NodeProcess& small =
+      cluster.start(3, {.options = {.retry_join = {"n000"}, .members_max = 4}});
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.start(4);
+  ASSERT_TRUE(cluster.within(10s, [&] { return !small.ready(); }));
+  EXPECT_EQ(small.node.table().incomplete, "limit reached: limit=members; raise members_max");
+  EXPECT_FALSE(small.node.is_starting());
+  for (const std::uint16_t number : std::array<std::uint16_t, 2>{4, 2}) cluster.leave(number);
+  EXPECT_TRUE(cluster.within(2min, [&] { return small.ready(); }));
+}
+
+TEST(NodeLifecycle, IsolatedNodeReportsItsWritesAfterReapingItsPeers) {
+  NodeCluster cluster;
+  ASSERT_TRUE(cluster.start_all());
+  cluster.isolate(2);
+  ASSERT_TRUE(cluster.within(25h, [&] { return cluster.nodes[2]->mirror.size() == 1; }));
+  ASSERT_TRUE(cluster.nodes[2]->store.write({.key = "k"}));
+  EXPECT_EQ(cluster.leave(2).code, ErrorCode::timeout);
+}
+
+TEST(NodeLifecycle, LeaveSucceedsAfterTheEventsFromBeforeItsPeersWereEvicted) {
+  NodeCluster cluster;
+  NodeProcess& first = cluster.start(0, {.options = {}});
+  first.member().commands().send(commands::UserEvent{.name = "alone"}, {});
+  cluster.run_for(1s);
+  NodeProcess& second = cluster.start(1);
+  ASSERT_TRUE(cluster.all_ready());
+  const std::string payload(1000, 'x');
+  const std::size_t store_bytes = cluster.world.engine_options({}).capacity.log_store_bytes;
+  for (std::size_t sent = 0; sent < store_bytes; sent += payload.size()) {
+    second.member().commands().send(
+        commands::UserEvent{.name = "e", .payload = as_bytes(payload), .starling_only = true}, {});
+    cluster.run_for(100ms);
+  }
+  EXPECT_EQ(cluster.leave(0).text, "");
 }
 
 }  // namespace

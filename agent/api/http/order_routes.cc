@@ -56,7 +56,6 @@ class OutcomeResponder : public order::OutcomeListener {
 void when_ordering_has_space(Backend& backend, const HttpRequest& request, const HttpDone& done,
                              void (*handler)(order::Ordering&, const HttpRequest&,
                                              const HttpDone&)) {
-  if (const Error error = backend.admit(); !error.empty()) return done(http_error(error));
   if (backend.ordering().has_space()) return handler(backend.ordering(), request, done);
   backend.on_ordering_space([&backend, request, done, handler] {
     when_ordering_has_space(backend, request, done, handler);
@@ -86,7 +85,7 @@ void publish_request(order::Ordering& ordering, const HttpRequest& request, cons
   const auto accepted =
       ordering.publish(order_now(), *publication, std::make_shared<OutcomeResponder>(done),
                        OutcomeResponder::publication);
-  if (!accepted) done(http_error(400, accepted.error()));
+  if (!accepted) done(http_error(accepted.error()));
 }
 
 // Commits the cursor in the body of a PUT, or deletes the consumer.
@@ -96,7 +95,7 @@ void commit_request(order::Ordering& ordering, const HttpRequest& request, const
                                 .cursor = std::string(trim_space(request.body)),
                                 .remove = request.method == "DELETE"},
                                std::make_shared<OutcomeResponder>(done), OutcomeResponder::commit);
-  if (!accepted) done(http_error(400, accepted.error()));
+  if (!accepted) done(http_error(accepted.error()));
 }
 
 std::string_view stream_event_name(order::Delivery::Kind kind) {

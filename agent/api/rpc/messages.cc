@@ -32,14 +32,15 @@ constexpr std::size_t record_overhead_bytes_max = 96;
 }  // namespace
 
 void append_response(std::string& out, std::uint64_t sequence, std::string_view error,
-                     std::string_view warning) {
+                     std::string_view warning, ErrorCode code) {
   if (error.empty() && warning.empty()) {
     return append_bounded(out, record_overhead_bytes_max,
                           [&](Writer& writer) { write_success_header(writer, sequence); });
   }
-  append(out,
-         ResponseHeader{
-             .error = std::string(error), .sequence = sequence, .warning = std::string(warning)});
+  append(out, ResponseHeader{.error = std::string(error),
+                             .sequence = sequence,
+                             .warning = std::string(warning),
+                             .code = code > ErrorCode::failed ? std::to_underlying(code) : 0});
 }
 
 void UserEventEncoder::append(std::string& out, std::uint64_t stream, const UserEventView& event) {

@@ -258,14 +258,16 @@ struct ResponseHeader {
   std::string error;  // empty: success
   std::uint64_t sequence = 0;
   std::string warning = {};  // `event` and `publish`: some members will not receive the event
+  std::int32_t code = 0;     // `event` and member lists: an ErrorCode above `failed`, or 0
 };
 template <>
 inline constexpr auto form_of<ResponseHeader> = form(
     "rpc response", field("Seq", &ResponseHeader::sequence), field("Error", &ResponseHeader::error),
-    field("Warning", &ResponseHeader::warning, LeftOutWhenEmpty{}));
+    field("Warning", &ResponseHeader::warning, LeftOutWhenEmpty{}),
+    field("Code", &ResponseHeader::code, LeftOutWhenZero{}));
 // Appends the same bytes as append(out, ResponseHeader{...}), but faster.
 void append_response(std::string& out, std::uint64_t sequence, std::string_view error,
-                     std::string_view warning);
+                     std::string_view warning, ErrorCode code = ErrorCode::failed);
 
 struct JoinResponseBody {
   std::int64_t count = 0;  // number of addresses reached

@@ -63,10 +63,8 @@ std::expected<std::unique_ptr<RpcServer>, std::string> RpcServer::listen(const C
       *socket_mode_from(config.rpc_socket_mode));
 }
 
-std::expected<void, std::string> RpcServer::reload(const Config& config) {
-  auto tokens = read_rpc_tokens(config);
-  if (!tokens) return std::unexpected(tokens.error());
-  options_.access.tokens = std::move(*tokens);
+void RpcServer::set_tokens(AccessTokens tokens) {
+  options_.access.tokens = std::move(tokens);
   std::vector<int> revoked;
   for (const auto& [descriptor, client] : clients_) {
     if (!client.session->revoked()) continue;
@@ -75,7 +73,6 @@ std::expected<void, std::string> RpcServer::reload(const Config& config) {
   }
   closed_.revoked += revoked.size();
   for (const int descriptor : revoked) drop(descriptor);
-  return {};
 }
 
 bool RpcServer::evict_client() {

@@ -55,9 +55,8 @@ class RpcServer {
   const Endpoint& bound() const { return bound_; }
   std::size_t clients() const { return clients_.size(); }
   const ClosedConnections& closed() const { return closed_; }
-  // Rereads the token files, and disconnects the clients whose token was replaced. After an error,
-  // the previous tokens stay in effect.
-  std::expected<void, std::string> reload(const Config& config);
+  // Disconnects the clients whose token is replaced.
+  void set_tokens(AccessTokens tokens);
 
   // Publishes to every client's streams; see RpcStreams::publish.
   template <class... Event>

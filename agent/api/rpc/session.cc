@@ -525,7 +525,7 @@ void RpcSession::Events::on_done(const Error& error, std::string_view warning) {
   if (--runs_.front().count == 0) runs_.pop_front();
   if (session == nullptr) return;
   const bool was_empty = session->output().empty();
-  append_response(session->output_, sequence, error.text, warning);
+  append_response(session->output_, sequence, error.text, warning, error.code);
   if (was_empty) session->on_output_();
 }
 
@@ -568,7 +568,7 @@ bool RpcSession::submit(const EventView& event, std::uint64_t sequence) {
   // An immediate result must not overtake the results of earlier events.
   blocked_ = admission.status == EventAdmission::Status::full || events_.pending();
   if (blocked_) return false;
-  append_response(output_, sequence, admission.error.text, {});
+  append_response(output_, sequence, admission.error.text, {}, admission.error.code);
   on_output_();
   return true;
 }
@@ -686,8 +686,9 @@ void RpcSession::continue_remote_list() {
   remote_list_->ready = then == ChunkSource::Then::more;
   if (then == ChunkSource::Then::failed) {
     if (remote_list_->begun) return close(chunk);
-    respond(chunk);
+    append_response(output_, header_.sequence, chunk, {}, ErrorCode::not_ready);
     append_members_header(output_, 0);
+    on_output_();
   } else if (!chunk.empty()) {
     if (!std::exchange(remote_list_->begun, true)) respond("");
     output_ += chunk;
@@ -766,15 +767,14 @@ bool RpcSession::ordering_has_space() {
 bool RpcSession::submit(const PublishRequest& request, std::uint64_t sequence) {
   if (!ordering_has_space()) return false;
   if (!publish_time_) publish_time_ = order_now();
-  const Error refusal = backend_.admit();
-  const auto event = refusal.empty() ? publication_of(request) : std::unexpected(refusal.text);
-  const std::expected<void, std::string> accepted =
+  const auto event = publication_of(request);
+  const std::expected<void, Error> accepted =
       event ? backend_.ordering().publish(*publish_time_, *event, publications_, sequence)
-            : std::unexpected(event.error());
+            : std::unexpected(Error(event.error()));
   if (accepted) {
     ++publications_->pending;
   } else {
-    respond_to_publish(sequence, {.error = accepted.error()});
+    respond_to_publish(sequence, {.error = accepted.error().text});
   }
   return true;
 }
@@ -785,9 +785,8 @@ void RpcSession::publish_ordered(const PublishRequest& request) {
 
 void RpcSession::commit(const CommitRequest& request) {
   if (!ordering_has_space()) return;
-  if (const Error error = backend_.admit(); !error.empty()) return respond(error.text);
   const auto accepted = agent::commit(backend_.ordering(), request, commits_, header_.sequence);
-  if (!accepted) return respond(accepted.error());
+  if (!accepted) return respond(accepted.error().text);
   ++commits_->pending;
 }
 

@@ -79,8 +79,9 @@ RemoteBody::RemoteBody(Directories& directories, fleet::ChannelKind kind, std::s
 
 ChunkSource::Then RemoteBody::read(std::string& out) {
   if (outcome_ && !outcome_->empty()) {
-    out = fmt::format("{} ({}); run an agent with -view all, or use the scope 'cell'",
-                      no_directory_error, *outcome_);
+    out = fmt::format(
+        "no directory is available ({}); run an agent with -view all, or use the scope 'cell'",
+        *outcome_);
     return Then::failed;
   }
   std::swap(out, received_);

@@ -39,7 +39,7 @@ class RemoteBody final : public ChunkSource {
   // The first response, which is not part of the body. `wake` reports its arrival.
   const std::optional<std::string>& head() const { return head_; }
   const std::optional<Endpoint>& server() const { return call_->server(); }
-  // An error begins with no_directory_error.
+  // Fails only if no directory has served the lookup.
   Then read(std::string& out) override;
   void on_wake(std::function<void()> wake) override { wake_ = std::move(wake); }
 

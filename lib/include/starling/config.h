@@ -33,8 +33,8 @@ STARLING_API int starling_config_restore(starling_config* config, const void* st
    come from the network. Runs on the node's control thread, and must not call the node. */
 typedef int (*starling_tag_matcher)(void* context, const char* pattern, const char* value);
 
-/* Sets the function that evaluates the tag filters of incoming queries, in place of the built-in
-   subset of regular expressions. `context` must outlive the node. */
+/* Sets the function that evaluates the tag filters of incoming queries, in place of RE2 or,
+   in the static library, of a subset of it. `context` must outlive the node. */
 STARLING_API int starling_config_set_tag_matcher(starling_config* config,
                                                  starling_tag_matcher matcher, void* context);
 

@@ -31,8 +31,9 @@ STARLING_API int starling_hold_senders(starling_node* node, int milliseconds);
    failed. With "data_dir", it also waits up to 5 s for the disk. No other thread may be using the
    node.
 
-   Returns STARLING_OK, STARLING_ETIMEOUT if the time ran out, or STARLING_ESYSTEM if the state was
-   not saved; the node is freed in all cases. Returns STARLING_EUNSUPPORTED for a polled node. */
+   Returns STARLING_OK, STARLING_ETIMEOUT if peers may lack the leave, events or KV writes, or
+   STARLING_ESYSTEM if the state was not saved; the node is freed in all cases. Returns
+   STARLING_EUNSUPPORTED for a polled node. */
 STARLING_API int starling_stop(starling_node* node, int leave_timeout_ms);
 
 #ifdef __cplusplus

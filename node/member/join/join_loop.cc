@@ -73,6 +73,10 @@ bool JoinLoop::has_tried() const {
 
 // ---- live addresses -----------------------------------------------------------------------------
 
+bool JoinLoop::has_peer_at(const Endpoint& endpoint) const {
+  return peers_.contains(unmapped_endpoint(endpoint));
+}
+
 void JoinLoop::on_member(const events::Member& event, MemberStatus before, const Endpoint& was_at) {
   if (!running_ || !options_.auto_rejoin) return;
   const bool reaped = event.change == MemberEventKind::reap;
@@ -138,8 +142,11 @@ Instant JoinLoop::due(const Candidate& candidate) const {
   }
   const bool urgent =
       peers_.empty() || (is_seed ? candidate.missing : former_peers_.size() > peers_.size());
+  const Duration urgent_pause = is_seed && !candidate.first_contact
+                                    ? missing_seed_interval(options_.retry_interval)
+                                    : options_.retry_interval;
   const Duration pause =
-      std::min(candidate.pause, urgent ? options_.retry_interval : partition_check_interval);
+      std::min(candidate.pause, urgent ? urgent_pause : partition_check_interval);
   double scale = std::max(
       1.0, static_cast<double>(peers_.size()) / (urgent ? seed_dialers : partition_checkers));
   if (!is_seed)
@@ -155,7 +162,7 @@ void JoinLoop::step() {
   const Instant now = context_.host.now();
   // Pauses shrink when peers depart.
   if (options_.auto_rejoin && (!seeds_.empty() || !former_peers_.empty()))
-    timer_.after(options_.retry_interval);
+    timer_.after(missing_seed_interval(options_.retry_interval));
   step_former_peers(now);
   std::vector<Candidate*> retried;
   for (Candidate& seed : seeds_) {

@@ -5,13 +5,13 @@
 // which restarts when its last live member departs, and when this member loses its last peer.
 //
 //   candidate                                        longest pause
-//   any, while this member has no peer               retry_interval
-//   a seed without a live member                     retry_interval
+//   a seed that has lost its live members            missing_seed_interval()
+//   any other, while this member has no peer         retry_interval
 //   former peers, if they outnumber the live peers   retry_interval, one of them at a time
 //   otherwise                                        five minutes
 //
 // Pauses grow with the number of peers, so that the whole cluster dials a missing seed about 20
-// times per retry_interval. Until the first contact, the loop also does what Serf's options demand
+// times per interval. Until the first contact, the loop also does what Serf's options demand
 // (protocol/serf sections 15 and 16.1). Afterwards it dials no address that has a live member, and
 // sends no join intent. Owned by Member; control thread only.
 #pragma once
@@ -52,6 +52,11 @@ class JoinLoop {
   // The lookups that a Host should run at once, so that one that hangs does not block the others.
   static constexpr std::size_t concurrent_lookups = 4;
 
+  // A seed that returns without its state must wait this long for its peers before it serves.
+  static Duration missing_seed_interval(Duration retry_interval) {
+    return std::min<Duration>(retry_interval, std::chrono::seconds(10));
+  }
+
   // `own` is the advertised address. The references must outlive the loop.
   JoinLoop(Context& context, Joiner& joiner, const Endpoint& own)
       : context_(context), joiner_(joiner), own_(own) {}
@@ -64,6 +69,8 @@ class JoinLoop {
   void on_member(const events::Member& event, MemberStatus before, const Endpoint& was_at);
   // Whether the first attempts have ended, successfully or not.
   bool has_tried() const;
+  // Whether another live member has this address. Requires Options::auto_rejoin.
+  bool has_peer_at(const Endpoint& endpoint) const;
 
  private:
   // A sample of this size finds the other side of a partition.

@@ -49,15 +49,14 @@ JoinState JoinMonitor::evaluate(const starling::Stats& stats) {
   const std::optional<Instant> since = std::exchange(unconfirmed_since_, std::nullopt);
   listed_elsewhere_ = stats.join.listed_elsewhere;
   has_table_ |= stats.join.table_received;
+  found_cluster_ = stats.join.found_cluster;
+  // These statistics may be older than the join if another poll is due.
+  reached_only_self_ = reached_all_ && !poll_again_ && !found_cluster_ && !listed_elsewhere_;
   if (stats.join.table_loading) {
     rows_expected_ = UINT32_MAX;
     return JoinState::loading;
   }
-  if (!stats.join.table_received) {
-    // These statistics may be older than the join if another poll is due.
-    const bool only_self = reached_all_ && !poll_again_ && !listed_elsewhere_;
-    return only_self || state_ == JoinState::own_seed ? JoinState::own_seed : JoinState::alone;
-  }
+  if (!stats.join.table_received) return JoinState::alone;
   // The engine delays member events while the event ring is full.
   rows_expected_ = std::min(rows_expected_, stats.members);
   if (members_.size() < rows_expected_) {

@@ -150,7 +150,7 @@ void KeyManager::begin_replacement() {
   const commands::ChangeKeys command{.change = commands::ChangeKeys::Change::replace,
                                      .key = Bytes(buffer.begin(), end)};
   context_.commands.send(command, [this](const events::Done& answer) {
-    const std::string error = command_error(answer, "timed out changing the keyring");
+    const Error error = command_error(answer, "timed out changing the keyring");
     if (error.empty()) set_keyring(*changes_.current().replacement);
     end_change(error);
   });
@@ -164,7 +164,8 @@ void KeyManager::set_keyring(const Keyring& keyring) {
 }
 
 void KeyManager::add_change(OwnChange change) {
-  if (changes_.size() >= changes_max) return change.done("too many key changes in progress");
+  if (changes_.size() >= changes_max)
+    return change.done({ErrorCode::busy, "too many key changes in progress"});
   changes_.add(std::move(change));
 }
 
@@ -186,23 +187,22 @@ void KeyManager::begin_change() {
     return end_change(reason);
   }
   if (!key) return end_change("");  // removing a key that cannot exist succeeds
-  change_engine_keys(
-      context_.commands, own.change, *key, [this, key = *key](const std::string& error) {
-        if (!error.empty()) {
-          context_.log.refused("key-request")
-              .err("serf: Failed to {}: {}", to_text(changes_.current().change), error);
-          return end_change(error);
-        }
-        const OwnChange& applied = changes_.current();
-        if (applied.from_query && !options_.keyring.contains(key)) gossiped_.push_back(key);
-        set_keyring(changed(options_.keyring, applied.change, key));
-        context_.host.on_keyring(options_.keyring);
-        if (!save_) return end_change("");
-        save_(options_.keyring, std::bind_front(&KeyManager::end_change, this));
-      });
+  change_engine_keys(context_.commands, own.change, *key, [this, key = *key](const Error& error) {
+    if (!error.empty()) {
+      context_.log.refused("key-request")
+          .err("serf: Failed to {}: {}", to_text(changes_.current().change), error.text);
+      return end_change(error);
+    }
+    const OwnChange& applied = changes_.current();
+    if (applied.from_query && !options_.keyring.contains(key)) gossiped_.push_back(key);
+    set_keyring(changed(options_.keyring, applied.change, key));
+    context_.host.on_keyring(options_.keyring);
+    if (!save_) return end_change("");
+    save_(options_.keyring, std::bind_front(&KeyManager::end_change, this));
+  });
 }
 
-void KeyManager::end_change(const std::string& error) {
+void KeyManager::end_change(const Error& error) {
   changes_.end([&](const OwnChange& own) { own.done(error); });
 }
 
@@ -244,11 +244,11 @@ void KeyManager::respond_with_keys(const SeenQuery& query, const QueryManager::R
 }
 
 void KeyManager::change(KeyChange change, const std::string& base64_key, Done done) {
-  if (!allows_queries()) return done({}, std::string(refusal()));
+  if (!allows_queries()) return done({}, {ErrorCode::denied, std::string(refusal())});
   const auto raw = base64_decode(base64_key);
-  if (!raw) return done({}, raw.error());
+  if (!raw) return done({}, {ErrorCode::invalid, raw.error()});
   const std::string denial = context_.gate.check({CommandKind::keys, to_text(change), {}, *raw});
-  if (!denial.empty()) return done({}, denial);
+  if (!denial.empty()) return done({}, {ErrorCode::denied, denial});
   std::vector<std::byte> buffer(64 + raw->size());
   Writer out{MutableBytes(buffer)};
   encode(KeyRequest{as_bytes(*raw)}, out);
@@ -260,9 +260,9 @@ void KeyManager::change(KeyChange change, const std::string& base64_key, Done do
 
 void KeyManager::list(Done done, const std::string& base64_proof) {
   const auto proof = base64_decode(base64_proof);
-  if (!proof) return done({}, proof.error());
+  if (!proof) return done({}, {ErrorCode::invalid, proof.error()});
   const std::string denial = context_.gate.check({CommandKind::keys, "list-keys", {}, *proof});
-  if (!denial.empty()) return done({}, denial);
+  if (!denial.empty()) return done({}, {ErrorCode::denied, denial});
   std::vector<std::byte> buffer(64 + proof->size());
   Writer out{MutableBytes(buffer)};
   encode(proof->empty() ? KeyRequest{} : KeyRequest{as_bytes(*proof)}, out);
@@ -292,7 +292,7 @@ void KeyManager::send_query(std::vector<std::string> missing) {
              ticket_ = 0;
              is_retry ? end_request(outcome_error()) : retry_missing();
            }},
-      [this, is_retry](const std::string& error) {
+      [this, is_retry](const Error& error) {
         if (!error.empty()) return end_request(is_retry ? outcome_error() : error);
         // Count live members as memberlist does, including those that are leaving.
         if (!is_retry) outcome_.num_nodes = members_.living();
@@ -316,11 +316,12 @@ void KeyManager::retry_missing() {
   send_query(std::move(missing));
 }
 
-std::string KeyManager::outcome_error() const {
+Error KeyManager::outcome_error() const {
   if (outcome_.num_err != 0)
     return format_text("{}/{} nodes reported failure", outcome_.num_err, outcome_.num_nodes);
   if (outcome_.num_resp == outcome_.num_nodes) return {};
-  return format_text("{}/{} nodes reported success", outcome_.num_resp, outcome_.num_nodes);
+  return {ErrorCode::timeout,
+          format_text("{}/{} nodes reported success", outcome_.num_resp, outcome_.num_nodes)};
 }
 
 void KeyManager::on_response(std::string_view from, std::string_view payload) {
@@ -350,7 +351,7 @@ void KeyManager::on_response(std::string_view from, std::string_view payload) {
   end_request(outcome_error());
 }
 
-void KeyManager::end_request(const std::string& error) {
+void KeyManager::end_request(const Error& error) {
   if (outcome_.keys) {
     for (const AesKey& key : options_.keyring.keys()) {
       const auto withheld = outcome_.keys->extract(key_fingerprint(key));

@@ -42,9 +42,9 @@ class KeyManager {
     bool key_queries = true;                        // see allow_queries()
     bool plaintext = false;  // the engine sends or accepts plaintext; key queries are then refused
   };
-  // Receives Serf's error, or "".
-  using Applied = std::function<void(const std::string& error)>;
-  using Done = std::function<void(const KeyOutcome&, const std::string& error)>;
+  // The texts of the errors are Serf's.
+  using Applied = std::function<void(const Error& error)>;
+  using Done = std::function<void(const KeyOutcome&, const Error& error)>;
 
   // Registers handlers for the key queries with the QueryManager.
   KeyManager(Context& context, QueryManager& query_manager, const MembersMirror& members,
@@ -94,7 +94,7 @@ class KeyManager {
                        const QueryManager::Responder& respond);
   void add_change(OwnChange change);
   void begin_change();
-  void end_change(const std::string& error);
+  void end_change(const Error& error);
   void begin_replacement();
   void set_keyring(const Keyring& keyring);
   // Returns the reason for refusing key queries, or "".
@@ -108,9 +108,9 @@ class KeyManager {
   // Sends the current request to the `missing` members, or to all members if that is empty.
   void send_query(std::vector<std::string> missing);
   void retry_missing();
-  std::string outcome_error() const;
+  Error outcome_error() const;
   void on_response(std::string_view from, std::string_view payload);
-  void end_request(const std::string& error);
+  void end_request(const Error& error);
 
   Context& context_;
   QueryManager& query_manager_;

@@ -115,8 +115,9 @@ bool KvService::take(const events::User& event) {
   return true;
 }
 
-void KvService::on_founded() {
-  replica_.on_founded(context_.host.now());
+void KvService::on_search(ClusterSearch search) {
+  replica_.await_cluster(search == ClusterSearch::own_seed, context_.host.now());
+  if (search == ClusterSearch::founded) replica_.on_founded(context_.host.now());
   after_input();
 }
 

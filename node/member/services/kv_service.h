@@ -42,11 +42,12 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   void on_remote_peers() override { count_members(); }
   void count_members();
   bool take(const events::User& event) override;
-  void on_founded() override;
+  void on_search(ClusterSearch search) override;
   std::string_view loading() const override {
     return replica_.ready() ? "" : "loading the KV store";
   }
   bool drained() const override { return replica_.drained(); }
+  bool has_unshared_data() const override { return replica_.has_unshared_writes(); }
   void broadcast(const commands::UserEvent& event) override;
   void on_change(const kv::MapEntry& entry) override;
   void on_ready() override;

@@ -22,6 +22,7 @@ class OrderService final : private Service, private order::Host {
   struct Callbacks {
     std::function<void(const order::Delivery&)> deliver;
     std::function<void(std::string_view topics, std::uint64_t since)> advertise;
+    std::function<Error()> admit;
   };
   // Create the service before the first Member::poll(), because it needs every member event.
   // `member` must outlive it.
@@ -69,6 +70,7 @@ class OrderService final : private Service, private order::Host {
     member_.direct().reply(requester, message);
   }
   void broadcast(const commands::UserEvent& event) override;
+  Error admit() override { return callbacks_.admit ? callbacks_.admit() : Error(); }
   bool reaches_all_members(std::string_view sender) override {
     return context_.fleet == nullptr || !context_.fleet->is_cell_only(sender);
   }

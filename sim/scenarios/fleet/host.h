@@ -17,7 +17,7 @@ inline void send_fleet_event(member::Member& cell, std::string_view name,
   cell.commands().flush();
 }
 
-class FleetHost final : fleet::BackboneHost {
+class FleetHost {
  public:
   struct Nodes {
     NodeId cell, backbone;
@@ -25,37 +25,24 @@ class FleetHost final : fleet::BackboneHost {
   // `world` must outlive the host. `engine.meta` must contain fleet::cell_tag.
   FleetHost(World& world, Nodes nodes, const EngineOptions& engine,
             const fleet::FleetOptions& options)
-      : world_(world),
-        nodes_(nodes),
-        cell_(world, nodes.cell, in_cell(engine, options)),
-        node_(cell_.member(), *this, options) {}
+      : cell_(world, nodes.cell, in_cell(engine, options)),
+        node_(cell_.member(), in_cell(engine, options), options) {
+    cell_.second_node = nodes.backbone;
+  }
 
   MemberHost& cell() { return cell_; }
   fleet::Node& node() { return node_; }
 
- private:
+  // Returns `engine` with the labels of the cell.
   static EngineOptions in_cell(EngineOptions engine, const fleet::FleetOptions& options) {
-    const fleet::Labels labels = fleet::labels_of("", options);
+    const fleet::Labels labels = fleet::labels_of(options);
     engine.label = labels.cell;
     engine.fleet_label = labels.fleet;
     return engine;
   }
-  member::Member* start_backbone(const member::Tags& tags, const Keyring& keyring) override {
-    EngineOptions engine = world_.engine_options(nodes_.backbone);
-    engine.name = cell_.member().name();
-    engine.keyring = keyring;
-    engine.label = fleet::labels_of("", {}).backbone;
-    engine.meta = *member::metadata_of(tags, engine.versions.delegate_current);
-    engine.clock_incarnation = incarnation_at(simulated_wall_us(nullptr, world_.now()));
-    backbone_ = std::make_unique<MemberHost>(world_, nodes_.backbone, engine);
-    return &backbone_->member();
-  }
-  void stop_backbone() override { backbone_.reset(); }
 
-  World& world_;
-  const Nodes nodes_;
+ private:
   MemberHost cell_;
-  std::unique_ptr<MemberHost> backbone_;
   fleet::Node node_;
 };
 

@@ -62,8 +62,9 @@ TEST(ServiceManager, ReportsReadinessStatusReloadAndStop) {
   EXPECT_EQ(systemd.receive(), "") << "an unchanged status is not sent again";
   manager.alive(notify_start + seconds(3), "", notified_stats(2, 1));
   EXPECT_EQ(systemd.receive(), "STATUS=2 members alive, 1 failed\n");
-  manager.reload(notify_start + seconds(4),
-                 [&] { EXPECT_EQ(systemd.receive(), "RELOADING=1\nMONOTONIC_USEC=3604000000\n"); });
+  manager.reloading(notify_start + seconds(4));
+  EXPECT_EQ(systemd.receive(), "RELOADING=1\nMONOTONIC_USEC=3604000000\n");
+  manager.reloaded();
   EXPECT_EQ(systemd.receive(), "READY=1\n");
   manager.stopping();
   EXPECT_EQ(systemd.receive(), "STOPPING=1\n");
@@ -73,9 +74,8 @@ TEST(ServiceManager, DoesNotReportReloadBeforeReady) {
   const test::TemporaryDirectory directory;
   ManagerSocket systemd(directory.path("notify"));
   ServiceManager manager({.socket = directory.path("notify")});
-  bool reloaded = false;
-  manager.reload(notify_start, [&] { reloaded = true; });
-  EXPECT_TRUE(reloaded);
+  manager.reloading(notify_start);
+  manager.reloaded();
   EXPECT_EQ(systemd.receive(), "") << "READY=1 would mark startup as complete";
 }
 
@@ -120,9 +120,8 @@ TEST(ServiceManager, DoesNothingWithoutSocket) {
        {std::string(), std::string("/nowhere"), std::string(200, 'x')}) {
     ServiceManager manager({.socket = nowhere, .watchdog = seconds(1)});
     manager.alive(notify_start, "", notified_stats(1));
-    bool reloaded = false;
-    manager.reload(notify_start, [&] { reloaded = true; });
-    EXPECT_TRUE(reloaded);
+    manager.reloading(notify_start);
+    manager.reloaded();
     manager.stopping();
   }
 }

@@ -69,7 +69,8 @@ TEST(EventCommand, PrintsWarningAndHintOnStandardError) {
   const Outcome warned = outcome({.error = "", .sequence = 2, .warning = "not for Serf"});
   EXPECT_EQ(warned.status, 0);
   EXPECT_EQ(warned.err, "Warning: not for Serf\n");
-  const Outcome refused = outcome({.error = "user event exceeds configured limit", .sequence = 2});
+  const Outcome refused = outcome(
+      {.error = "too large", .sequence = 2, .code = std::to_underlying(ErrorCode::too_large)});
   EXPECT_EQ(refused.status, 1);
   EXPECT_TRUE(refused.out.contains("-starling-only"));
 }

@@ -11,12 +11,16 @@ TEST(Backbone, HoldsItsPortOnlyWhileItRuns) {
   const Endpoint bind{IpAddress::v4(127, 0, 0, 1), 65'000};
   EventLoop loop;
   Log log(LogLevel::err, [](std::string_view) {});
-  Backbone backbone({config, loop, log, bind, [&] {
-                       return engine_options({.config = config, .files = {}, .advertise = bind});
-                     }});
-  config.backbone_port = backbone.start({}, nullptr).value()->transport().bound().port;
+  const Backbone backbone({config, loop, log, bind});
+  auto runner =
+      backbone.start(*engine_options({.config = config, .files = {}, .advertise = bind}), {})
+          .value();
+  const MembersMirror& members = runner->member().mirror();
+  for (int turn = 0; turn < 3'000 && members.size() == 0; ++turn)
+    loop.run_once(std::chrono::milliseconds(20));
+  config.backbone_port = members.find("a").value().endpoint.port;
   EXPECT_FALSE(backbone.check_port());
-  backbone.stop_backbone();
+  runner.reset();
   EXPECT_TRUE(backbone.check_port());
   config = {};  // the default port would exceed 65535
   EXPECT_FALSE(backbone.check_port());

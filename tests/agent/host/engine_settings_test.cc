@@ -20,7 +20,6 @@ struct SettingsFixture {
                            .earlier = earlier,
                            .advertise = {IpAddress::v4(10, 0, 0, 1), 7946},
                            .bind_port = 7946,
-                           .seed = 5,
                            .cores = 3});
   }
 };
@@ -36,7 +35,7 @@ TEST(EngineSettings, OptionsReflectConfiguration) {
   const auto options = f.options();
   ASSERT_TRUE(options) << options.error();
   EXPECT_EQ(options->name, "a");
-  EXPECT_EQ(options->seed, 5U);
+  EXPECT_NE(options->entropy, Entropy{});
   EXPECT_EQ(options->shards, 3U);
   EXPECT_EQ(options->label, "blue");
   EXPECT_EQ(options->swim.detect_others.within, 500ms);

@@ -16,7 +16,7 @@ TEST(Health, HealthyAndReadyOnlyWhileShardsRespond) {
   EXPECT_EQ(health.readiness_error(start + 5s), "");
   EXPECT_EQ(health.readiness_error(start + 6s), "a shard has not responded for 5 seconds");
   health.shards_responded(start + 7s);
-  f.node.leave({}, [](const Error&) {});
+  f.node.leave(node::Node::Patience{}, [](const Error&) {});
   EXPECT_EQ(health.readiness_error(start + 8s), "leaving the cluster");
   EXPECT_EQ(health.liveness_error(start + 8s), "");
 }
@@ -29,16 +29,6 @@ TEST(Health, StartupEndsAfterTenSecondsEvenIfJoinIsPending) {
   EXPECT_FALSE(health.has_started(start + 9s));
   EXPECT_TRUE(health.has_started(start + 10s));
   EXPECT_NE(health.readiness_error(start + 10s), "");
-}
-
-TEST(Health, LimitMakesTableIncompleteButDoesNotDelayStartup) {
-  NodeFixture f("a");
-  const Health health(f.node, start);
-  f.node.start();
-  f.node.set_limit_error("full");
-  EXPECT_EQ(health.readiness_error(start), "full");
-  EXPECT_EQ(f.node.table().incomplete, "full");
-  EXPECT_TRUE(health.has_started(start));
 }
 
 }  // namespace

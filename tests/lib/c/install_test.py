@@ -123,13 +123,13 @@ class Installation(unittest.TestCase):
         text = "".join(header.read_text() for header in self.headers.glob("*.h"))
         self.assertEqual(exported, set(re.findall(r"^STARLING_API [^(]*?(\w+)\(", text, re.M)))
 
-    def test_shared_library_loads_only_libcrypto_and_the_runtime(self):
+    def test_shared_library_loads_only_libcrypto_re2_and_the_runtime(self):
         options = {
             option["name"]: option["value"]
             for option in json.loads(run("meson", "introspect", "--buildoptions", BUILD))
         }
         optional = {"IPSec_MB", "isal"} if options["accelerated_library"] else set()
-        self.assertEqual(loaded_by(self.shared) - {"c", "m", "gcc_s", "stdc++"} - optional, {"crypto"})
+        self.assertEqual(loaded_by(self.shared) - {"c", "m", "gcc_s", "stdc++", "re2"} - optional, {"crypto"})
 
     def test_static_link_omits_unused_components(self):
         components = {"KvReplica::", "Sequencer::", "SocketTransport::"}

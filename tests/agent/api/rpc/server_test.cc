@@ -112,9 +112,10 @@ TEST(RpcServer, ServesClientsConcurrently) {
   EXPECT_TRUE(first->event({.name = "x", .payload = {}, .coalesce = false}));
   const auto expect_no_member = [](const MemberInfo&) { ADD_FAILURE(); };
   EXPECT_TRUE(second->members_filtered({}, expect_no_member));
-  EXPECT_EQ(
-      second->members_filtered({.name = "((", .status = "", .tags = {}}, expect_no_member).error(),
-      "client closed");
+  EXPECT_EQ(second->members_filtered({.name = "((", .status = "", .tags = {}}, expect_no_member)
+                .error()
+                .text,
+            "client closed");
   EXPECT_TRUE(first->event({.name = "y", .payload = {}, .coalesce = false}));
 }
 

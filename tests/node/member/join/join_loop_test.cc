@@ -114,8 +114,8 @@ TEST_F(JoinLoopTest, PausesGrowWithAddressesButNotWithHostedMembers) {
     }
     run_for(1min);
     const std::size_t checks = checks_during(20min);
-    EXPECT_GE(checks, hosted ? 40U : 1U);
-    EXPECT_LE(checks, hosted ? 80U : 4U);
+    EXPECT_GE(checks, hosted ? 120U : 3U);
+    EXPECT_LE(checks, hosted ? 240U : 12U);
   }
 }
 

@@ -12,7 +12,7 @@ bool reaches_join_state(MemberFixture& f, JoinState state) {
 TEST(JoinMonitor, JoiningItselfIsNoEvidenceButAPeerIs) {
   MemberFixture a("a"), b("b");
   ASSERT_EQ(a.join(a), "");
-  EXPECT_TRUE(reaches_join_state(a, JoinState::own_seed));
+  EXPECT_TRUE(a.run_until([&] { return a.member().join_monitor().reached_only_self(); }));
   ASSERT_EQ(b.join(a), "");
   EXPECT_TRUE(reaches_join_state(a, JoinState::joined));
   EXPECT_TRUE(reaches_join_state(b, JoinState::joined));

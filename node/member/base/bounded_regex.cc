@@ -1,4 +1,4 @@
-#include "agent/base/bounded_regex.h"
+#include "node/member/base/bounded_regex.h"
 
 #include <algorithm>
 #include <charconv>
@@ -6,7 +6,7 @@
 
 #include <re2/re2.h>
 
-namespace starling::agent {
+namespace starling::member {
 
 namespace {
 
@@ -110,4 +110,4 @@ TagCompiler regex_tag_compiler() {
   };
 }
 
-}  // namespace starling::agent
+}  // namespace starling::member

@@ -1,10 +1,10 @@
-#include "agent/base/bounded_regex.h"
+#include "node/member/base/bounded_regex.h"
 
 #include <gtest/gtest.h>
 
 #include "node/member/query/query_filters.h"
 
-namespace starling::agent {
+namespace starling::member {
 namespace {
 
 auto compiled(std::string_view text) {
@@ -67,8 +67,8 @@ TEST(BoundedRegex, ExpressionsShareOneBudget) {
   }
 }
 
-bool filters_accept(std::vector<std::string_view> names, std::vector<TagFilter> tags,
-                    const Tags& own, std::string* error = nullptr) {
+bool regex_filters_accept(std::vector<std::string_view> names, std::vector<TagFilter> tags,
+                          const Tags& own, std::string* error = nullptr) {
   std::array<std::byte, 4096> buffer, scratch;
   Writer out{MutableBytes(buffer)};
   const auto count = write_filters(names, tags, out, scratch);
@@ -82,24 +82,25 @@ bool filters_accept(std::vector<std::string_view> names, std::vector<TagFilter> 
 TEST(RegexTagCompiler, ExpensiveExpressionsMatchNothing) {
   std::string error;
   const std::string letters(400, 'x');
-  EXPECT_FALSE(filters_accept({}, {{"role", R"((\pL{99}\pL{99})?)"}}, {{"role", letters}}, &error));
+  EXPECT_FALSE(
+      regex_filters_accept({}, {{"role", R"((\pL{99}\pL{99})?)"}}, {{"role", letters}}, &error));
   EXPECT_NE(error.find("too large"), std::string::npos) << error;
-  EXPECT_FALSE(filters_accept({}, {{"role", R"(\C{1000})"}}, {{"role", letters}}));
+  EXPECT_FALSE(regex_filters_accept({}, {{"role", R"(\C{1000})"}}, {{"role", letters}}));
   // Each expression is within the limit, but their sum is not.
   const std::vector<TagFilter> many(20, {"role", R"(\pL*)"});
-  EXPECT_FALSE(filters_accept({}, many, {{"role", "x"}}, &error));
+  EXPECT_FALSE(regex_filters_accept({}, many, {{"role", "x"}}, &error));
   EXPECT_NE(error.find("too large"), std::string::npos) << error;
 }
 
 TEST(RegexTagCompiler, TypicalExpressionsAreWithinLimits) {
   const Tags tags{{"role", "web"}, {"version", "1.22.333"}, {"host", std::string(60, 'h')}};
   EXPECT_TRUE(
-      filters_accept({},
-                     {{"role", "^(web|db|cache|queue|search|mail|dns|proxy|monitor|backup)$"},
-                      {"version", R"(^1\.[0-9]{1,3}\.[0-9]{1,4}(-[a-z0-9.]{1,20})?$)"},
-                      {"host", R"(^[\pL\pN._-]+$)"}},
-                     tags));
+      regex_filters_accept({},
+                           {{"role", "^(web|db|cache|queue|search|mail|dns|proxy|monitor|backup)$"},
+                            {"version", R"(^1\.[0-9]{1,3}\.[0-9]{1,4}(-[a-z0-9.]{1,20})?$)"},
+                            {"host", R"(^[\pL\pN._-]+$)"}},
+                           tags));
 }
 
 }  // namespace
-}  // namespace starling::agent
+}  // namespace starling::member

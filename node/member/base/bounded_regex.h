@@ -12,14 +12,13 @@
 #include <string>
 #include <string_view>
 
-#include "agent/base/member_names.h"
 #include "node/member/base/tag_expression.h"
 
 namespace re2 {
 class RE2;
 }
 
-namespace starling::agent {
+namespace starling::member {
 
 // A compiled expression. Immutable and thread-safe.
 class BoundedRegex {
@@ -59,4 +58,4 @@ class RegexBudget {
 // Returns a compiler for the tag filters of one query, with a fresh budget.
 TagCompiler regex_tag_compiler();
 
-}  // namespace starling::agent
+}  // namespace starling::member

@@ -1,0 +1,114 @@
+#include "node/cell.h"
+
+#include "tests/node/node_cluster.h"
+
+namespace starling::node {
+namespace {
+
+NodeSetup in_zone(std::string zone, std::vector<std::string> seeds, bool directory = false) {
+  return {.options = {.zone = std::move(zone), .retry_join = std::move(seeds)},
+          .cell = fleet::FleetOptions{.cell = std::string(fleet::unassigned_cell),
+                                      .directory = directory}};
+}
+
+const std::string& cell_of(const NodeProcess& process) {
+  return process.node.tags.get().at(fleet::cell_tag);
+}
+
+TEST(Cell, JoinLoopRetriesUntilASeedAssignsTheCell) {
+  for (const std::uint32_t shards : {1u, 4u}) {
+    NodeCluster cluster(1, shards);
+    const NodeProcess& early = cluster.start(1, in_zone("east", {"n000"}));
+    cluster.run_for(20s);
+    EXPECT_EQ(early.node.status().phase, Phase::joining);
+    EXPECT_GT(early.logged("no seed has assigned a cell"), 1U);
+    const NodeProcess& seed = cluster.start(0, in_zone("east", {"n000"}, true));
+    const NodeProcess& west = cluster.start(2, in_zone("west", {"n000"}));
+    ASSERT_TRUE(cluster.all_ready());
+    EXPECT_EQ(cell_of(early), "east-1");
+    EXPECT_EQ(cell_of(west), "west-1");
+    EXPECT_EQ(seed.mirror.living(), 2U);
+    EXPECT_TRUE(cluster.within(10s, [&] { return seed.cell->fleet.view.members().living() == 3; }));
+  }
+}
+
+TEST(Cell, SeedsThatStartTogetherFormOneFleet) {
+  NodeCluster cluster;
+  for (std::uint16_t number = 0; number < 3; ++number)
+    cluster.start(number, in_zone(number == 2 ? "west" : "east", {"n000", "n001", "n002"}, true));
+  ASSERT_TRUE(cluster.all_ready());
+  EXPECT_TRUE(cluster.within(
+      10s, [&] { return cluster.nodes[2]->cell->fleet.view.members().living() == 3; }));
+  EXPECT_EQ(cluster.nodes[0]->mirror.living(), 2U);
+}
+
+TEST(Cell, ReadyNodeKnowsADirectory) {
+  for (std::uint64_t seed = 0; seed < 10; ++seed) {
+    NodeCluster cluster(seed);
+    cluster.start(0, in_zone("east", {"n000"}, true));
+    for (std::uint16_t number = 1; number < NodeCluster::size; ++number) {
+      const NodeProcess& added = cluster.start(number, in_zone("west", {"n000"}));
+      ASSERT_TRUE(cluster.within(1min, [&] { return added.ready(); }));
+      EXPECT_EQ(added.cell->fleet.roster.directories().size(), 1U) << seed << number;
+    }
+  }
+}
+
+TEST(Cell, OnlyMemberHandsItsWritesToOtherCellsOrReportsThem) {
+  for (const bool outage : {false, true}) {
+    NodeCluster cluster;
+    const NodeProcess& east = cluster.start(0, in_zone("east", {"n000"}));
+    NodeProcess& west = cluster.start(1, in_zone("west", {"n000"}));
+    ASSERT_TRUE(cluster.all_ready());
+    if (outage) cluster.isolate(1);
+    ASSERT_TRUE(west.store.write({.key = "k"}));
+    EXPECT_EQ(cluster.leave(1).code, outage ? ErrorCode::timeout : ErrorCode::ok);
+    cluster.run_for(1s);
+    EXPECT_EQ(east.keys(), outage ? 0U : 1U);
+  }
+}
+
+TEST(Cell, ClientCannotChangeTheCell) {
+  NodeCluster cluster;
+  NodeProcess& a = cluster.start(0, in_zone("east", {"n000"}));
+  ASSERT_TRUE(cluster.all_ready());
+  Error result;
+  a.node.tags.set({{"zone", "east"}}, [&](const Error& error) { result = error; });
+  EXPECT_EQ(result.code, ErrorCode::invalid);
+}
+
+TEST(Cell, OnlyMemberReportsAWriteAfterTheOtherCellsHaveFailed) {
+  for (const bool writes : {false, true}) {
+    NodeCluster cluster;
+    cluster.start(0, in_zone("east", {"n000"}));
+    NodeProcess& west = cluster.start(1, in_zone("west", {"n000"}));
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.isolate(1);
+    cluster.run_for(2min);
+    ASSERT_TRUE(!writes || west.store.write({.key = "k"}));
+    EXPECT_EQ(cluster.leave(1).code, writes ? ErrorCode::timeout : ErrorCode::ok);
+  }
+}
+
+TEST(Cell, LastMemberOfAFleetLeavesWithoutAnError) {
+  NodeCluster cluster;
+  cluster.start(0, in_zone("east", {"n000"}));
+  NodeProcess& west = cluster.start(1, in_zone("west", {"n000"}));
+  ASSERT_TRUE(cluster.all_ready());
+  EXPECT_EQ(cluster.leave(0).text, "");
+  cluster.run_for(5s);
+  ASSERT_TRUE(west.store.write({.key = "k"}));
+  EXPECT_EQ(cluster.leave(1).text, "");
+}
+
+TEST(Cell, CellWithoutABackboneBecomesReady) {
+  NodeCluster cluster;
+  cluster.start(0, in_zone("east", {"n000"}));
+  cluster.world.links().split(0, {0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0});  // the seed's backbone
+  for (std::uint16_t number = 1; number < 4; ++number)
+    cluster.start(number, in_zone("west", {"n000"}));
+  EXPECT_TRUE(cluster.all_ready());
+}
+
+}  // namespace
+}  // namespace starling::node
