@@ -1,5 +1,4 @@
 threads = dependency('threads')
-json = dependency('nlohmann_json')
 
 # The part of io/ that libstarling contains. It links no further library.
 io_base_sources = files(
@@ -26,7 +25,7 @@ io_base_sources = files(
   'transport_options.cc',
 )
 io_base_lib = static_library('starling_io_base', io_base_sources, include_directories: root,
-  dependencies: [xxhash, threads, json], cpp_args: engine_arguments)
+  dependencies: [xxhash, threads], cpp_args: engine_arguments)
 io_base = declare_dependency(link_with: io_base_lib, include_directories: root, dependencies: [node, threads])
 if not get_option('agent')
   subdir_done()

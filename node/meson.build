@@ -59,6 +59,7 @@ node_sources = files(
   'order/token.cc',
   'ordered_events.cc',
   'own_tags.cc',
+  'state/decoders.cc',
   'state/formats.cc',
   'state/recovery.cc',
   'state/saved_file.cc',
@@ -66,8 +67,9 @@ node_sources = files(
   'store.cc',
   'table_limit.cc',
 )
+json = dependency('nlohmann_json')
 node_lib = static_library('starling_node', node_sources, include_directories: root,
-  dependencies: [openssl, xxhash], cpp_args: engine_arguments, override_options: simulated_options)
+  dependencies: [openssl, xxhash, json], cpp_args: engine_arguments, override_options: simulated_options)
 node = declare_dependency(link_with: node_lib, dependencies: core)
 
 # The agent and the shared library evaluate tag filters with RE2.

@@ -12,6 +12,7 @@
 #include "sim/scenarios/matrix/goals.h"
 #include "sim/scenarios/matrix/output.h"
 #include "sim/scenarios/matrix/runner.h"
+#include "sim/scenarios/operators.h"
 #include "sim/scenarios/replay.h"
 
 namespace starling::sim {
@@ -104,6 +105,26 @@ int run_replay_campaign(const CommandLine& line) {
   std::printf("%llu seeds ok, %llu datagrams and %llu streams replayed\n", done, datagrams,
               streams);
   return 0;
+}
+
+int run_operator_campaign(const CommandLine& line) {
+  unsigned long long done = 0, failed = 0, writes = 0, events = 0;
+  for (; line.seeds == 0 || done < line.seeds; ++done) {
+    current_seed = line.first_seed + done;
+    const OperatorResult result = run_operators(current_seed);
+    writes += result.writes;
+    events += result.events;
+    if (result.violation.empty()) continue;
+    ++failed;
+    std::printf("seed %llu: FAILED: %s\n", line.first_seed + done, result.violation.c_str());
+    for (const std::string& step : result.history) std::printf("  %s\n", step.c_str());
+    std::printf("to reproduce: scripts/sim --operators --seeds 1 --first %llu\n",
+                line.first_seed + done);
+    std::fflush(stdout);
+  }
+  std::printf("%llu seeds, %llu failed, %llu writes and %llu events checked\n", done, failed,
+              writes, events);
+  return failed == 0 ? 0 : 1;
 }
 
 // Disables one kind of fault after another, as long as the seed still fails.
@@ -227,6 +248,8 @@ int run(std::span<const std::string_view> arguments) {
       return reduce(*line);
     case CommandLine::Task::replay:
       return run_replay_campaign(*line);
+    case CommandLine::Task::operators:
+      return run_operator_campaign(*line);
     case CommandLine::Task::stalls:
       return measure_stalls(*line);
     case CommandLine::Task::matrix:

@@ -50,6 +50,7 @@ scenario_sources = files(
   'scenarios/matrix/runner.cc',
   'scenarios/matrix/scenarios.cc',
   'scenarios/matrix/traffic.cc',
+  'scenarios/operators.cc',
   'scenarios/replay.cc',
   'scenarios/stalls.cc',
   'workloads/application_sender.cc',
@@ -64,6 +65,10 @@ scenario_sources = files(
   'workloads/order_workload.cc',
   'workloads/ordering_host.cc',
   'workloads/query_workload.cc',
+  # These need the cells, which the lab omits.
+  'world/disk.cc',
+  'world/node_cluster.cc',
+  'world/node_host.cc',
 )
 sim = declare_dependency(dependencies: [sim_world, fleet],
   link_with: static_library('starling_scenarios', scenario_sources, dependencies: [sim_world, fleet],

@@ -99,7 +99,7 @@ std::expected<Keyring, std::string> inspect_keyring(const InspectFlags& options)
     const auto content = io::read_text_file(source);
     if (!content) return std::unexpected("Failed to read keyring file: " + content.error());
     text = trim_space(*content);
-    if (text.starts_with('[')) return io::decode_keyring(text, source);
+    if (text.starts_with('[')) return node::decode_keyring(text, source);
   } else if (text.empty()) {
     source = "STARLING_ENCRYPT_KEY";
     if (const char* const value = std::getenv(source.c_str())) text = value;

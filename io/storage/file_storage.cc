@@ -139,11 +139,7 @@ std::expected<node::Recovered, std::string> FileStorage::open_snapshot(const nod
   }
   auto file = SnapshotFile::open(name);
   if (!file) return std::unexpected("failed to open snapshot: " + file.error());
-  // The bound must be durable before the first alive message is sent.
-  recovered->incarnation_bound =
-      node::incarnation_bound_above(std::max(recovered->incarnation, to_number(first)));
-  auto written = file->append(std::string(node::incarnation_prefix) +
-                              std::to_string(recovered->incarnation_bound) + "\n");
+  auto written = file->append(node::reserve_incarnations(*recovered, first));
   if (written) written = file->sync();
   if (!written) recovered->fault = written.error();
   shared_->snapshot = std::move(*file);

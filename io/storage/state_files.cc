@@ -7,12 +7,8 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 
-#include <nlohmann/json.hpp>
-
 #include "io/errno_text.h"
 #include "io/storage/text_file.h"
-#include "node/member/base/go_text.h"
-#include "node/member/keys/key_change.h"
 
 namespace starling::io {
 namespace {
@@ -22,24 +18,15 @@ bool is_missing_file(const std::string& path) {
   return !file_exists(path) && (errno == ENOENT || errno == ENOTDIR || errno == EACCES);
 }
 
-// Reads the file's object, or the object at its key `field`.
-std::expected<member::Tags, std::string> read_tags(const std::string& path, const char* field) {
-  if (is_missing_file(path)) return member::Tags{};
+// Returns an empty result if the file is missing.
+template <class Tags>
+std::expected<Tags, std::string> read_tags(
+    const std::string& path,
+    std::expected<Tags, std::string> (*decode)(std::string_view, const std::string&)) {
+  if (is_missing_file(path)) return Tags{};
   const auto text = read_text_file(path);
   if (!text) return std::unexpected("Failed to read tags file: " + text.error());
-  nlohmann::json file = nlohmann::json::parse(*text, nullptr, false);
-  const nlohmann::json& json = field != nullptr && file.is_object() ? file[field] : file;
-  const auto wrong = [&](std::string_view why) {
-    return std::unexpected("Failed to decode tags file: " + path + ": " + std::string(why));
-  };
-  if (json.is_discarded()) return wrong("not JSON");
-  if (!json.is_object()) return wrong("not an object");
-  member::Tags tags;
-  for (const auto& [key, value] : json.items()) {
-    if (!value.is_string()) return wrong("tag " + member::go_quote(key) + " is not a string");
-    tags[key] = value.get<std::string>();
-  }
-  return tags;
+  return decode(*text, path);
 }
 
 }  // namespace
@@ -80,31 +67,11 @@ std::expected<Keyring, std::string> read_keyring_file(const std::string& path) {
   if (!file_exists(path)) return std::unexpected("stat " + path + ": no such file or directory");
   const auto text = read_text_file(path);
   if (!text) return std::unexpected("Failed to read keyring file: " + text.error());
-  return decode_keyring(*text, path);
-}
-
-std::expected<Keyring, std::string> decode_keyring(std::string_view text, const std::string& path) {
-  const nlohmann::json json = nlohmann::json::parse(text, nullptr, false);
-  const auto wrong = [&](const std::string& why) {
-    return std::unexpected("Failed to decode keyring file: " + path + ": " + why);
-  };
-  if (json.is_discarded()) return wrong("not JSON");
-  if (!json.is_array()) return wrong("not an array");
-  if (json.empty()) return std::unexpected("Keyring file contains no keys");
-  Keyring keyring;
-  for (std::size_t i = 0; i < json.size(); ++i) {
-    const std::string position = "key " + std::to_string(i + 1);
-    if (!json[i].is_string()) return wrong(position + " is not a string");
-    const auto key = member::decode_key(json[i].get<std::string>());
-    if (!key) return wrong(position + ": " + key.error());
-    const auto added = keyring.add(*key);
-    if (!added) return wrong(position + ": " + std::string(to_text(added.error())));
-  }
-  return keyring;
+  return node::decode_keyring(*text, path);
 }
 
 std::expected<member::Tags, std::string> read_tags_file(const std::string& path) {
-  return read_tags(path, nullptr);
+  return read_tags(path, node::decode_tags_file);
 }
 
 std::expected<node::Recovered, std::string> recover_file(const std::string& path,
@@ -138,10 +105,9 @@ std::expected<StateFiles, std::string> read_state_files(const StatePaths& paths)
                              " from another member");
     files.keyring = *keyring;
   }
-  const auto configured = read_tags(paths.tags, "configured");
-  const auto current = configured ? read_tags(paths.tags, "current") : configured;
-  if (!current) return unusable(current.error());
-  files.tags = {*configured, *current};
+  auto tags = read_tags(paths.tags, node::decode_runtime_tags);
+  if (!tags) return unusable(tags.error());
+  files.tags = std::move(*tags);
   if (is_missing_file(paths.kv)) return files;
   const auto content = read_text_file(paths.kv);
   if (!content) return std::unexpected("kv_file: " + content.error());

@@ -26,8 +26,6 @@ std::expected<File, std::string> lock_data_directory(const std::string& director
 
 // Reads a JSON array of base64 keys; the first is the primary. The file must exist.
 std::expected<Keyring, std::string> read_keyring_file(const std::string& path);
-// Decodes the content of a keyring file. `path` is used only in errors.
-std::expected<Keyring, std::string> decode_keyring(std::string_view text, const std::string& path);
 // Reads Serf's tags file. A missing file yields no tags.
 std::expected<member::Tags, std::string> read_tags_file(const std::string& path);
 // Runs node::recover() on a file. A missing file gives an empty result. Errors use Go's wording.

@@ -1,8 +1,9 @@
 // The content of the keyring file and of the tags files; see protocol/serf section 16.3.
 //
-// io/storage/state_files.h reads them. Plain values and pure functions.
+// Plain values and pure functions.
 #pragma once
 
+#include <expected>
 #include <string>
 
 #include "node/member/mirror/info.h"
@@ -23,5 +24,12 @@ struct RuntimeTags {
   member::Tags applied_to(member::Tags fresh) const;
   std::string text() const;
 };
+
+// These decode the content of a file. `path` is used only in errors.
+std::expected<Keyring, std::string> decode_keyring(std::string_view text, const std::string& path);
+std::expected<member::Tags, std::string> decode_tags_file(std::string_view text,
+                                                          const std::string& path);
+std::expected<RuntimeTags, std::string> decode_runtime_tags(std::string_view text,
+                                                            const std::string& path);
 
 }  // namespace starling::node

@@ -240,4 +240,10 @@ std::uint32_t incarnation_bound_above(std::uint32_t incarnation) {
   return std::min(incarnation, earlier_incarnation_max - incarnation_reserve) + incarnation_reserve;
 }
 
+std::string reserve_incarnations(Recovered& earlier, Incarnation first) {
+  earlier.incarnation_bound =
+      incarnation_bound_above(std::max(earlier.incarnation, to_number(first)));
+  return std::string(incarnation_prefix) + std::to_string(earlier.incarnation_bound) + "\n";
+}
+
 }  // namespace starling::node

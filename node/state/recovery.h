@@ -81,5 +81,8 @@ void restore(const Recovered& earlier, EngineOptions& options);
 inline constexpr std::uint32_t incarnation_reserve = 64;
 // Returns the bound to save while the member has `incarnation`.
 std::uint32_t incarnation_bound_above(std::uint32_t incarnation);
+// Sets the bound of a run that starts at `first` or above `earlier`. Returns the line that must be
+// durable in the snapshot before the first alive message is sent.
+std::string reserve_incarnations(Recovered& earlier, Incarnation first);
 
 }  // namespace starling::node

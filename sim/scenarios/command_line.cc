@@ -65,6 +65,8 @@ std::string_view usage() {
          "                             another healthy member as failed.\n"
          "starling_sim --replay        Record and replay encrypted traffic, for --seeds N.\n"
          "                             With --serf-envelope, the attack succeeds.\n"
+         "starling_sim --operators     Restart, reinstall, add and remove whole nodes under\n"
+         "                             client load, for --seeds N.\n"
          "starling_sim --matrix        Measure the failure detector on degraded networks.\n"
          "                             Exits with 1 if it misses a goal.\n"
          "starling_sim --fleet         Run a large fleet, flat or in cells, through failures,\n"
@@ -149,7 +151,7 @@ std::expected<CommandLine, std::string> read_command_line(
       line.task = Task::stalls;
     } else if (read_number(name, 0, UINT64_MAX, line.seed)) {
       line.task = Task::trace;
-    } else if (name != "--replay" &&
+    } else if (name != "--replay" && name != "--operators" &&
                (++i == arguments.size() || !read_campaign_option(name, arguments[i], line))) {
       return std::unexpected("unknown option or invalid value; see --help: option=" +
                              std::string(name));
@@ -157,6 +159,7 @@ std::expected<CommandLine, std::string> read_command_line(
   }
   line.stalls.seed = line.first_seed;
   if (has("--replay")) line.task = Task::replay;
+  if (has("--operators")) line.task = Task::operators;
   return line;
 }
 

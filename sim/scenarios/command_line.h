@@ -15,7 +15,17 @@
 namespace starling::sim {
 
 struct CommandLine {
-  enum class Task : std::uint8_t { trace, campaign, reduce, stalls, replay, matrix, fleet, help };
+  enum class Task : std::uint8_t {
+    trace,
+    campaign,
+    reduce,
+    stalls,
+    replay,
+    operators,
+    matrix,
+    fleet,
+    help
+  };
   Task task = Task::help;
   std::uint64_t seed = 0;        // for trace and reduce
   std::uint64_t seeds = 0;       // number of seeds in a campaign; 0: unlimited

@@ -19,9 +19,7 @@ std::size_t MemberHost::logged(std::string_view text) const {
 }
 
 std::uint64_t MemberHost::wall_us() {
-  constexpr Duration since_1970 = std::chrono::years(50);
-  return static_cast<std::uint64_t>((since_1970 + now().time_since_epoch()) /
-                                    std::chrono::microseconds(1));
+  return simulated_wall_us(nullptr, now());
 }
 
 void MemberHost::poll() {

@@ -9,14 +9,14 @@ namespace starling {
 namespace {
 
 void check_keyring(Bytes input) {
-  const auto ring = io::decode_keyring(as_text(input), "F");
+  const auto ring = node::decode_keyring(as_text(input), "F");
   if (!ring) {
     CHECK(ring.error() == "Keyring file contains no keys" ||
           ring.error().starts_with("Failed to decode keyring file: F: "));
     return;
   }
   CHECK(!ring->empty() && ring->keys().size() <= Keyring::keys_max);
-  const auto again = io::decode_keyring(node::keyring_text(*ring), "F");
+  const auto again = node::decode_keyring(node::keyring_text(*ring), "F");
   CHECK(again.has_value() && std::ranges::equal(again->keys(), ring->keys()));
 }
 

@@ -11,19 +11,19 @@ NodeSetup in_zone(std::string zone, std::vector<std::string> seeds, bool directo
                                       .directory = directory}};
 }
 
-const std::string& cell_of(const NodeProcess& process) {
+const std::string& cell_of(const NodeHost& process) {
   return process.node.tags.get().at(fleet::cell_tag);
 }
 
 TEST(Cell, JoinLoopRetriesUntilASeedAssignsTheCell) {
   for (const std::uint32_t shards : {1u, 4u}) {
     NodeCluster cluster(1, shards);
-    const NodeProcess& early = cluster.start(1, in_zone("east", {"n000"}));
+    const NodeHost& early = cluster.start(1, in_zone("east", {"n000"}));
     cluster.run_for(20s);
     EXPECT_EQ(early.node.status().phase, Phase::joining);
     EXPECT_GT(early.logged("no seed has assigned a cell"), 1U);
-    const NodeProcess& seed = cluster.start(0, in_zone("east", {"n000"}, true));
-    const NodeProcess& west = cluster.start(2, in_zone("west", {"n000"}));
+    const NodeHost& seed = cluster.start(0, in_zone("east", {"n000"}, true));
+    const NodeHost& west = cluster.start(2, in_zone("west", {"n000"}));
     ASSERT_TRUE(cluster.all_ready());
     EXPECT_EQ(cell_of(early), "east-1");
     EXPECT_EQ(cell_of(west), "west-1");
@@ -34,7 +34,7 @@ TEST(Cell, JoinLoopRetriesUntilASeedAssignsTheCell) {
 
 TEST(Cell, SeedsThatStartTogetherFormOneFleet) {
   NodeCluster cluster;
-  for (std::uint16_t number = 0; number < 3; ++number)
+  for (std::size_t number = 0; number < 3; ++number)
     cluster.start(number, in_zone(number == 2 ? "west" : "east", {"n000", "n001", "n002"}, true));
   ASSERT_TRUE(cluster.all_ready());
   EXPECT_TRUE(cluster.within(
@@ -46,8 +46,8 @@ TEST(Cell, ReadyNodeKnowsADirectory) {
   for (std::uint64_t seed = 0; seed < 10; ++seed) {
     NodeCluster cluster(seed);
     cluster.start(0, in_zone("east", {"n000"}, true));
-    for (std::uint16_t number = 1; number < NodeCluster::size; ++number) {
-      const NodeProcess& added = cluster.start(number, in_zone("west", {"n000"}));
+    for (std::size_t number = 1; number < NodeCluster::size; ++number) {
+      const NodeHost& added = cluster.start(number, in_zone("west", {"n000"}));
       ASSERT_TRUE(cluster.within(1min, [&] { return added.ready(); }));
       EXPECT_EQ(added.cell->fleet.roster.directories().size(), 1U) << seed << number;
     }
@@ -57,20 +57,20 @@ TEST(Cell, ReadyNodeKnowsADirectory) {
 TEST(Cell, OnlyMemberHandsItsWritesToOtherCellsOrReportsThem) {
   for (const bool outage : {false, true}) {
     NodeCluster cluster;
-    const NodeProcess& east = cluster.start(0, in_zone("east", {"n000"}));
-    NodeProcess& west = cluster.start(1, in_zone("west", {"n000"}));
+    const NodeHost& east = cluster.start(0, in_zone("east", {"n000"}));
+    NodeHost& west = cluster.start(1, in_zone("west", {"n000"}));
     ASSERT_TRUE(cluster.all_ready());
     if (outage) cluster.isolate(1);
-    ASSERT_TRUE(west.store.write({.key = "k"}));
-    EXPECT_EQ(cluster.leave(1).code, outage ? ErrorCode::timeout : ErrorCode::ok);
+    ASSERT_TRUE(west.store->write({.key = "k"}));
+    EXPECT_EQ(cluster.exit(1).code, outage ? ErrorCode::timeout : ErrorCode::ok);
     cluster.run_for(1s);
-    EXPECT_EQ(east.keys(), outage ? 0U : 1U);
+    EXPECT_EQ(keys_of(east), outage ? 0U : 1U);
   }
 }
 
 TEST(Cell, ClientCannotChangeTheCell) {
   NodeCluster cluster;
-  NodeProcess& a = cluster.start(0, in_zone("east", {"n000"}));
+  NodeHost& a = cluster.start(0, in_zone("east", {"n000"}));
   ASSERT_TRUE(cluster.all_ready());
   Error result;
   a.node.tags.set({{"zone", "east"}}, [&](const Error& error) { result = error; });
@@ -81,31 +81,32 @@ TEST(Cell, OnlyMemberReportsAWriteAfterTheOtherCellsHaveFailed) {
   for (const bool writes : {false, true}) {
     NodeCluster cluster;
     cluster.start(0, in_zone("east", {"n000"}));
-    NodeProcess& west = cluster.start(1, in_zone("west", {"n000"}));
+    NodeHost& west = cluster.start(1, in_zone("west", {"n000"}));
     ASSERT_TRUE(cluster.all_ready());
     cluster.isolate(1);
     cluster.run_for(2min);
-    ASSERT_TRUE(!writes || west.store.write({.key = "k"}));
-    EXPECT_EQ(cluster.leave(1).code, writes ? ErrorCode::timeout : ErrorCode::ok);
+    ASSERT_TRUE(!writes || west.store->write({.key = "k"}));
+    EXPECT_EQ(cluster.exit(1).code, writes ? ErrorCode::timeout : ErrorCode::ok);
   }
 }
 
 TEST(Cell, LastMemberOfAFleetLeavesWithoutAnError) {
   NodeCluster cluster;
   cluster.start(0, in_zone("east", {"n000"}));
-  NodeProcess& west = cluster.start(1, in_zone("west", {"n000"}));
+  NodeHost& west = cluster.start(1, in_zone("west", {"n000"}));
   ASSERT_TRUE(cluster.all_ready());
-  EXPECT_EQ(cluster.leave(0).text, "");
+  EXPECT_EQ(cluster.exit(0).text, "");
   cluster.run_for(5s);
-  ASSERT_TRUE(west.store.write({.key = "k"}));
-  EXPECT_EQ(cluster.leave(1).text, "");
+  ASSERT_TRUE(west.store->write({.key = "k"}));
+  EXPECT_EQ(cluster.exit(1).text, "");
 }
 
 TEST(Cell, CellWithoutABackboneBecomesReady) {
   NodeCluster cluster;
   cluster.start(0, in_zone("east", {"n000"}));
-  cluster.world.links().split(0, {0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0});  // the seed's backbone
-  for (std::uint16_t number = 1; number < 4; ++number)
+  cluster.world.links().split(
+      0, {0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0});  // the seed's backbone
+  for (std::size_t number = 1; number < 4; ++number)
     cluster.start(number, in_zone("west", {"n000"}));
   EXPECT_TRUE(cluster.all_ready());
 }

@@ -13,24 +13,30 @@ TEST(NodeLifecycle, NoAcknowledgedWriteIsLostInTwoHundredLeaves) {
     std::size_t acknowledged = 0;
     const auto write = [&] {
       acknowledged +=
-          cluster.nodes[2]->store.write({.key = std::to_string(acknowledged)}).has_value();
+          cluster.nodes[2]->store->write({.key = std::to_string(acknowledged)}).has_value();
     };
     for (std::uint64_t i = 0; i < seed; ++i) write();
-    ASSERT_EQ(cluster.leave(2, write).text, "") << seed;
+    write();
+    cluster.begin_exit(2, NodeCluster::Exit::leave,
+                       [](const Error& error) { EXPECT_EQ(error.text, ""); });
+    for (int step = 0; step < 10'000 && cluster.nodes[2]; ++step) {
+      write();
+      cluster.run_for(3ms);
+    }
     cluster.run_for(3s);
     ASSERT_GT(acknowledged, seed);
-    for (const int peer : {0, 1}) ASSERT_EQ(cluster.nodes[peer]->keys(), acknowledged) << seed;
+    for (const int peer : {0, 1}) ASSERT_EQ(keys_of(*cluster.nodes[peer]), acknowledged) << seed;
   }
 }
 
 TEST(NodeLifecycle, DrainingNodeRefusesEveryOperation) {
   NodeCluster cluster;
-  NodeProcess& a = cluster.start(0, {.options = {}});
+  NodeHost& a = cluster.start(0, {.options = {}});
   OrderedEvents ordered(a.node, cluster.world.engine_options({}), {}, {}, 1);
   order::Ordering& ordering = ordered.service().ordering();
   a.node.leave({1s, 1s}, [](const Error&) {});
   std::vector<ErrorCode> codes{
-      a.store.write({.key = "k"}).error().code,
+      a.store->write({.key = "k"}).error().code,
       ordering.publish(ordered.service().now(), {.name = "e"}, nullptr, 0).error().code,
       ordering.commit(ordered.service().now(), "c", {}, nullptr, 0).error().code,
       a.node.submit_event({.name = "e"}, Scope::fleet, nullptr).error.code};
@@ -47,45 +53,45 @@ TEST(NodeLifecycle, ReinstalledSeedIsFoundWithinOneIntervalAndIsNotReadyBefore) 
   for (std::uint64_t seed = 0; seed < 40; ++seed) {
     NodeCluster cluster(seed);
     ASSERT_TRUE(cluster.start_all());
-    ASSERT_TRUE(cluster.nodes[1]->store.write({.key = "k"}));
+    ASSERT_TRUE(cluster.nodes[1]->store->write({.key = "k"}));
     cluster.run_for(7min);
-    seed % 2 == 0 ? void(cluster.leave(0)) : cluster.nodes[0].reset();
+    seed % 2 == 0 ? void(cluster.exit(0)) : cluster.nodes[0].reset();
     cluster.run_for(seed * seed * 200ms);
-    cluster.disks[0].files.clear();
-    const NodeProcess& fresh = cluster.start(0);
+    cluster.disks[0].erase();
+    const NodeHost& fresh = cluster.start(0);
     ASSERT_TRUE(cluster.within(12s, [&] { return fresh.node.table().incomplete.empty(); })) << seed;
     EXPECT_EQ(fresh.mirror.living(), 3U) << seed;
     ASSERT_TRUE(cluster.within(10s, [&] { return fresh.ready(); })) << seed;
-    EXPECT_EQ(fresh.keys(), 1U) << seed;
+    EXPECT_EQ(keys_of(fresh), 1U) << seed;
   }
 }
 
 TEST(NodeLifecycle, NewSeedBecomesReadyAlthoughItsFirstPeerLeavesAtOnce) {
   for (const Duration delay : {1s, 10s}) {
     NodeCluster cluster;
-    const NodeProcess& seed = cluster.start(0);
+    const NodeHost& seed = cluster.start(0);
     cluster.run_for(delay);
     cluster.start(1);
     cluster.run_for(2s);
-    EXPECT_EQ(cluster.leave(1).text, "");
+    EXPECT_EQ(cluster.exit(1).text, "");
     EXPECT_TRUE(cluster.within(40s, [&] { return seed.ready(); }));
   }
 }
 
 TEST(NodeLifecycle, LoneNodeIsReadyOnlyIfItMayStartACluster) {
-  const auto ready_within = [](Duration time, Options options, Recovered earlier = {},
+  const auto ready_within = [](Duration time, Options options, std::string snapshot = {},
                                bool discovers = false) {
     NodeCluster cluster;
-    const NodeProcess& a = cluster.start(0, {std::move(options), std::move(earlier), discovers});
+    cluster.disks[0].execute(StateFile::snapshot, FileOp::append, snapshot);
+    const NodeHost& a = cluster.start(0, {.options = std::move(options), .discovers = discovers});
     return cluster.within(time, [&] { return a.ready(); });
   };
   EXPECT_TRUE(ready_within(1ms, {}));
   EXPECT_FALSE(ready_within(10s, {.retry_join = {"n000"}}));
   EXPECT_TRUE(ready_within(17s, {.retry_join = {"n000"}}));
   EXPECT_FALSE(ready_within(1h, {.retry_join = {"n000", "n005"}}));
-  EXPECT_FALSE(ready_within(1h, {.retry_join = {"n000"}}, {.nodes = {{"b", "10.0.0.3:7946"}}}));
-  EXPECT_FALSE(
-      ready_within(1h, {}, {.nodes = {{"n000", "10.0.0.3:7946"}, {"b", "10.0.0.0:7946"}}}));
+  EXPECT_FALSE(ready_within(1h, {.retry_join = {"n000"}}, "alive: b 10.0.0.3:7946\n"));
+  EXPECT_FALSE(ready_within(1h, {}, "alive: n000 10.0.0.3:7946\nalive: b 10.0.0.0:7946\n"));
   EXPECT_FALSE(ready_within(10s, {}, {}, true));
   EXPECT_TRUE(ready_within(16s, {}, {}, true));
 }
@@ -93,16 +99,16 @@ TEST(NodeLifecycle, LoneNodeIsReadyOnlyIfItMayStartACluster) {
 TEST(NodeStorage, StoreSurvivesACrashOfAllNodesASecondAfterTheWrite) {
   NodeCluster cluster;
   ASSERT_TRUE(cluster.start_all());
-  ASSERT_TRUE(cluster.nodes[1]->store.write({.key = "k"}));
+  ASSERT_TRUE(cluster.nodes[1]->store->write({.key = "k"}));
   cluster.run_for(1s);
   ASSERT_TRUE(cluster.start_all());
-  for (const int each : {0, 1, 2}) EXPECT_EQ(cluster.nodes[each]->keys(), 1U);
+  for (const int each : {0, 1, 2}) EXPECT_EQ(keys_of(*cluster.nodes[each]), 1U);
 }
 
 TEST(NodeStorage, FullOrFrozenDiskIsReportedAndWritingResumes) {
-  for (bool MemoryDisk::*fault : {&MemoryDisk::full, &MemoryDisk::frozen}) {
+  for (bool sim::Disk::*fault : {&sim::Disk::full, &sim::Disk::frozen}) {
     NodeCluster cluster;
-    NodeProcess& a = cluster.start(0, {.options = {}});
+    NodeHost& a = cluster.start(0, {.options = {}});
     cluster.disks[0].*fault = true;
     std::vector<ErrorCode> codes;
     for (const char* content : {"old", "new"})
@@ -115,19 +121,18 @@ TEST(NodeStorage, FullOrFrozenDiskIsReportedAndWritingResumes) {
     EXPECT_NE(a.node.storage_fault(), "");
     EXPECT_TRUE(a.ready());
     cluster.disks[0].*fault = false;
-    cluster.run_for(2s);
-    EXPECT_TRUE(cluster.disks[0].files[StateFile::tags].contains("new"));
+    cluster.run_for(7s);
+    EXPECT_TRUE(cluster.disks[0].content(StateFile::tags).contains("new"));
     EXPECT_EQ(a.node.storage_fault(), "");
   }
 }
 
 TEST(NodeStorage, FrozenSnapshotIsReportedAndWritingResumes) {
   NodeCluster cluster;
-  cluster.disks[0].paths = {"snapshot"};
   cluster.disks[0].frozen = true;
-  const NodeProcess& a = cluster.start(0, {.options = {}});
+  NodeHost& a = cluster.start(0, {.options = {}});
   cluster.run_for(7s);
-  EXPECT_EQ(a.node.storage_fault(), "write snapshot: the disk does not respond");
+  EXPECT_EQ(a.node.snapshot()->fault(), "write snapshot: the disk does not respond");
   cluster.disks[0].frozen = false;
   EXPECT_TRUE(cluster.within(10s, [&] { return a.node.storage_fault().empty(); }));
 }
@@ -140,11 +145,11 @@ TEST(NodeLifecycle, LeaveDuringAnOutageReportsUnacknowledgedData) {
       ASSERT_TRUE(cluster.start_all());
       cluster.isolate(2);
       cluster.run_for(outage);
-      NodeProcess& leaver = *cluster.nodes[2];
+      NodeHost& leaver = *cluster.nodes[2];
       event ? void(leaver.member().commands().send(commands::UserEvent{.name = "e"}, {}))
-            : void(leaver.store.write({.key = "k"}).value());
+            : void(leaver.store->write({.key = "k"}).value());
       cluster.run_for(outage);
-      EXPECT_EQ(cluster.leave(2).code, ErrorCode::timeout) << outage.count() << event;
+      EXPECT_EQ(cluster.exit(2).code, ErrorCode::timeout) << outage.count() << event;
     }
   }
 }
@@ -152,11 +157,11 @@ TEST(NodeLifecycle, LeaveDuringAnOutageReportsUnacknowledgedData) {
 TEST(NodeLifecycle, StopDuringAnOutageSucceedsIfPeersHaveAllData) {
   NodeCluster cluster;
   ASSERT_TRUE(cluster.start_all());
-  ASSERT_TRUE(cluster.nodes[2]->store.write({.key = "k"}));
+  ASSERT_TRUE(cluster.nodes[2]->store->write({.key = "k"}));
   cluster.run_for(1s);
   cluster.isolate(2);
   cluster.run_for(2min);
-  EXPECT_EQ(cluster.leave(2).text, "");
+  EXPECT_EQ(cluster.exit(2).text, "");
 }
 
 TEST(NodeLifecycle, LeaveThatOutlastsAnOutageDeliversTheWrites) {
@@ -164,12 +169,12 @@ TEST(NodeLifecycle, LeaveThatOutlastsAnOutageDeliversTheWrites) {
     NodeCluster cluster(seed);
     ASSERT_TRUE(cluster.start_all());
     cluster.isolate(2);
-    ASSERT_TRUE(cluster.nodes[2]->store.write({.key = "k"}));
+    ASSERT_TRUE(cluster.nodes[2]->store->write({.key = "k"}));
     cluster.world.at_instant(cluster.world.now() + seed * 200ms,
                              [&] { cluster.world.links().heal_all(); });
-    ASSERT_EQ(cluster.leave(2).text, "") << seed;
+    ASSERT_EQ(cluster.exit(2).text, "") << seed;
     EXPECT_TRUE(cluster.within(1min, [&] {
-      return cluster.nodes[0]->keys() + cluster.nodes[1]->keys() == 2;
+      return keys_of(*cluster.nodes[0]) + keys_of(*cluster.nodes[1]) == 2;
     })) << seed;
   }
 }
@@ -177,27 +182,27 @@ TEST(NodeLifecycle, LeaveThatOutlastsAnOutageDeliversTheWrites) {
 TEST(NodeLifecycle, WriteBeforeTheJoinIsDeliveredOrReported) {
   for (int delay_ms = 0; delay_ms < 300; delay_ms += delay_ms / 2 + 1) {
     NodeCluster cluster;
-    const NodeProcess& first = cluster.start(0, {.options = {}});
+    const NodeHost& first = cluster.start(0, {.options = {}});
     cluster.run_for(1s);
-    ASSERT_TRUE(cluster.start(1).store.write({.key = "k"}));
+    ASSERT_TRUE(cluster.start(1).store->write({.key = "k"}));
     cluster.run_for(delay_ms * 1ms);
-    const Error error = cluster.leave(1);
-    EXPECT_TRUE(!error.empty() || first.keys() == 1) << delay_ms;
+    const Error error = cluster.exit(1);
+    EXPECT_TRUE(!error.empty() || keys_of(first) == 1) << delay_ms;
     EXPECT_TRUE(error.empty() || delay_ms < 100) << delay_ms << error.text;
   }
   NodeCluster cluster;
-  ASSERT_TRUE(cluster.start(1).store.write({.key = "k"}));
-  EXPECT_TRUE(cluster.leave(1).text.contains("has not joined"));
-  ASSERT_TRUE(cluster.start(0, {.options = {}}).store.write({.key = "k"}));
-  EXPECT_EQ(cluster.leave(0).text, "") << "the last member of a cluster";
+  ASSERT_TRUE(cluster.start(1).store->write({.key = "k"}));
+  EXPECT_TRUE(cluster.exit(1).text.contains("has not joined"));
+  ASSERT_TRUE(cluster.start(0, {.options = {}}).store->write({.key = "k"}));
+  EXPECT_EQ(cluster.exit(0).text, "") << "the last member of a cluster";
 }
 
 TEST(NodeLifecycle, StoppedNodeDialsNoSeed) {
   NodeCluster cluster;
-  NodeProcess& a = cluster.start(1);
+  NodeHost& a = cluster.start(1);
   cluster.run_for(3s);
   a.node.stop(1s, [](const Error&) {});
-  const NodeProcess& seed = cluster.start(0, {.options = {}});
+  const NodeHost& seed = cluster.start(0, {.options = {}});
   cluster.run_for(2min);
   EXPECT_EQ(a.node.status().phase, Phase::stopped);
   EXPECT_EQ(seed.mirror.size(), 1U);
@@ -207,19 +212,19 @@ TEST(NodeLifecycle, ReinstalledSeedWaitsForItsClusterAlthoughNewMembersAreQuicke
   for (std::uint64_t seed = 0; seed < 40; ++seed) {
     NodeCluster cluster(seed);
     ASSERT_TRUE(cluster.start_all());
-    ASSERT_TRUE(cluster.nodes[1]->store.write({.key = "k"}));
+    ASSERT_TRUE(cluster.nodes[1]->store->write({.key = "k"}));
     cluster.run_for(7min);
-    seed % 2 == 0 ? void(cluster.leave(0)) : cluster.nodes[0].reset();
+    seed % 2 == 0 ? void(cluster.exit(0)) : cluster.nodes[0].reset();
     cluster.run_for(seed * seed * 200ms);
-    cluster.disks[0].files.clear();
-    const NodeProcess &fresh = cluster.start(0), &newcomer = cluster.start(3);
+    cluster.disks[0].erase();
+    const NodeHost &fresh = cluster.start(0), &newcomer = cluster.start(3);
     cluster.run_for(seed * 1ms);
     cluster.start(4);
     ASSERT_TRUE(cluster.within(12s, [&] { return fresh.node.table().incomplete.empty(); })) << seed;
     EXPECT_TRUE(fresh.mirror.find("n001") && fresh.mirror.find("n002")) << seed;
-    for (const NodeProcess* each : {&newcomer, &fresh}) {
+    for (const NodeHost* each : {&newcomer, &fresh}) {
       ASSERT_TRUE(cluster.within(20s, [&] { return each->ready(); })) << seed;
-      EXPECT_EQ(each->keys(), 1U) << seed;
+      EXPECT_EQ(keys_of(*each), 1U) << seed;
     }
   }
 }
@@ -227,32 +232,33 @@ TEST(NodeLifecycle, ReinstalledSeedWaitsForItsClusterAlthoughNewMembersAreQuicke
 TEST(NodeLifecycle, FullTableMakesTheNodeUnreadyUntilItHasSpace) {
   NodeCluster cluster;
   ASSERT_TRUE(cluster.start_all());
-  const NodeProcess& small =
-      cluster.start(3, {.options = {.retry_join = {"n000"}, .members_max = 4}});
+  const NodeHost& small = cluster.start(3, {.options = {.retry_join = {"n000"}, .members_max = 4}});
   ASSERT_TRUE(cluster.all_ready());
   cluster.start(4);
   ASSERT_TRUE(cluster.within(10s, [&] { return !small.ready(); }));
   EXPECT_EQ(small.node.table().incomplete, "limit reached: limit=members; raise members_max");
   EXPECT_FALSE(small.node.is_starting());
-  for (const std::uint16_t number : std::array<std::uint16_t, 2>{4, 2}) cluster.leave(number);
+  for (const std::size_t number : {4U, 2U}) cluster.exit(number);
   EXPECT_TRUE(cluster.within(2min, [&] { return small.ready(); }));
 }
 
 TEST(NodeLifecycle, IsolatedNodeReportsItsWritesAfterReapingItsPeers) {
   NodeCluster cluster;
   ASSERT_TRUE(cluster.start_all());
-  cluster.isolate(2);
-  ASSERT_TRUE(cluster.within(25h, [&] { return cluster.nodes[2]->mirror.size() == 1; }));
-  ASSERT_TRUE(cluster.nodes[2]->store.write({.key = "k"}));
-  EXPECT_EQ(cluster.leave(2).code, ErrorCode::timeout);
+  cluster.start(3, {.options = {.retry_join = {"n000"}, .reconnect_timeout = 1min}});
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.isolate(3);
+  ASSERT_TRUE(cluster.within(10min, [&] { return cluster.nodes[3]->mirror.size() == 1; }));
+  ASSERT_TRUE(cluster.nodes[3]->store->write({.key = "k"}));
+  EXPECT_EQ(cluster.exit(3).code, ErrorCode::timeout);
 }
 
 TEST(NodeLifecycle, LeaveSucceedsAfterTheEventsFromBeforeItsPeersWereEvicted) {
   NodeCluster cluster;
-  NodeProcess& first = cluster.start(0, {.options = {}});
+  NodeHost& first = cluster.start(0, {.options = {}});
   first.member().commands().send(commands::UserEvent{.name = "alone"}, {});
   cluster.run_for(1s);
-  NodeProcess& second = cluster.start(1);
+  NodeHost& second = cluster.start(1);
   ASSERT_TRUE(cluster.all_ready());
   const std::string payload(1000, 'x');
   const std::size_t store_bytes = cluster.world.engine_options({}).capacity.log_store_bytes;
@@ -261,7 +267,7 @@ TEST(NodeLifecycle, LeaveSucceedsAfterTheEventsFromBeforeItsPeersWereEvicted) {
         commands::UserEvent{.name = "e", .payload = as_bytes(payload), .starling_only = true}, {});
     cluster.run_for(100ms);
   }
-  EXPECT_EQ(cluster.leave(0).text, "");
+  EXPECT_EQ(cluster.exit(0).text, "");
 }
 
 }  // namespace

@@ -5,8 +5,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "sim/scenarios/fleet/host.h"
-#include "sim/world/member_host.h"
+#include "node/member/services/outbox.h"
 
 namespace starling::sim {
 
@@ -53,16 +52,21 @@ WorldOptions fleet_world(const FleetLayout& layout, std::uint64_t seed) {
   return options;
 }
 
-fleet::FleetOptions roles_of(const FleetLayout& layout, std::size_t agent,
-                             const EngineOptions& engine) {
-  fleet::FleetOptions options;
-  options.cell = FleetLayout::cell_name(layout.cell_of(agent));
-  options.zone = layout.zone_name(agent);
-  options.advertise = engine.advertise;
-  options.directory = layout.is_directory(agent);
-  if (layout.is_subscriber(agent)) options.subscriptions.emplace_back(FleetLayout::service_tag);
-  options.seed = engine.seed;
-  return options;
+// The first agent of a cell is its own `contact`.
+NodeSetup setup_of(const FleetLayout& layout, std::size_t agent, std::size_t contact) {
+  NodeSetup setup{.options = {.node_name = layout.name_of(agent),
+                              .tags = layout.tags_of(agent),
+                              .zone = layout.zone_name(agent),
+                              .retry_interval = 1s,
+                              .disable_auto_rejoin = true},
+                  .backbone = node_id(layout.agents() + agent),
+                  .kv = false};
+  if (contact != agent) setup.options.retry_join = {name_of(node_id(contact))};
+  if (layout.flat()) return setup;
+  setup.cell = {.cell = FleetLayout::cell_name(layout.cell_of(agent)),
+                .directory = layout.is_directory(agent)};
+  if (layout.is_subscriber(agent)) setup.cell->subscriptions.emplace_back(FleetLayout::service_tag);
+  return setup;
 }
 
 std::size_t heap_bytes_in_use() {
@@ -72,14 +76,19 @@ std::size_t heap_bytes_in_use() {
 
 }  // namespace
 
-// Exactly one of the two hosts is set.
-struct FleetCluster::Agent {
-  MemberHost& cell() { return flat ? *flat : in_cell->cell(); }
-  fleet::Topology& topology() { return in_cell->node().topology; }
-  fleet::View& view() { return in_cell->node().view; }
+void send_fleet_event(member::Member& cell, std::string_view name, std::string_view payload) {
+  std::make_shared<member::Outbox>(cell.context(), nullptr)
+      ->send({.name = name, .payload = as_bytes(payload)});
+  cell.commands().flush();
+}
 
-  std::unique_ptr<MemberHost> flat;
-  std::unique_ptr<FleetHost> in_cell;
+struct FleetCluster::Agent {
+  Agent(World& world, NodeId id, NodeSetup setup) : host(world, id, std::move(setup)) {}
+  MemberHost& cell() { return host; }
+  fleet::Topology& topology() { return host.cell->fleet.topology; }
+  fleet::View& view() { return host.cell->fleet.view; }
+
+  NodeHost host;
   member::CallbackHandle remote_changes;
 };
 
@@ -92,21 +101,11 @@ FleetCluster::FleetCluster(const FleetLayout& layout, std::uint64_t seed)
 
 FleetCluster::~FleetCluster() = default;
 
-void FleetCluster::launch(std::size_t agent) {
-  EngineOptions options = world_.engine_options(node_id(agent));
-  options.name = layout_.name_of(agent);
-  member::Tags tags = layout_.tags_of(agent);
-  if (!layout_.flat()) tags[fleet::cell_tag] = FleetLayout::cell_name(layout_.cell_of(agent));
-  options.meta = *member::metadata_of(tags, options.versions.delegate_current);
-  options.clock_incarnation = incarnation_at(simulated_wall_us(nullptr, world_.now()));
+void FleetCluster::launch(std::size_t agent, std::size_t contact) {
   checker_.on_start(agent);
-  Agent& process = *(agents_[agent] = std::make_unique<Agent>());
-  if (layout_.flat()) {
-    process.flat = std::make_unique<MemberHost>(world_, node_id(agent), options);
-  } else {
-    process.in_cell =
-        std::make_unique<FleetHost>(world_, FleetHost::Nodes{node_id(agent), backbone_node(agent)},
-                                    options, roles_of(layout_, agent, options));
+  Agent& process = *(agents_[agent] = std::make_unique<Agent>(world_, node_id(agent),
+                                                              setup_of(layout_, agent, contact)));
+  if (!layout_.flat()) {
     process.remote_changes =
         process.view().remote_changes.add([this, agent](const events::Member& row, MemberStatus) {
           checker_.on_remote_member(agent, row);
@@ -118,11 +117,6 @@ void FleetCluster::launch(std::size_t agent) {
       checker_.on_delivery(agent, as_text(user->payload));
     }
   };
-}
-
-void FleetCluster::join(std::size_t agent, std::size_t contact) {
-  agents_[agent]->cell().member().start_joins(
-      {.retry_join = {name_of(node_id(contact))}, .retry_interval = 1s, .auto_rejoin = false});
 }
 
 std::string FleetCluster::backbone_progress() {
@@ -142,8 +136,7 @@ void FleetCluster::launch_cells(std::size_t begin, std::size_t end, const TraceS
   for (std::size_t position = 0; position < layout_.cell_size; ++position) {
     for (std::size_t cell = begin; cell < end && position < layout_.size_of(cell); ++cell) {
       const std::size_t first = layout_.first_of(cell);
-      launch(first + position);
-      if (position > 0) join(first + position, first);
+      launch(first + position, first);
     }
     world_.run_until(world_.now() + 1ms);
     if (position % 200 == 199) progress(member::format_text("  {} agents run", running_agents()));
@@ -178,8 +171,7 @@ bool FleetCluster::form(const TraceSink& progress) {
 void FleetCluster::start(std::size_t agent) {
   std::size_t contact = layout_.first_of(layout_.cell_of(agent));
   while (!running(contact)) ++contact;
-  launch(agent);
-  join(agent, contact);
+  launch(agent, contact);
   if (!layout_.flat()) agents_[agent]->topology().add_seed(endpoint_of(node_id(0)));
 }
 
@@ -278,7 +270,7 @@ bool FleetCluster::converged() {
 }
 
 fleet::Node& FleetCluster::fleet_node(std::size_t agent) {
-  return agents_[agent]->in_cell->node();
+  return agents_[agent]->host.cell->fleet;
 }
 
 MemberHost& FleetCluster::host(std::size_t agent) {
@@ -298,7 +290,7 @@ std::optional<unsigned> FleetCluster::bridge_rank(std::size_t agent) {
 bool FleetCluster::lists_as_failed(std::size_t observer, std::size_t subject) {
   Agent& process = *agents_[observer];
   const member::MembersMirror& members =
-      process.flat ? process.flat->mirror : process.view().members();
+      layout_.flat() ? process.host.mirror : process.view().members();
   const auto row = members.find(layout_.name_of(subject));
   return row && row->status == MemberStatus::failed;
 }

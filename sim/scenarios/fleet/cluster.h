@@ -1,7 +1,7 @@
 // FleetCluster runs the agents of a FleetLayout in one World, with a checker and a traffic meter.
 //
-// Each agent is a production engine with member::Member and, unless the layout is flat,
-// fleet::Node. Traffic is encrypted, and each hop takes 0.9 to 1.1 ms. Single-threaded.
+// Each agent is a NodeHost without a KV store or a data directory. Traffic is encrypted, and each
+// hop takes 0.9 to 1.1 ms. Single-threaded.
 #pragma once
 
 #include <functional>
@@ -9,10 +9,13 @@
 #include <vector>
 
 #include "sim/scenarios/fleet/checker.h"
-#include "sim/scenarios/fleet/host.h"
 #include "sim/scenarios/fleet/meter.h"
+#include "sim/world/node_host.h"
 
 namespace starling::sim {
+
+// Broadcasts a user event from `cell` to all cells, as soon as the rate limit allows.
+void send_fleet_event(member::Member& cell, std::string_view name, std::string_view payload);
 
 // An agent with several roles counts as the last of them in this list.
 enum class FleetRole : std::uint8_t { ordinary, subscriber, bridge, directory };
@@ -70,9 +73,8 @@ class FleetCluster {
   std::size_t zone_of_node(NodeId node) const {
     return layout_.zone_of(index_of(node) % agents_.size());
   }
-  void launch(std::size_t agent);
+  void launch(std::size_t agent, std::size_t contact);
   void launch_cells(std::size_t begin, std::size_t end, const TraceSink& progress);
-  void join(std::size_t agent, std::size_t contact);
   std::string backbone_progress();
   bool cells_converged();
   bool view_converged(std::size_t agent, std::size_t backbone_size);

@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "node/member/mirror/tag_text.h"
 #include "sim/scenarios/fleet/cluster.h"
-#include "sim/scenarios/fleet/host.h"
 
 namespace starling::fleet {
 

@@ -1,0 +1,63 @@
+// Disk: the data directory of one simulated machine. It outlives the machine's processes.
+//
+// The operations on one file run in order, and each takes `latency`. A crash drops the queued ones.
+// A power loss also drops a random part of the bytes that were appended since the last sync.
+// Owned by a test or a scenario; single-threaded.
+#pragma once
+
+#include <array>
+#include <deque>
+#include <optional>
+
+#include "node/state/storage.h"
+#include "sim/world/world.h"
+
+namespace starling::sim {
+
+class Disk final : public node::Storage {
+ public:
+  // `world` must not run after the disk's destruction.
+  explicit Disk(World& world) : world_(world) {}
+  Disk(const Disk&) = delete;
+  Disk& operator=(const Disk&) = delete;
+
+  Duration latency = std::chrono::milliseconds(10);
+  bool frozen = false;  // no operation ends
+  bool full = false;    // every write fails
+
+  // Returns the content of the file, or "" if it does not exist.
+  const std::string& content(node::StateFile file) const {
+    return files_[std::to_underlying(file)].content;
+  }
+  // Executes an operation at once. Returns its error, or "".
+  std::string execute(node::StateFile file, node::FileOp op, const std::string& bytes);
+  // Returns true if no operation is queued.
+  bool idle() const;
+  // Call when the process ends.
+  void drop_operations();
+  void lose_power(Random& random);
+  void erase() { files_ = {}; }
+
+  const std::string& path(node::StateFile file) const override;
+  void submit(node::StateFile file, node::FileOp op, std::string bytes, Done done) override;
+
+ private:
+  struct Operation {
+    node::FileOp op;
+    std::string bytes;
+    Done done;
+  };
+  struct File {
+    std::string content;
+    std::size_t synced = 0;  // bytes
+    std::optional<std::string> compacted;
+    std::deque<Operation> queue;
+  };
+  void schedule(node::StateFile file);
+
+  World& world_;
+  std::array<File, node::state_file_count> files_;
+  std::uint64_t process_ = 0;  // counts the calls of drop_operations()
+};
+
+}  // namespace starling::sim

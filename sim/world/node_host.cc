@@ -1,0 +1,95 @@
+#include "sim/world/node_host.h"
+
+namespace starling::sim {
+
+void NodeHost::read_files(Start& start) {
+  using enum node::StateFile;
+  Disk& disk = *start.disk;
+  const auto read_at = [&](std::uint64_t offset, std::span<char> buffer) {
+    return disk.content(snapshot).copy(buffer.data(), buffer.size(), offset);
+  };
+  node::Recovered& earlier = start.earlier =
+      node::recover(read_at, {.rejoin_after_leave = start.options.rejoin_after_leave,
+                              .seed = start.engine.seed})
+          .value();
+  earlier.fault = disk.execute(snapshot, node::FileOp::append_and_sync,
+                               node::reserve_incarnations(earlier, start.engine.clock_incarnation));
+  node::restore(earlier, start.engine);
+  if (!disk.content(keyring).empty())
+    start.engine.keyring = node::decode_keyring(disk.content(keyring), "").value();
+  if (!disk.content(tags).empty())
+    start.saved_tags = node::decode_runtime_tags(disk.content(tags), "").value();
+  if (!disk.content(kv).empty()) start.saved_kv = kv::MapFile::read(disk.content(kv)).value();
+}
+
+NodeHost::Start NodeHost::prepare(World& world, NodeId id, NodeSetup setup) {
+  Start start{std::move(setup)};
+  node::Options& options = start.options;
+  const EngineOptions machine = world.engine_options(id);
+  if (options.node_name.empty()) options.node_name = machine.name;
+  options.members_max =
+      std::min(options.members_max, static_cast<int>(machine.capacity.members_max));
+  EngineOptions& engine = start.engine = node::engine_options(options, options.label).value();
+  engine.advertise = machine.advertise;
+  engine.seed = machine.seed;
+  engine.entropy = machine.entropy;
+  engine.keyring = machine.keyring;
+  engine.compress = machine.compress;
+  engine.shards = machine.shards;
+  engine.environment = machine.environment;
+  engine.envelope_limits = machine.envelope_limits;
+  engine.capacity = machine.capacity;
+  engine.capacity.members_max = static_cast<std::uint32_t>(options.members_max);
+  engine.services.kv = start.kv;
+  engine.clock_incarnation = incarnation_at(simulated_wall_us(nullptr, world.now()));
+  if (start.disk != nullptr) read_files(start);
+  start.tags = start.saved_tags.applied_to(options.tags);
+  if (start.cell) {
+    fleet::FleetOptions& role = *start.cell;
+    if (role.cell == fleet::unassigned_cell)
+      role.cell = node::cell_without_seeds(options, start.earlier);
+    role.label = options.label;
+    role.zone = options.zone;
+    role.advertise = engine.advertise;
+    role.seed = engine.seed;
+    start.tags[fleet::cell_tag] = role.cell;
+    engine.label = fleet::labels_of(role).cell;
+    engine.fleet_label = fleet::labels_of(role).fleet;
+  }
+  node::FittedTags fitted = node::with_option_tags(start.tags, options).value();
+  start.tags = std::move(fitted.tags);
+  engine.meta = std::move(fitted.meta);
+  return start;
+}
+
+NodeHost::NodeHost(World& world, NodeId id, Start start)
+    : MemberHost(world, id, start.engine),
+      options(std::move(start.options)),
+      node({.member = member(),
+            .options = options,
+            .advertise = start.engine.advertise,
+            .storage = start.disk,
+            .earlier = std::move(start.earlier),
+            .cell = start.cell && !start.cell->serf ? start.cell->cell : "",
+            .discovers = start.discovers,
+            .seed = start.engine.seed}),
+      cell(!start.cell
+               ? nullptr
+               : std::make_unique<node::Cell>(
+                     node, start.engine, *start.cell,
+                     [own = start.engine.advertise](const Endpoint& at) { return at == own; })),
+      store(!start.kv
+                ? nullptr
+                : std::make_unique<node::Store>(node, member::KvService::Callbacks{},
+                                                std::move(start.saved_kv), start.engine.seed)),
+      disk_(start.disk) {
+  if (cell) second_node = start.backbone;
+  node.tags.restore(std::move(start.tags), start.saved_tags, {});
+  node.start();
+}
+
+NodeHost::~NodeHost() {
+  if (disk_ != nullptr) disk_->drop_operations();
+}
+
+}  // namespace starling::sim
