@@ -657,8 +657,10 @@ void Agent::shut_down() {
   log_.info("agent: requesting serf shutdown");
   if (!node_->has_left()) log_.warn("serf: Shutdown without a Leave");
   node_->close();
-  if (const std::string error = storage_->finish(node::SavedFile::write_timeout); !error.empty())
+  if (const std::string error = storage_->finish(node::SavedFile::write_timeout); !error.empty()) {
     log_.err("agent: Failed to save the state at shutdown: {}", error);
+    status_ = 1;
+  }
   engine_->stop();
   router_->handlers().stop();
   log_.info("agent: shutdown complete");

@@ -163,7 +163,12 @@ std::expected<Advertised, std::string> advertised(const Endpoint& bound,
                                                   std::span<const InterfaceAddress> interfaces,
                                                   std::span<const IpAddress> seeds) {
   if (!is_wildcard(bound.address)) return Advertised{bound, ""};
-  for (const IpAddress& seed : seeds) {
+  // The route to this host's own address says nothing about the other seeds.
+  std::vector<IpAddress> targets(seeds.begin(), seeds.end());
+  std::ranges::stable_partition(targets, [&](const IpAddress& seed) {
+    return std::ranges::count(interfaces, unmapped(seed), &InterfaceAddress::address) == 0;
+  });
+  for (const IpAddress& seed : targets) {
     const std::optional<IpAddress> source = source_towards(unmapped(seed));
     if (!source || is_local_only(*source)) continue;
     const bool exposed = !is_private_ipv4(*source) && !is_private_ipv6(*source);

@@ -36,7 +36,8 @@ struct Advertised {
 };
 // Returns the endpoint to advertise to peers. The first case that applies wins:
 // - the bound address, unless it is a wildcard;
-// - the source address of the route to the first of `seeds` that has one, except on loopback;
+// - the source address of the route to the first of `seeds` that has one, except on loopback,
+//   and preferably not to this host;
 // - if bound to ::, an IPv6 address of the host;
 // - a private IPv4 address, or else a private IPv6 address;
 // - with a warning, the only public IPv4 address, or on an IPv6-only host a public IPv6 address.

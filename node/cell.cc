@@ -66,21 +66,13 @@ void Cell::request_placement(const std::vector<Endpoint>& seeds, Placed done) {
 }
 
 // Resolves the other configured targets. A seed waits for all of them, because it may start a cell
-// only if none responds. For any other agent, a lookup that hangs costs one second.
+// only if none responds. Until an own address is known, a lookup that hangs costs one second.
 void Cell::collect_seeds(const member::Lookup& first, std::vector<Endpoint> seeds) {
-  struct Collection {
-    std::vector<Endpoint> seeds;
-    std::size_t pending = 1;
-  };
-  const auto found = std::make_shared<Collection>(Collection{std::move(seeds)});
-  const auto ask = [this](Collection& all) {
-    if (std::exchange(all.pending, 0) > 0) request_cell(all.seeds);
-  };
-  const auto resolved = [found, ask](const member::Lookup::Answer& answer) {
-    if (found->pending == 0) return;
+  const auto found = std::make_shared<Seeds>(Seeds{std::move(seeds)});
+  const auto resolved = [this, found](const member::Lookup::Answer& answer) {
     if (answer)
-      found->seeds.insert(found->seeds.end(), answer->endpoints.begin(), answer->endpoints.end());
-    found->pending == 1 ? ask(*found) : void(--found->pending);
+      found->all.insert(found->all.end(), answer->endpoints.begin(), answer->endpoints.end());
+    if (--found->pending == 0) request_cell(found);
   };
   for (const auto* targets : {&node_.options().start_join, &node_.options().retry_join}) {
     for (const std::string& target : *targets) {
@@ -90,18 +82,20 @@ void Cell::collect_seeds(const member::Lookup& first, std::vector<Endpoint> seed
           {.target = target, .default_port = first.default_port, .done = resolved});
     }
   }
-  context_.timers.after(std::chrono::seconds(1), [this, found, ask] {
-    if (std::ranges::none_of(found->seeds, is_own_)) ask(*found);
+  context_.timers.after(std::chrono::seconds(1), [this, found] {
+    if (std::ranges::none_of(found->all, is_own_)) request_cell(found);
   });
   resolved(member::JoinTarget{});
 }
 
 // All seeds may be starting, so one whose peers do not respond takes the first cell of its zone.
-void Cell::request_cell(std::vector<Endpoint> seeds) {
-  const bool is_seed = std::erase_if(seeds, is_own_) > 0;
-  request_placement(seeds, [this, is_seed](const auto& placement, const auto&) {
-    if (placement || is_seed)
-      return enter_cell(placement ? placement->cell : node_.options().zone + "-1");
+void Cell::request_cell(const std::shared_ptr<Seeds>& seeds) {
+  if (std::exchange(seeds->asked, true)) return;
+  std::vector<Endpoint> others = seeds->all;
+  std::erase_if(others, is_own_);
+  request_placement(others, [this, seeds](const auto& placement, const auto&) {
+    if (placement) return enter_cell(placement->cell);
+    if (std::ranges::any_of(seeds->all, is_own_)) return enter_cell(node_.options().zone + "-1");
     resume_joins("no seed has assigned a cell: " + placement.error() +
                  "; if this agent is a seed, also list its own address");
   });
@@ -195,11 +189,12 @@ void Cell::on_placement(const fleet::Placement& placement, const Endpoint& seed)
 void Cell::finish_events(member::Handover cell, std::function<void(member::Handover)> done) {
   fleet.topology.finish_events([this, cell, done](member::Handover backbone) {
     using enum member::Handover;
+    if (!fleet.topology.knows_other_cells()) return done(cell);
     const member::Member* const engine = fleet.topology.backbone();
     if (engine == nullptr || cell == acked || cell == unacked || backbone != acked)
       return done(std::max(cell, backbone));
     if (engine->lists_starling_peer(MemberStatus::alive)) return done(acked);
-    done(engine->may_be_cut_off() ? peers_failed : cell);
+    done(std::max(cell, engine->without_live_peer()));
   });
 }
 

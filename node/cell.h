@@ -52,7 +52,12 @@ class Cell final : private Fleet {
                                     const std::optional<Endpoint>& seed)>;
   void request_placement(const std::vector<Endpoint>& seeds, Placed done);
   void collect_seeds(const member::Lookup& first, std::vector<Endpoint> seeds);
-  void request_cell(std::vector<Endpoint> seeds);
+  struct Seeds {
+    std::vector<Endpoint> all;
+    std::size_t pending = 1;  // lookups
+    bool asked = false;
+  };
+  void request_cell(const std::shared_ptr<Seeds>& seeds);
   void enter_cell(const std::string& cell);
   void resume_joins(const Error& error);
   void save_contacts();

@@ -16,6 +16,7 @@ node_sources = files(
   'member/conflict/name_conflict.cc',
   'member/direct/direct_dispatcher.cc',
   'member/direct/path_responder.cc',
+  'member/direct/peer_standing.cc',
   'member/direct/reassembly.cc',
   'member/join/join_loop.cc',
   'member/join/join_monitor.cc',

@@ -29,6 +29,7 @@ Node::Node(Parts parts)
       context_(member_.context()),
       options_(parts.options),
       seed_(parts.seed),
+      discovers_(parts.discovers && options_.start_join.empty() && options_.retry_join.empty()),
       table_limit_(static_cast<std::uint32_t>(options_.members_max)) {
   if (parts.storage != nullptr && !parts.storage->path(StateFile::snapshot).empty()) {
     snapshot_.emplace(context_, *parts.storage, member_.mirror(), parts.earlier,
@@ -58,6 +59,7 @@ Node::Node(Parts parts)
   if (!options_.start_join.empty() || !options_.retry_join.empty()) search_ = Search::dialing;
   if (!earlier_peers_.empty() || (snapshot_ && !snapshot_->recovered().contacts.empty()))
     search_ = Search::rejoining;
+  advance_search(search_);
   if (keyring_file.enabled()) {
     member_.keys().save_with([this](const Keyring& keyring, member::KeyManager::Applied done) {
       keyring_file.save(keyring_text(keyring), std::move(done));
@@ -88,6 +90,7 @@ void Node::start(member::JoinLoop::Options joins) {
 
 void Node::advance_search(Search next) {
   search_ = next;
+  member_.standing().set(member::PeerStanding::established, !expects_peers());
   for (member::Service* service : member_.services()) service->on_search(next);
 }
 
@@ -95,52 +98,79 @@ void Node::on_join_update() {
   const member::JoinMonitor& monitor = member_.join_monitor();
   if (monitor.state() == JoinState::joined && snapshot_) snapshot_->on_rejoined();
   if (!expects_peers()) return;
-  // The peers of a seed may all be new members that were quicker than its former cluster.
-  const bool may_be_seed =
-      search_ == Search::own_seed ||
-      (search_ == Search::dialing &&
-       (monitor.reached_all() || phase_ == Phase::starting || !member_.join_loop().has_tried()));
-  if (monitor.has_table() && (monitor.found_cluster() || !may_be_seed || fleet_ != nullptr))
+  // In a fleet, the bridges decide whether a cell is whole.
+  if (monitor.has_table() && (search_ == Search::rejoining || fleet_ != nullptr))
     return advance_search(Search::found);
-  if (search_ != Search::dialing) return;
-  if (!monitor.reached_only_self()) {
-    if (monitor.has_table())
-      search_check_.after(probe_check_interval);  // a failed dial is no update
-    return;
-  }
-  if (fleet_ != nullptr && fleet_->is_expected())
+  if (search_ == Search::dialing && monitor.reached_only_self() && fleet_ != nullptr &&
+      fleet_->is_expected())
     return advance_search(Search::founded);  // a seed has named a new cell
-  // A new seed and a reinstalled one look alike until the peers of the latter have dialed it. In a
-  // fleet, only the bridges do that.
-  advance_search(Search::own_seed);
+  const bool has_contact =
+      monitor.has_table() || (search_ == Search::dialing && monitor.reached_only_self());
+  if (has_contact && search_ != Search::waiting) await_cluster();
+}
+
+// New seeds and reinstalled ones look alike until the peers of the latter have dialed them. In a
+// fleet, only the bridges do that. A Serf peer cannot be asked, so it counts as established.
+void Node::await_cluster() {
+  advance_search(Search::waiting);
   const Duration interval = fleet_ != nullptr
                                 ? options_.retry_interval
                                 : member::JoinLoop::missing_seed_interval(options_.retry_interval);
   search_timeout_.after(std::max(interval, redial_time_min) + push_pull_time);
-  if (!options_.disable_auto_rejoin) probe_check_.after({});
+  probe_check_.after(probe_check_interval);
+  if (fleet_ == nullptr) find_established_peer();
+}
+
+void Node::find_established_peer() {
+  const member::JoinMonitor& monitor = member_.join_monitor();
+  const auto ends = [this, &monitor, rows = std::size_t{0}](const auto&) mutable {
+    return search_ != Search::waiting ||
+           (monitor.has_table() && std::exchange(rows, member_.mirror().size()) != rows &&
+            member_.lists_serf_peer());
+  };
+  member_.standing().find_peer(
+      member::PeerStanding::established, ends, [this, &monitor](const auto& found) {
+        if (search_ != Search::waiting || !admit().empty()) return;
+        if (!found.peer || !(!found.others.empty() || monitor.reached_only_self()))
+          return advance_search(Search::found);
+        // The table may have come from new members only.
+        dial(*found.peer, [this](const events::Done& done) {
+          if (search_ != Search::waiting) return;
+          if (done.result == CommandResult::ok) return advance_search(Search::found);
+          context_.timers.after(push_pull_time, [this] { find_established_peer(); });
+        });
+      });
+}
+
+void Node::dial(const Endpoint& peer, member::CommandQueue::OnDone done) {
+  member_.joiner().dial(peer, options_.replay_on_join || member_.joiner().has_joined(),
+                        [this, done](const events::Done& answer) {
+                          member_.join_monitor().on_peer();
+                          done(answer);
+                        });
 }
 
 // Peers do not dial a seed that has returned before they noticed its failure, but they probe it.
-void Node::answer_probing_peer() {
-  if (search_ != Search::own_seed || !admit().empty()) return;
+void Node::check_while_waiting() {
+  if (search_ != Search::waiting || !admit().empty()) return;
+  if (fleet_ != nullptr && fleet_->is_joined()) return advance_search(Search::found);
+  if (options_.disable_auto_rejoin) return probe_check_.after(probe_check_interval);
   context_.commands.request_stats([this](const Stats* stats) {
-    if (stats != nullptr && stats->join.found_cluster) member_.join_monitor().poll();
     const Endpoint peer = stats == nullptr ? Endpoint() : stats->join.probed_by;
-    if (peer.address.empty() || member_.join_loop().has_peer_at(peer))
+    if (peer.address.empty() ||
+        (member_.join_monitor().has_table() && member_.join_loop().has_peer_at(peer)))
       return probe_check_.after(probe_check_interval);
-    member_.joiner().dial(peer, options_.replay_on_join || member_.joiner().has_joined(),
-                          [this](const events::Done&) {
-                            member_.join_monitor().poll();
-                            probe_check_.after(push_pull_time);
-                          });
+    dial(peer, [this](const events::Done&) { probe_check_.after(push_pull_time); });
   });
 }
 
 void Node::on_search_timeout() {
   const bool has_peers = member_.mirror().living() > 1 + context_.host.hosted().size();
-  if (search_ != Search::found || !has_peers) return advance_search(Search::founded);
+  const bool may_found = discovers_ || member_.join_monitor().reached_only_self();
+  if (may_found && !has_peers) return advance_search(Search::founded);
+  if (expects_peers()) advance_search(Search::found);
   // The peers may depart again before the services have loaded.
-  if (is_starting()) search_timeout_.after(options_.retry_interval);
+  if (may_found && is_starting()) search_timeout_.after(options_.retry_interval);
 }
 
 // ---- status -------------------------------------------------------------------------------------
@@ -159,9 +189,9 @@ bool Node::lacks_cluster() const {
 ViewStatus Node::table() const {
   const bool loading = member_.join_monitor().state() == JoinState::loading;
   if (lacks_cluster() && !loading) {
-    return {.incomplete = search_ == Search::own_seed
-                              ? "joining the cluster: this member is its only seed, and waits a "
-                                "few seconds for former peers to find it"
+    return {.incomplete = search_ == Search::waiting
+                              ? "joining the cluster: all known members are new, and wait a few "
+                                "seconds for former peers"
                               : "joining the cluster: no peer has sent its member list",
             .loading = true};
   }
@@ -224,6 +254,7 @@ void Node::leave(Patience patience, Done done) {
   awaiting_stop_.push_back(report);
   if (is_leaving()) return;
   phase_ = Phase::draining;
+  member_.begin_departure();
   leave_result_ = {ErrorCode::timeout, "this member stopped before its leave was broadcast"};
   if (snapshot_) snapshot_->leave();
   drain(context_.host.now() + patience.leave_after, [this, patience](bool) {
@@ -239,10 +270,10 @@ void Node::stop(Duration drain_max, Done done) {
   if (phase_ == Phase::stopped) return done(stop_result_);
   awaiting_stop_.push_back(std::move(done));
   if (std::exchange(phase_, Phase::stopping) == Phase::stopping) return;
-  member_.stop_joins();
+  member_.begin_departure();
   drain(context_.host.now() + drain_max, [this](bool drained) {
     // Each engine has a time limit of its own, unless a shard hangs.
-    stop_timeout_.after(2 * options_.broadcast_timeout + std::chrono::seconds(1));
+    stop_timeout_.after(4 * options_.broadcast_timeout + std::chrono::seconds(1));
     member_.finish_events([this, drained](member::Handover cell) {
       fleet_ != nullptr ? fleet_->finish_events(cell, std::bind_front(&Node::end, this, drained))
                         : end(drained, cell);
@@ -252,10 +283,12 @@ void Node::stop(Duration drain_max, Done done) {
 
 void Node::end(bool drained, member::Handover handover) {
   using enum member::Handover;
-  if (phase_ == Phase::stopped) return;
+  if (std::exchange(handed_over_, true)) return;
   // The last member of a cluster has no peer that could miss its data.
   const bool misses_cluster =
-      fleet_ != nullptr && fleet_->is_expected() ? !fleet_->is_joined() : expects_peers();
+      fleet_ != nullptr && fleet_->is_expected() && !member_.join_monitor().has_table()
+          ? !fleet_->is_joined()
+          : expects_peers();
   const char* const cause = !drained || handover == unacked ? "they were not acknowledged in time"
                             : handover == peers_failed ? "its peers have failed, or it is cut off"
                             : handover == no_peer && misses_cluster
@@ -267,8 +300,14 @@ void Node::end(bool drained, member::Handover handover) {
                                         "{}; send them again through another member",
                                         cause)};
   }
-  phase_ = Phase::stopped;
-  for (const Done& done : std::exchange(awaiting_stop_, {})) done(stop_result_);
+  const auto report = [this](const Error& unsaved) {
+    phase_ = Phase::stopped;
+    if (stop_result_.empty()) stop_result_ = unsaved;
+    for (const Done& done : std::exchange(awaiting_stop_, {})) done(stop_result_);
+  };
+  if (handover == acked) return report({});
+  closing.notify();  // the file may be the only copy of the store
+  kv_file.when_saved(report);
 }
 
 // ---- the engine's statistics and the saved state ------------------------------------------------

@@ -86,7 +86,8 @@ class Node final : private member::Service {
   void start(member::JoinLoop::Options joins = {});
   // Refuses further operations, waits at most `drain_max` for the accepted ones, and then until a
   // peer has acknowledged the events and KV writes of this node. Fails with ErrorCode::timeout if
-  // the cluster may lack some. Further calls share the result.
+  // the cluster may lack some, and with ErrorCode::not_saved if no staying peer has the store and
+  // its file cannot be written. Further calls share the result.
   void stop(Duration drain_max, Done done);
   // Leaves the cluster when the accepted operations have ended, but at the latest after
   // `leave_after`, and then stops. Reports the first error of both. Further calls share the result.
@@ -146,7 +147,7 @@ class Node final : private member::Service {
   Snapshot* snapshot() { return snapshot_ ? &*snapshot_ : nullptr; }
   SavedFile keyring_file, tags_file, kv_file;
   OwnTags tags;
-  member::CallbackList<> closing;  // notified by close(), before it flushes the files
+  member::CallbackList<> closing;  // requests the last content of the files
 
  private:
   using Search = member::ClusterSearch;
@@ -157,7 +158,10 @@ class Node final : private member::Service {
   void sample_engine();
   void advance_search(Search next);
   void on_join_update();
-  void answer_probing_peer();
+  void await_cluster();
+  void find_established_peer();
+  void dial(const Endpoint& peer, member::CommandQueue::OnDone done);
+  void check_while_waiting();
   void on_search_timeout();
   bool lacks_cluster() const;
   bool is_first_member() const;
@@ -168,6 +172,7 @@ class Node final : private member::Service {
   member::Context& context_;
   const Options& options_;
   const std::uint64_t seed_;
+  const bool discovers_;  // and has no join target
   Fleet* fleet_ = nullptr;
   std::optional<Snapshot> snapshot_;
   std::vector<member::JoinLoop::FormerPeer> earlier_peers_;
@@ -179,10 +184,9 @@ class Node final : private member::Service {
   std::vector<Done> awaiting_stop_;
   TableLimit table_limit_;
   std::string limit_error_, address_error_;
-  bool sampling_ = false;
+  bool sampling_ = false, handed_over_ = false;
   member::Timer search_timeout_{context_, [this] { on_search_timeout(); }};
-  member::Timer search_check_{context_, [this] { on_join_update(); }};
-  member::Timer probe_check_{context_, [this] { answer_probing_peer(); }};
+  member::Timer probe_check_{context_, [this] { check_while_waiting(); }};
   member::Timer stop_timeout_{context_, [this] { end(false, member::Handover::unacked); }};
   member::Timer limit_check_{context_, [this] { sample_engine(); }};
 };

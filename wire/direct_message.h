@@ -3,8 +3,8 @@
 // (wire/extension.h).
 //
 // The first byte of a direct message is its kind. The layout of each kind is defined in
-// node/order/, except for the path kinds (agent/status/path_query.h) and the bench kinds
-// (agent/bench/messages.h).
+// node/order/, except for the path kinds (agent/status/path_query.h), the bench kinds
+// (agent/bench/messages.h) and those whose comment names a place.
 #pragma once
 
 #include <cstddef>
@@ -32,6 +32,9 @@ enum class DirectMessageKind : std::uint8_t {
   // `starling bench`.
   bench_call = 34,
   bench_reply = 35,
+  // See node/member/direct/peer_standing.h.
+  standing_request = 36,
+  standing = 37,
   // Cells; see node/fleet/messages.h.
   contacts_request = 64,
   contacts = 65,

@@ -63,10 +63,9 @@ struct JoinEvidence {
   // table contained the member.
   bool listed = false;
   bool listed_elsewhere = false;  // a peer's table had a hosted member's name at another address
-  // This node has joined another one, or the joining peer came from an existing cluster: its table
-  // had an earlier run of this member, or further addresses. A new member's table has neither.
-  bool found_cluster = false;
-  Endpoint probed_by = {};  // the last peer that has pinged this member without being in its table
+  // In the first minute, or without peers: the last peer that has pinged this member without being
+  // in its table.
+  Endpoint probed_by = {};
   Instant probed_at{};
 };
 
@@ -112,7 +111,6 @@ inline void Stats::add(const Stats& other) {
 #undef COUNTER
   join.table_received |= other.join.table_received;
   join.table_loading |= other.join.table_loading;
-  join.found_cluster |= other.join.found_cluster;
   if (other.join.probed_at > join.probed_at) {
     join.probed_by = other.join.probed_by;
     join.probed_at = other.join.probed_at;

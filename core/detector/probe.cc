@@ -325,8 +325,9 @@ void apply_ping(DetectorState& detector, Instant now, const Ping& ping, const Pi
   }
   ++shard.counters.pings_answered;
   JoinEvidence& evidence = shard.join_evidence;
-  if (!(evidence.listed && evidence.found_cluster) && !ping.node.empty() &&
-      shard.hosted.find(ping.source.node) == nullptr) {
+  if ((!evidence.listed || shard.live_others == 0 ||
+       now < shard.created + std::chrono::minutes(1)) &&
+      !ping.node.empty() && shard.hosted.find(ping.source.node) == nullptr) {
     evidence.listed = true;
     // Another shard may have the row, so the reader of `probed_by` checks again.
     if (!shard.members.find(hash_name(ping.source.node))) {

@@ -78,6 +78,22 @@ void leave_memberlist(MembershipState& membership, Instant now, Hosted& member) 
   wait_for(membership, now, member, ticket);
 }
 
+// If the peers have left too, a broadcast has no receiver and would wait for its timeout. Returns
+// true if a member of this shard still waits for a broadcast.
+bool end_unreceived_broadcasts(MembershipState& membership, Instant now) {
+  ShardState& shard = membership.shard;
+  std::uint32_t ended = 0;
+  for (std::uint32_t i = 0; i < shard.hosted.end(); ++i) {
+    Hosted& member = shard.hosted.at(i);
+    if (!member.used || member.slot == no_slot ||
+        (member.leave != LeaveStage::intent && member.leave != LeaveStage::dead))
+      continue;
+    if (shard.has_live_peers() || ended++ == leaves_per_poll) return true;
+    leave_due(membership, now, member);
+  }
+  return false;
+}
+
 // Asks the shards that still have hosted members to start leaving. The next recheck finds members
 // that are added in the meantime.
 void request_leave(ShardState& shard, Instant now) {
@@ -143,11 +159,12 @@ void leave_more(MembershipState& membership, Instant now) {
     begin_leave(membership, now, member, 0);
     ++begun;
   }
+  const bool broadcasts = shard.hosted.staying() == 0 && end_unreceived_broadcasts(membership, now);
   member_has_left(membership, now);
   const TimerId more = membership.timer(MembershipTimer::leave_more);
   if (membership.leaving.all) request_leave(shard, now);
   if (shard.hosted.staying() > 0) return shard.wheel.arm(more, now);
-  if (membership.leaving.all) shard.wheel.arm(more, now + leave_recheck_interval);
+  if (membership.leaving.all || broadcasts) shard.wheel.arm(more, now + leave_recheck_interval);
 }
 
 void member_has_left(MembershipState& membership, Instant now) {

@@ -248,7 +248,6 @@ void join_without_streams(SyncState& sync, Instant now, DigestSyncState::Summary
 void join_by_digests(SyncState& sync, Instant now, const DigestSyncState::SummaryRequest& request) {
   ShardState& shard = sync.shard;
   const DigestSummary& theirs = *request.digest_summary;
-  note_join_without_streams(shard, request.peer, theirs);
   if (!request.dial.ignore_old && theirs.events != shard.events.digest()) {
     send_event_list(sync.event_gossip, now, request.peer);
   }

@@ -15,16 +15,6 @@ bool is_same_socket(const Endpoint& one, const Endpoint& other) {
   return one.port == other.port && unmapped(one.address) == unmapped(other.address);
 }
 
-bool shows_cluster(const ShardState& shard, const Session& session) {
-  const StateEvidence& rows = session.evidence;
-  if (!rows.has_peer) return false;
-  if (session.kind == Session::Kind::push_pull)
-    return session.dial.enter_time && !is_same_socket(session.peer, shard.options.advertise);
-  // A peer that lists this run may have received its whole table from this node.
-  return session.header.join && !rows.has_this_run &&
-         (rows.has_earlier_run || rows.has_further_address);
-}
-
 }  // namespace
 
 void note_state_header(SyncState& sync, Instant now, Session& session) {
@@ -43,16 +33,10 @@ void note_state_header(SyncState& sync, Instant now, Session& session) {
 void note_state_row(ShardState& shard, Session& session, const NodeState& row) {
   const Endpoint at{IpAddress(row.address), row.port != 0 ? row.port : shard.options.bind_port()};
   if (session.nodes_merged == 1) session.evidence.first_at = at;
-  if (shard.join_evidence.listed && shard.join_evidence.found_cluster) return;
+  if (shard.join_evidence.listed && shard.join_evidence.table_received) return;
   const Hosted* const self = shard.hosted.find(row.name);
-  if (self != nullptr) {
-    const bool earlier = row.incarnation <= std::max(shard.options.earlier_incarnation,
-                                                     shard.options.clock_incarnation);
-    (earlier ? session.evidence.has_earlier_run : session.evidence.has_this_run) = true;
-  }
   if (self == nullptr) {
-    if (!std::exchange(session.evidence.has_peer, true)) session.evidence.peer_at = at;
-    session.evidence.has_further_address |= !is_same_socket(at, session.evidence.peer_at);
+    session.evidence.has_peer = true;
     session.evidence.has_responder |=
         is_same_socket(at, session.peer) && !is_same_socket(at, shard.options.advertise);
   } else if (is_same_socket(at, self->advertise)) {
@@ -65,7 +49,6 @@ void note_state_row(ShardState& shard, Session& session, const NodeState& row) {
 void note_state_end(ShardState& shard, const Session& session) {
   if (session.merge_refused) return;
   shard.join_evidence.table_received |= session.evidence.has_peer;
-  shard.join_evidence.found_cluster |= shows_cluster(shard, session);
   if (session.dial.without_digests && !session.header.digests &&
       session.header.nodes >= shard.nodes() - shard.nodes() / 100) {
     shard.join_evidence.table_loading = false;
@@ -80,13 +63,6 @@ bool load_from_requester(SyncState& sync, const Session& session) {
     return false;
   sync.table_load.source = session.evidence.first_at;
   return true;
-}
-
-void note_join_without_streams(ShardState& shard, const Endpoint& peer,
-                               const DigestSummary& theirs) {
-  const bool has_peer =
-      theirs.count > shard.hosted.size() || Root{theirs.root, theirs.count} != shard.view->root();
-  shard.join_evidence.found_cluster |= has_peer && !is_same_socket(peer, shard.options.advertise);
 }
 
 void note_summary(SyncState& sync, Instant now, const Endpoint& peer, const DigestSummary& theirs) {

@@ -13,9 +13,6 @@ void note_state_end(ShardState& shard, const Session& session);
 // address the load's source and returns true. The caller must then start a digest exchange.
 bool load_from_requester(SyncState& sync, const Session& session);
 
-// Call when the target of a join without streams has responded.
-void note_join_without_streams(ShardState& shard, const Endpoint& peer,
-                               const DigestSummary& theirs);
 // Call for each digest summary that this node has requested.
 void note_summary(SyncState& sync, Instant now, const Endpoint& peer, const DigestSummary& theirs);
 // Call when a digest exchange has run to its end.

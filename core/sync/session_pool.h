@@ -38,11 +38,8 @@ struct StateEvidence {
   bool has_peer = false;       // a member that is not hosted here
   bool has_responder = false;  // such a member at the address that this node dialed
   bool has_self = false;       // a hosted member, live and at its own address
-  bool has_this_run = false, has_earlier_run = false;  // of a hosted member, in any state
-  bool has_further_address = false;  // a peer at another address than that of the first peer
-  Endpoint peer_at;                  // the latter
-  Slot first = no_slot;  // the first row, which is the sender if it is new or sends a sample
-  Endpoint first_at;     // the gossip address of that row, whichever shard owns it
+  Slot first = no_slot;        // the first row, which is the sender if it is new or sends a sample
+  Endpoint first_at;           // the gossip address of that row, whichever shard owns it
 };
 
 struct Session {

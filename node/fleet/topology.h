@@ -86,6 +86,8 @@ class Topology final : member::Service {
   // Returns true once the agent has loaded its cell's member table, or has found on the backbone
   // that the cell has no other member. A restarted agent can reach the backbone before its cell.
   bool has_cell_table();
+  // Returns true if the backbone or a seed has shown another cell.
+  bool knows_other_cells() const { return sees_other_cells_ || expects_other_cells_; }
   // Returns true once the agent has been in its cell for 30 s, after which it serves what it has.
   bool has_waited_for_fleet() const;
   // Returns true if no bridge of a lower rank is on the backbone.

@@ -112,16 +112,18 @@ KvReplica::KvReplica(Options options, DirectSender& sender, Delegate& delegate,
   delegate_ = &delegate;
 }
 
-void KvReplica::set_members(std::size_t members, Instant now) {
+void KvReplica::set_members(std::size_t members, Instant now, bool has_replica) {
   if (members_ <= 1 && members > 1) {
     failed_requests_ = 0;
     ask_at_ = now;
     if (!ready_) settle_at_ = now + settle_time;
-    if (const auto from = std::exchange(unshared_from_, std::nullopt)) {
-      map_.visit(all_keys, [&](const KeyVersion&, const MapEntry& entry) {
-        if (entry.timestamp >= *from) unsent_.emplace(entry.key);
-      });
-    }
+  }
+  has_replica_ = members > 1 && has_replica;
+  if (has_replica_ && unshared_from_) {
+    map_.visit(all_keys, [&](const KeyVersion&, const MapEntry& entry) {
+      if (entry.timestamp >= *unshared_from_) unsent_.emplace(entry.key);
+    });
+    unshared_from_.reset();
   }
   members_ = members;
   if (awaits_cluster_ || (members_ <= 1 && expects_join_)) settle_at_ = Instant::max();
@@ -133,6 +135,7 @@ void KvReplica::await_cluster(bool awaits, Instant now) {
 }
 
 void KvReplica::on_founded(Instant now) {
+  await_cluster(false, now);
   if (ready_ || !std::exchange(expects_join_, false)) return;
   settle_at_ = std::min(settle_at_, now + settle_time);
 }
@@ -277,11 +280,9 @@ std::expected<MapEntry, Error> KvReplica::write(LwwMap::Write write, Time time) 
   }
   has_unconfirmed_ = true;
   confirmed_ = std::min(confirmed_, entry->timestamp);  // the clock may have been set back
-  if (members_ > 1) {
-    unsent_.emplace(write.key);
-  } else {
+  if (members_ > 1) unsent_.emplace(write.key);
+  if (!has_replica_)
     unshared_from_ = std::min(entry->timestamp, unshared_from_.value_or(entry->timestamp));
-  }
   changed(*entry);
   return entry;
 }
@@ -360,11 +361,7 @@ Duration KvReplica::pause_after_request() {
 }
 
 MapSums KvReplica::own_sums() const {
-  return {.is_ready = ready_,
-          .awaits_cluster = awaits_cluster_,
-          .total = map_.total(),
-          .history = history_,
-          .parts = {}};
+  return {.is_ready = ready_, .total = map_.total(), .history = history_, .parts = {}};
 }
 
 bool KvReplica::respond(const ReplyTo& to, Bytes message, Instant now) {
@@ -389,7 +386,6 @@ void KvReplica::apply(const ReplyTo& from, const MapSums& sums, Time time) {
   if (!from.proven) return;
   if (sums.parts) return show_difference(from, *sums.parts, time.now);
   ++responses_;
-  if (sums.awaits_cluster && settle_at_ != Instant::max()) settle_at_ = time.now + settle_time;
   if (file_ && sums.history != HistoryId::none && sums.history == file_->header().history) {
     delegate_->on_file_discarded();
     merge_file(time.clock, true);

@@ -74,11 +74,12 @@ class KvReplica {
   KvReplica& operator=(const KvReplica&) = delete;
 
   // Sets the number of live members, including this one. The first peer triggers a comparison.
-  void set_members(std::size_t members, Instant now);
+  // `has_replica` is false if no peer is known to have a store.
+  void set_members(std::size_t members, Instant now, bool has_replica = true);
   // Reports that the member starts a new cluster. The replica then becomes ready without a peer.
   void on_founded(Instant now);
-  // While `awaits` is true, the member is a seed whose peers are all new, so their stores prove
-  // nothing. Neither this replica nor those that compare with it become ready by settle_time.
+  // While `awaits` is true, all peers are new too, so their stores prove nothing and the replica
+  // does not become ready.
   void await_cluster(bool awaits, Instant now);
   // Handles a direct message of one of the KV kinds.
   void take(const ReplyTo& from, Bytes message, Time time);
@@ -99,9 +100,11 @@ class KvReplica {
   bool ready() const { return ready_; }
   // Returns true if the broadcasts of all writes have completed.
   bool drained() const { return unsent_.empty() && broadcasts_ == 0; }
-  // Returns true if the sender log lacks a write, because there was no peer or its broadcast has
+  // Returns true if the sender log lacks a write, because no peer had a store or its broadcast has
   // not succeeded.
   bool has_unshared_writes() const { return unshared_from_ || !drained() || broadcast_failed_; }
+  // Returns true if there was a local write since the replica was last equal to a peer.
+  bool has_unconfirmed_writes() const { return has_unconfirmed_; }
 
   // Whether the file should be rewritten: after a change, and periodically, so that its age shows
   // how long the replica was offline.
@@ -153,6 +156,7 @@ class KvReplica {
   Rng rng_;
   TokenBucket budget_;
   std::size_t members_ = 1;
+  bool has_replica_ = false;  // among the peers
   Counters counters_;
 
   bool ready_ = false;
@@ -167,7 +171,7 @@ class KvReplica {
   Instant saved_at_{};
 
   std::set<std::string, std::less<>> unsent_;  // keys
-  std::optional<Timestamp> unshared_from_;     // of the first write while there was no peer
+  std::optional<Timestamp> unshared_from_;     // of the first write while no peer had a store
   bool broadcast_failed_ = false;              // since the replica was last equal to a peer
   std::size_t broadcasts_ = 0;                 // not yet completed
 

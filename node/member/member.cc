@@ -15,11 +15,13 @@ bool has_logs(const MemberView& row) {
 Member::Member(Engine& engine, const EngineOptions& engine_options, MembersMirror& mirror,
                Host& host, MemberOptions options)
     : name_(engine_options.name),
+      broadcast_timeout_(engine_options.serf.broadcast_timeout),
       events_(engine.events()),
       mirror_(mirror),
       context_(host, engine.commands(), engine_options.capacity.command_ring_bytes),
       direct_(context_),
       paths_(context_, direct_),
+      standing_(context_, direct_),
       queries_(context_, mirror,
                {.own_name = name_,
                 .protocol = engine_options.versions.delegate_current,
@@ -64,6 +66,7 @@ Instant Member::run_timers() {
 
 void Member::route(const Event& event) {
   if (const auto* user = event.as<events::User>()) {
+    has_events_ = true;
     if (!user->stamp.empty() && !user->benchmark) {
       for (Service* service : services_) {
         if (service->take(*user)) return;
@@ -146,38 +149,93 @@ void Member::apply(const Event& event, const events::Member& row) {
   conflicts_.on_member(event.at, row);
   if (row.change == MemberEventKind::join && row.name != name_) join_monitor_.on_peer();
   if (row.change == MemberEventKind::reap && before == MemberStatus::failed && has_logs(earlier))
-    lost_peers_ = true;
+    lost_abilities_ = lost_abilities_.value_or(UINT8_MAX) & earlier.versions.abilities;
+  const bool departs = row.status == MemberStatus::leaving || row.change == MemberEventKind::leave;
+  holds_events_of_others_ |=
+      departs && has_events_ && row.name != name_ && !context_.host.hosts(row.name);
   // A peer that joins or leaves shows that this member is not cut off.
   if ((row.change == MemberEventKind::join || row.change == MemberEventKind::leave) &&
       row.name != name_ && !context_.host.hosts(row.name))
-    lost_peers_ = false;
+    lost_abilities_.reset();
   context_.host.on_member(event, before);
 }
 
-void Member::leave(CommandQueue::OnDone done) {
+void Member::begin_departure() {
   join_loop_.stop();
-  context_.commands.send(commands::Leave{}, std::move(done));
+  standing_.set(PeerStanding::staying, false);
+}
+
+void Member::leave(CommandQueue::OnDone done) {
+  begin_departure();
+  leaves_ = true;
+  standing_.set(PeerStanding::leaving, true);
+  standing_.watch_leaves(true);
+  context_.commands.send(commands::Leave{},
+                         [this, done = std::move(done)](const events::Done& answer) {
+                           standing_.watch_leaves(false);
+                           if (done) done(answer);
+                         });
 }
 
 void Member::finish_events(std::function<void(Handover)> done) {
   context_.commands.send(commands::FinishEvents{}, [this, done](const events::Done& answer) {
     if (answer.result != CommandResult::ok) return done(Handover::unacked);
-    if (answer.number == 0 && std::ranges::none_of(services_, &Service::has_unshared_data))
-      return done(Handover::acked);
-    // A peer may have appeared after the engine had begun to refuse events.
-    if (lists_starling_peer(MemberStatus::alive)) return done(Handover::unacked);
-    done(may_be_cut_off() ? Handover::peers_failed : Handover::no_peer);
+    Handover result = Handover::acked;
+    // A peer may have appeared after the engine had responded.
+    if (answer.number > 0)
+      result = lists_starling_peer(MemberStatus::alive) ? Handover::unacked : without_live_peer();
+    for (const Service* service : services_) result = std::max(result, service->handover());
+    if (result != Handover::acked || !leaves_ || !holds_events_of_others_) return done(result);
+    find_staying_peer(done);
   });
 }
 
-bool Member::lists_starling_peer(MemberStatus status) const {
+void Member::find_staying_peer(std::function<void(Handover)> done) {
+  const auto is_alone = [this](const PeerStanding::Result& so_far) {
+    return !lists_peer([&](const MemberView& row) {
+      return row.status == MemberStatus::alive && has_logs(row) &&
+             !standing_.is_leaving(row.endpoint) &&
+             !so_far.others.contains(PeerStanding::key_of(row.endpoint));
+    });
+  };
+  const Instant until = context_.host.now() + broadcast_timeout_;
+  standing_.find_peer(
+      PeerStanding::staying,
+      [=, this](const auto& so_far) { return is_alone(so_far) || context_.host.now() >= until; },
+      [=, this](const PeerStanding::Result& found) {
+        done(found.peer        ? Handover::acked
+             : is_alone(found) ? without_live_peer()
+                               : Handover::unacked);
+      });
+}
+
+Handover Member::without_live_peer(std::uint8_t without) const {
+  const bool reaped = lost_abilities_ && (*lost_abilities_ & without) == 0;
+  return reaped || lists_starling_peer(MemberStatus::failed, without) ? Handover::peers_failed
+                                                                      : Handover::no_peer;
+}
+
+bool Member::lists_peer(const std::function<bool(const MemberView&)>& matches) const {
+  constexpr std::size_t rows_per_step = 64;
   bool found = false;
-  MembersMirror::Walk walk;
-  mirror_.visit_more(walk, SIZE_MAX, [&](const MemberView& row) {
-    found = found || (row.status == status && has_logs(row) && row.name != name_ &&
-                      !context_.host.hosts(row.name));
-  });
+  const auto visit = [&](const MemberView& row) {
+    found = found || (matches(row) && row.name != name_ && !context_.host.hosts(row.name));
+  };
+  for (MembersMirror::Walk walk; mirror_.visit_more(walk, rows_per_step, visit) && !found;) {
+  }
   return found;
+}
+
+bool Member::lists_starling_peer(MemberStatus status, std::uint8_t without) const {
+  return lists_peer([=, this](const MemberView& row) {
+    return row.status == status && has_logs(row) && (row.versions.abilities & without) == 0 &&
+           !standing_.is_leaving(row.endpoint);
+  });
+}
+
+bool Member::lists_serf_peer() const {
+  return lists_peer(
+      [](const MemberView& row) { return is_live_status(row.status) && !has_logs(row); });
 }
 
 }  // namespace starling::member

@@ -15,6 +15,7 @@
 #include "node/member/conflict/name_conflict.h"
 #include "node/member/direct/direct_dispatcher.h"
 #include "node/member/direct/path_responder.h"
+#include "node/member/direct/peer_standing.h"
 #include "node/member/join/join_loop.h"
 #include "node/member/join/join_monitor.h"
 #include "node/member/join/joiner.h"
@@ -25,16 +26,24 @@ namespace starling::member {
 
 // How far a member is in the search for its cluster. It only advances.
 //
-// Each of the first four states ends in `found`, and `dialing` may first become `own_seed`. If that
-// does not happen in time, `discovering` and `own_seed` end in `founded`, as does a `found` after
-// them whose peers have all departed. So does `dialing` if a seed names a new cell.
+// `rejoining` ends in `found` with the first table. So do `dialing` and `discovering` if a peer is
+// established, and otherwise they pass through `waiting`. That ends in `found` as well, but after a
+// time in `founded` if the member has no peers and may start a cluster.
 enum class ClusterSearch : std::uint8_t {
   rejoining,    // it had peers in its previous run, and never starts a cluster
   dialing,      // it has join targets
   discovering,  // the host looks for peers
-  own_seed,     // all join targets are this member, and no existing cluster has contacted it
-  found,        // it has received the table of its cluster
-  founded,      // it has started a cluster, and needs no peer
+  waiting,  // it has reached only itself or members as new as itself, which a cluster may yet find
+  found,    // it has the table of its cluster
+  founded,  // it has started a cluster, and needs no peer
+};
+
+// Whether peers have the events and KV writes of a member that is about to end. Worse is greater.
+enum class Handover : std::uint8_t {
+  acked,         // a peer has all of them, or there are none
+  no_peer,       // no starling peer was there to receive some, and none is listed as failed
+  peers_failed,  // likewise, but this member may be cut off from its peers
+  unacked,       // live peers have not acked them within the broadcast timeout
 };
 
 // An optional protocol on top of a Member; see node/member/services/. Member refers to no
@@ -61,19 +70,12 @@ class Service {
   virtual std::string fault() const { return {}; }
   // Returns true if the engine has taken all operations that the service has accepted.
   virtual bool drained() const { return true; }
-  // Returns true if the service has accepted data while the member had no peer to send it to.
-  virtual bool has_unshared_data() const { return false; }
+  // Returns whether peers have the data that the service has accepted, if they have the member's
+  // log.
+  virtual Handover handover() const { return Handover::acked; }
   virtual void on_keyring(const Keyring&) {}
   // Called after the policy has changed.
   virtual void on_policy() {}
-};
-
-// Whether peers have the events and KV writes of a member that is about to end.
-enum class Handover : std::uint8_t {
-  acked,         // a peer has all of them, or there are none
-  no_peer,       // no starling peer was there to receive some, and none is listed as failed
-  peers_failed,  // likewise, but this member may be cut off from its peers
-  unacked,       // live peers have not acked them within the broadcast timeout
 };
 
 class Member {
@@ -101,16 +103,22 @@ class Member {
 
   // Call at most once.
   void start_joins(JoinLoop::Options options) { join_loop_.start(std::move(options), mirror_); }
-  void stop_joins() { join_loop_.stop(); }
-  // Stops the join loop and sends commands::Leave.
+  // Stops the join loop, and no longer vouches for the data of peers that leave.
+  void begin_departure();
+  // Calls begin_departure(), and sends commands::Leave.
   void leave(CommandQueue::OnDone done);
   // Sends commands::FinishEvents, after which the engine refuses events. Call at most once.
+  //
+  // A peer that has left may have relied on this member's ack. After a leave, the member therefore
+  // also needs a response from a peer that stays, unless the whole cluster has left.
   void finish_events(std::function<void(Handover)> done);
-  // Returns true if a starling member of another node has this status. Scans the mirror.
-  bool lists_starling_peer(MemberStatus status) const;
-  // Returns true if starling peers have failed, which a member without live peers cannot tell from
-  // its own isolation.
-  bool may_be_cut_off() const { return lost_peers_ || lists_starling_peer(MemberStatus::failed); }
+  // Returns true if a starling member of another node has this status, and none of the abilities
+  // in `without`. Scans the mirror.
+  bool lists_starling_peer(MemberStatus status, std::uint8_t without = 0) const;
+  // Returns true if a live member of another node is no starling member. Scans the mirror.
+  bool lists_serf_peer() const;
+  // Returns the result for data that no live peer has. Failed peers may only be cut off.
+  Handover without_live_peer(std::uint8_t without = 0) const;
 
   // Sets or replaces the policy of signed commands. The first call must precede the creation of
   // services and the first poll().
@@ -133,19 +141,24 @@ class Member {
   const JoinLoop& join_loop() const { return join_loop_; }
   JoinMonitor& join_monitor() { return join_monitor_; }
   DirectDispatcher& direct() { return direct_; }
+  PeerStanding& standing() { return standing_; }
 
  private:
   void apply(const Event& event, const events::Member& row);
+  bool lists_peer(const std::function<bool(const MemberView&)>& matches) const;
+  void find_staying_peer(std::function<void(Handover)> done);
   void route_without_fleet(Instant at, events::User user);
   void route_with_policy(Instant at, events::User user);
   void route_with_policy(Instant at, events::Query query);
 
   const std::string name_;
+  const Duration broadcast_timeout_;
   EventReader& events_;
   MembersMirror& mirror_;
   Context context_;
   DirectDispatcher direct_;
   PathResponder paths_;
+  PeerStanding standing_;
   QueryManager queries_;
   NameConflictResolver conflicts_;
   KeyManager keys_;
@@ -153,7 +166,10 @@ class Member {
   Joiner joiner_;
   JoinLoop join_loop_;
   std::vector<Service*> services_;
-  bool lost_peers_ = false;  // a failed peer was reaped, and no peer has joined or left since
+  // Whether the member has had events, whether a peer has left since, and whether it leaves itself.
+  bool has_events_ = false, holds_events_of_others_ = false, leaves_ = false;
+  // Those that the failed peers share which were reaped since a peer has last joined or left.
+  std::optional<std::uint8_t> lost_abilities_;
 };
 
 }  // namespace starling::member

@@ -68,6 +68,7 @@ class Recovery {
   std::uint64_t line_at_ = 0;   // offset of the current line
   std::uint64_t position_ = 0;  // offset after the last byte consumed
   bool too_long_ = false;
+  bool has_zeros_ = false;  // in the unterminated line
 };
 
 void Recovery::take(std::string_view piece) {
@@ -76,6 +77,7 @@ void Recovery::take(std::string_view piece) {
     const std::string_view part = piece.substr(0, end);
     if (line_.size() + part.size() > snapshot_line_bytes_max) too_long_ = true;
     if (!too_long_) line_ += part;
+    has_zeros_ = end == std::string_view::npos && (has_zeros_ || part.contains('\0'));
     position_ += part.size();
     if (end == std::string_view::npos) return;
     ++position_;
@@ -176,8 +178,9 @@ void Recovery::on_leave() {
   result_.clock = result_.event_clock = result_.query_clock = 0;
 }
 
-// Ignores an unterminated last line.
+// Ignores an unterminated last line, which is damage only if no append could have left it.
 std::expected<Recovered, std::string> Recovery::finish(const ReadAt& read_at) {
+  if (has_zeros_) warn(member::format_text("the bytes from {} on are no line", line_at_));
   result_.alive = alive_.size();
   result_.bytes = position_;
   std::vector<std::uint64_t> offsets;

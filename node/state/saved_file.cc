@@ -16,6 +16,10 @@ void SavedFile::save(std::string content, Done done) {
   if (!writing()) write();
 }
 
+void SavedFile::when_saved(Done done) {
+  pending() ? void(waiting_.emplace_back(latest_, std::move(done))) : done({});
+}
+
 void SavedFile::flush() {
   if (pending() && (!writing() || submitted_ < latest_)) write();
 }

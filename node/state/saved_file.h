@@ -25,6 +25,8 @@ class SavedFile {
   // Calls `done`, if it is set, when this or a later content is on disk, or with
   // ErrorCode::not_saved. Without a file, calls it at once.
   void save(std::string content, Done done = {});
+  // Calls `done` as save() does, for the latest content.
+  void when_saved(Done done);
   // Renames the file before the next write, and logs `reason`.
   void set_aside(std::string reason);
   // Passes the latest content to the storage now, because the node is about to end.

@@ -12,7 +12,9 @@ using namespace std::chrono_literals;
 using member::format_text;
 using Exit = NodeCluster::Exit;
 
-constexpr Duration ready_time_max = 2min;
+// A lone seed of a fleet waits one retry_interval, and then its store settles.
+constexpr Duration ready_time_max = 45s;
+constexpr Duration repair_time_max = 2min;
 // A crash may lose the writes of this time before it.
 constexpr Duration saving_time = 1s;
 
@@ -67,7 +69,7 @@ class OperatorRun {
       await_all();
     }
     clients_run_ = false;
-    if (!cluster_.within(ready_time_max, [this] { return failed() || missing().empty(); }))
+    if (!cluster_.within(repair_time_max, [this] { return failed() || missing().empty(); }))
       violate(missing());
     result_.writes = writes_.size();
     result_.events = events_.size();
@@ -243,11 +245,17 @@ class OperatorRun {
   }
 
   void reinstall_seed() {
-    exit(0, any_exit());
-    cluster_.disks[0].erase();
-    saved_tags_.erase(0);
+    // At least one machine keeps the store.
+    const std::size_t seeds = random_.between(1, std::min(site_.seeds, running().size() - 1));
+    std::vector<std::size_t> machines;
+    for (std::size_t seed = 0; seed < seeds; ++seed) {
+      exit(seed, any_exit());
+      cluster_.disks[seed].erase();
+      saved_tags_.erase(seed);
+      machines.push_back(seed);
+    }
     cluster_.run_for(random_.across(1ms, 2min));
-    start(0);
+    start_all(machines);
   }
 
   void scale() {

@@ -94,7 +94,7 @@ TEST(Cell, LastMemberOfAFleetLeavesWithoutAnError) {
   NodeCluster cluster;
   cluster.start(0, in_zone("east", {"n000"}));
   NodeHost& west = cluster.start(1, in_zone("west", {"n000"}));
-  ASSERT_TRUE(cluster.all_ready());
+  ASSERT_TRUE(cluster.within(15s, [&] { return cluster.sim::NodeCluster::all_ready(); }));
   EXPECT_EQ(cluster.exit(0).text, "");
   cluster.run_for(5s);
   ASSERT_TRUE(west.store->write({.key = "k"}));
@@ -109,6 +109,30 @@ TEST(Cell, CellWithoutABackboneBecomesReady) {
   for (std::size_t number = 1; number < 4; ++number)
     cluster.start(number, in_zone("west", {"n000"}));
   EXPECT_TRUE(cluster.all_ready());
+}
+
+TEST(Cell, CellThatLeavesDuringAnOutageReportsItsWrites) {
+  for (const bool outage : {false, true}) {
+    NodeCluster cluster;
+    cluster.start(0, in_zone("east", {"n000"}));
+    for (std::size_t machine = 1; machine < 5; ++machine)
+      cluster.start(machine, in_zone("west", {"n000"}));
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.run_for(20s);
+    if (outage) cluster.isolate(0);
+    std::size_t errors = 0, exits = 0;
+    for (std::size_t machine = 1; machine < 5; ++machine) {
+      ASSERT_TRUE(cluster.nodes[machine]->store->write({.key = std::to_string(machine)}));
+      cluster.begin_exit(machine, NodeCluster::Exit::leave, [&](const Error& error) {
+        errors += !error.empty();
+        EXPECT_TRUE(outage || error.empty()) << error.text;
+        ++exits;
+      });
+    }
+    ASSERT_TRUE(cluster.within(1min, [&] { return exits == 4; }));
+    EXPECT_EQ(errors > 0, outage);
+    EXPECT_EQ(keys_of(*cluster.nodes[0]), outage ? 0U : 4U);
+  }
 }
 
 }  // namespace

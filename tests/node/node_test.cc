@@ -222,6 +222,9 @@ TEST(NodeLifecycle, ReinstalledSeedWaitsForItsClusterAlthoughNewMembersAreQuicke
     cluster.start(4);
     ASSERT_TRUE(cluster.within(12s, [&] { return fresh.node.table().incomplete.empty(); })) << seed;
     EXPECT_TRUE(fresh.mirror.find("n001") && fresh.mirror.find("n002")) << seed;
+    ASSERT_TRUE(cluster.within(12s, [&] { return newcomer.node.table().incomplete.empty(); }))
+        << seed;
+    EXPECT_TRUE(newcomer.mirror.find("n001") && newcomer.mirror.find("n002")) << seed;
     for (const NodeHost* each : {&newcomer, &fresh}) {
       ASSERT_TRUE(cluster.within(20s, [&] { return each->ready(); })) << seed;
       EXPECT_EQ(keys_of(*each), 1U) << seed;
@@ -268,6 +271,103 @@ TEST(NodeLifecycle, LeaveSucceedsAfterTheEventsFromBeforeItsPeersWereEvicted) {
     cluster.run_for(100ms);
   }
   EXPECT_EQ(cluster.exit(0).text, "");
+}
+
+TEST(NodeLifecycle, MembersThatLeaveTogetherDuringAnOutageReportTheirData) {
+  for (const Duration apart : {0s, 3s}) {
+    NodeCluster cluster;
+    for (std::size_t machine = 0; machine < 5; ++machine) cluster.start(machine);
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.world.links().split(0, {0, 0, 0, 1, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0});
+    ASSERT_TRUE(cluster.nodes[3]->store->write({.key = "k"}));
+    cluster.run_for(500ms);
+    std::size_t errors = 0;
+    for (const std::size_t machine : {3U, 4U}) {
+      cluster.begin_exit(machine, NodeCluster::Exit::leave,
+                         [&](const Error& error) { errors += !error.empty(); });
+      cluster.run_for(apart);
+    }
+    ASSERT_TRUE(cluster.within(1min, [&] { return !cluster.nodes[3] && !cluster.nodes[4]; }));
+    EXPECT_GE(errors, 1U);
+  }
+}
+
+TEST(NodeLifecycle, WholeClusterLeavesWithinThreeSecondsEach) {
+  for (std::uint64_t seed = 0; seed < 60; ++seed) {
+    NodeCluster cluster(seed, seed % 2 == 0 ? 1 : 4);
+    for (std::size_t machine = 0; machine < 3; ++machine)
+      cluster.start(
+          machine, {.options = {.retry_join = {"n000"}, .probe_interval = seed % 4 < 2 ? 1s : 5s}});
+    ASSERT_TRUE(cluster.all_ready());
+    std::size_t left = 0;
+    for (std::size_t machine = 0; machine < 3; ++machine) {
+      ASSERT_TRUE(cluster.nodes[machine]->store->write({.key = std::to_string(machine)}));
+    }
+    for (std::size_t machine = 0; machine < 3; ++machine) {
+      cluster.begin_exit(machine, NodeCluster::Exit::leave,
+                         [&](const Error& error) { left += error.empty(); });
+      if (machine < 2) cluster.run_for(std::max(static_cast<int>(seed) - 20, 0) * 50ms);
+    }
+    EXPECT_TRUE(cluster.within(3s, [&] { return left == 3; })) << seed;
+  }
+}
+
+TEST(NodeLifecycle, WriteBesidePeersWithoutAStoreReachesTheFirstReplica) {
+  for (int delay_ms = 0; delay_ms < 200; delay_ms += delay_ms / 2 + 1) {
+    NodeCluster cluster;
+    cluster.start(0, {.options = {}, .kv = false});
+    NodeHost& writer = cluster.start(1);
+    ASSERT_TRUE(cluster.all_ready());
+    ASSERT_TRUE(writer.store->write({.key = "k"}));
+    cluster.run_for(5s);
+    const NodeHost& replica = cluster.start(2);
+    ASSERT_TRUE(cluster.within(5s, [&] { return writer.mirror.living() == 3; }));
+    cluster.run_for(delay_ms * 1ms);
+    ASSERT_EQ(cluster.exit(1, NodeCluster::Exit::stop).text, "");
+    EXPECT_TRUE(cluster.within(5s, [&] { return keys_of(replica) == 1; })) << delay_ms;
+  }
+}
+
+TEST(NodeLifecycle, PeerWithoutAReplicaDoesNotVouchForWrites) {
+  NodeCluster cluster;
+  cluster.start(0);
+  cluster.start(1);
+  cluster.start(2, {.options = {.retry_join = {"n000"}}, .kv = false});
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.nodes[0].reset();
+  cluster.run_for(1min);
+  ASSERT_TRUE(cluster.nodes[1]->store->write({.key = "k"}));
+  EXPECT_EQ(cluster.exit(1).code, ErrorCode::timeout);
+}
+
+TEST(NodeStorage, LastMemberReportsAStoreThatItCannotSave) {
+  for (bool sim::Disk::*fault : {&sim::Disk::full, &sim::Disk::frozen}) {
+    NodeCluster cluster;
+    NodeHost& a = cluster.start(0, {.options = {}});
+    cluster.disks[0].*fault = true;
+    ASSERT_TRUE(a.store->write({.key = "k"}));
+    EXPECT_EQ(cluster.exit(0).code, ErrorCode::not_saved);
+  }
+}
+
+TEST(NodeLifecycle, SeedsThatAreReinstalledTogetherWaitForTheirCluster) {
+  const NodeSetup setup{.options = {.retry_join = {"n000", "n001"}}};
+  for (std::uint64_t seed = 0; seed < 20; ++seed) {
+    NodeCluster cluster(seed);
+    for (std::size_t machine = 0; machine < 4; ++machine) cluster.start(machine, setup);
+    ASSERT_TRUE(cluster.all_ready());
+    for (const std::size_t machine : {0U, 1U}) {
+      cluster.cut_power(machine);
+      cluster.disks[machine].erase();
+    }
+    cluster.run_for(seed * seed * 300ms);
+    const NodeHost &first = cluster.start(0, setup), &second = cluster.start(1, setup);
+    for (const NodeHost* each : {&first, &second}) {
+      ASSERT_TRUE(cluster.within(12s, [&] { return each->node.table().incomplete.empty(); }))
+          << seed;
+      EXPECT_EQ(each->mirror.size(), 4U) << seed;
+    }
+  }
 }
 
 }  // namespace

@@ -34,6 +34,7 @@ sim_tests = files(
   'scenarios/matrix/scenarios_test.cc',
   'scenarios/matrix/traffic_test.cc',
   'scenarios/member_gossip_test.cc',
+  'scenarios/operators_test.cc',
   'scenarios/replay_test.cc',
   'scenarios/sender_logs_test.cc',
   'scenarios/stalls_test.cc',

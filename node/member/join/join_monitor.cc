@@ -49,9 +49,8 @@ JoinState JoinMonitor::evaluate(const starling::Stats& stats) {
   const std::optional<Instant> since = std::exchange(unconfirmed_since_, std::nullopt);
   listed_elsewhere_ = stats.join.listed_elsewhere;
   has_table_ |= stats.join.table_received;
-  found_cluster_ = stats.join.found_cluster;
   // These statistics may be older than the join if another poll is due.
-  reached_only_self_ = reached_all_ && !poll_again_ && !found_cluster_ && !listed_elsewhere_;
+  reached_only_self_ |= reached_all_ && !poll_again_ && !has_table_ && !listed_elsewhere_;
   if (stats.join.table_loading) {
     rows_expected_ = UINT32_MAX;
     return JoinState::loading;

@@ -32,11 +32,7 @@ class JoinMonitor {
   JoinState state() const { return state_; }
   // Whether a peer has sent its table in this run.
   bool has_table() const { return has_table_; }
-  // See JoinEvidence::found_cluster.
-  bool found_cluster() const { return found_cluster_; }
-  // Whether the last successful join has reached all of its targets.
-  bool reached_all() const { return reached_all_; }
-  // Whether all of those targets were this member itself.
+  // Whether every target of a successful join was this member itself.
   bool reached_only_self() const { return reached_only_self_; }
   // Returns a static text with the likely cause of JoinState::refused and its remedy.
   std::string_view refusal() const;
@@ -47,10 +43,9 @@ class JoinMonitor {
   void on_peer();
   // Call after a successful join. `reached_all` is true if no target failed.
   void on_join(bool reached_all);
-  // Requests the engine's evidence. The functions above do so too.
-  void poll();
 
  private:
+  void poll();
   JoinState evaluate(const starling::Stats& stats);
 
   Context& context_;
@@ -63,7 +58,7 @@ class JoinMonitor {
   std::size_t rows_polled_ = 0;               // the mirror's rows at the last poll
   bool polling_ = false, poll_again_ = false;
   bool reached_all_ = false, listed_elsewhere_ = false, has_table_ = false;
-  bool found_cluster_ = false, reached_only_self_ = false;
+  bool reached_only_self_ = false;
 };
 
 }  // namespace starling::member

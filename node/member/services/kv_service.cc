@@ -1,5 +1,6 @@
 #include "node/member/services/kv_service.h"
 
+#include "core/swim/versions.h"
 #include "wire/stamp.h"
 
 namespace starling::member {
@@ -94,17 +95,25 @@ std::expected<void, Error> KvService::prepare_read() {
 
 // Hosted members have no replica.
 void KvService::on_member(const events::Member& event) {
-  const bool hosted = is_live_status(event.status) && event.change != MemberEventKind::reap &&
-                      event.name != member_.name() && context_.host.hosts(event.name);
-  if (event.number >= is_hosted_.size()) is_hosted_.resize(event.number + 1);
-  hosted_ = hosted_ + hosted - is_hosted_[event.number];
-  is_hosted_[event.number] = hosted;
+  const bool other = is_live_status(event.status) && event.change != MemberEventKind::reap &&
+                     event.name != member_.name();
+  const bool has_store =
+      (event.versions.abilities & (ability_logs | ability_lacks_kv)) == ability_logs;
+  const Kind kind = !other                            ? Kind::other
+                    : context_.host.hosts(event.name) ? Kind::hosted
+                    : has_store                       ? Kind::replica
+                                                      : Kind::other;
+  if (event.number >= kinds_.size()) kinds_.resize(event.number + 1);
+  const Kind before = std::exchange(kinds_[event.number], kind);
+  hosted_ = hosted_ + (kind == Kind::hosted) - (before == Kind::hosted);
+  replicas_ = replicas_ + (kind == Kind::replica) - (before == Kind::replica);
   count_members();
 }
 
 void KvService::count_members() {
   const bool remote = context_.fleet != nullptr && context_.fleet->has_remote_peers();
-  replica_.set_members(member_.mirror().living() - hosted_ + (remote ? 1 : 0), context_.host.now());
+  replica_.set_members(member_.mirror().living() - hosted_ + (remote ? 1 : 0), context_.host.now(),
+                       remote || replicas_ > 0);
   after_input();
 }
 
@@ -116,9 +125,18 @@ bool KvService::take(const events::User& event) {
 }
 
 void KvService::on_search(ClusterSearch search) {
-  replica_.await_cluster(search == ClusterSearch::own_seed, context_.host.now());
+  replica_.await_cluster(search == ClusterSearch::waiting, context_.host.now());
   if (search == ClusterSearch::founded) replica_.on_founded(context_.host.now());
   after_input();
+}
+
+// A member without a replica acks the log too, but a replica that starts later skips it.
+Handover KvService::handover() const {
+  const bool unshared = replica_.has_unshared_writes();
+  if (!unshared && !replica_.has_unconfirmed_writes()) return Handover::acked;
+  if (member_.lists_starling_peer(MemberStatus::alive, ability_lacks_kv))
+    return unshared ? Handover::unacked : Handover::acked;
+  return member_.without_live_peer(ability_lacks_kv);
 }
 
 void KvService::after_input() {

@@ -47,7 +47,7 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
     return replica_.ready() ? "" : "loading the KV store";
   }
   bool drained() const override { return replica_.drained(); }
-  bool has_unshared_data() const override { return replica_.has_unshared_writes(); }
+  Handover handover() const override;
   void broadcast(const commands::UserEvent& event) override;
   void on_change(const kv::MapEntry& entry) override;
   void on_ready() override;
@@ -59,8 +59,9 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   const Callbacks callbacks_;
   kv::KvReplica replica_;
   const std::shared_ptr<Outbox> outbox_;
-  std::vector<bool> is_hosted_;  // by member number: live, and hosted by this member
-  std::size_t hosted_ = 0;
+  enum class Kind : std::uint8_t { other, hosted, replica };  // the last two are live
+  std::vector<Kind> kinds_;                                   // by member number
+  std::size_t hosted_ = 0, replicas_ = 0;
   std::uint64_t timestamps_logged_ = 0;
   std::uint64_t refused_logged_ = 0;
   Timers::Id tick_timer_ = 0;

@@ -130,5 +130,13 @@ TEST(Recovery, SamplesMembersUniformly) {
   EXPECT_EQ(bounded.warnings.size(), 1U);
 }
 
+TEST(Recovery, ZeroedFileIsReportedAsDamaged) {
+  const std::string zeros(100, '\0');
+  const auto read_at = [&](std::uint64_t offset, std::span<char> buffer) {
+    return zeros.copy(buffer.data(), buffer.size(), offset);
+  };
+  EXPECT_EQ(node::recover(read_at, {}).value().warnings.size(), 1U);
+}
+
 }  // namespace
 }  // namespace starling::io
