@@ -193,8 +193,8 @@ void Cell::finish_events(member::Handover cell, std::function<void(member::Hando
     const member::Member* const engine = fleet.topology.backbone();
     if (engine == nullptr || cell == acked || cell == unacked || backbone != acked)
       return done(std::max(cell, backbone));
-    if (engine->lists_starling_peer(MemberStatus::alive)) return done(acked);
-    done(std::max(cell, engine->without_live_peer()));
+    const member::Handover peers = engine->without_ack();
+    done(peers == unacked ? acked : std::max(cell, peers));
   });
 }
 

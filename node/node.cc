@@ -90,7 +90,7 @@ void Node::start(member::JoinLoop::Options joins) {
 
 void Node::advance_search(Search next) {
   search_ = next;
-  member_.standing().set(member::PeerStanding::established, !expects_peers());
+  member_.standing().set_established(!expects_peers());
   for (member::Service* service : member_.services()) service->on_search(next);
 }
 
@@ -123,23 +123,22 @@ void Node::await_cluster() {
 
 void Node::find_established_peer() {
   const member::JoinMonitor& monitor = member_.join_monitor();
-  const auto ends = [this, &monitor, rows = std::size_t{0}](const auto&) mutable {
+  const auto ends = [this, &monitor, rows = std::size_t{0}]() mutable {
     return search_ != Search::waiting ||
            (monitor.has_table() && std::exchange(rows, member_.mirror().size()) != rows &&
             member_.lists_serf_peer());
   };
-  member_.standing().find_peer(
-      member::PeerStanding::established, ends, [this, &monitor](const auto& found) {
-        if (search_ != Search::waiting || !admit().empty()) return;
-        if (!found.peer || !(!found.others.empty() || monitor.reached_only_self()))
-          return advance_search(Search::found);
-        // The table may have come from new members only.
-        dial(*found.peer, [this](const events::Done& done) {
-          if (search_ != Search::waiting) return;
-          if (done.result == CommandResult::ok) return advance_search(Search::found);
-          context_.timers.after(push_pull_time, [this] { find_established_peer(); });
-        });
-      });
+  member_.standing().find_established(ends, [this, &monitor](const auto& found) {
+    if (search_ != Search::waiting || !admit().empty()) return;
+    if (!found.peer || !(found.met_new_member || monitor.reached_only_self()))
+      return advance_search(Search::found);
+    // The table may have come from new members only.
+    dial(*found.peer, [this](const events::Done& done) {
+      if (search_ != Search::waiting) return;
+      if (done.result == CommandResult::ok) return advance_search(Search::found);
+      context_.timers.after(push_pull_time, [this] { find_established_peer(); });
+    });
+  });
 }
 
 void Node::dial(const Endpoint& peer, member::CommandQueue::OnDone done) {

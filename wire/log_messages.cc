@@ -116,6 +116,12 @@ LogMessage read_log_body(std::uint8_t kind, Reader& in) {
     case 6:
       return LogHeads{.cookie = SyncCookie{in.u32()},
                       .raw = in.take(in.left() - in.left() % log_head_bytes)};
+    case 7:
+      return LogOffer{.end = read_log_head(in.take(log_head_bytes)).value_or(LogHead{}),
+                      .cookie = SyncCookie{in.u32()}};
+    case 8:
+      return LogReceipt{
+          .log = read_log_id(in), .cookie = SyncCookie{in.u32()}, .complete = read_u48(in)};
     default:
       in.set_field("kind");
       in.fail(WireFault::unsupported);
@@ -189,6 +195,15 @@ struct LogBodyWriter {
   void operator()(const LogHeads& heads) {
     out.u32(to_number(heads.cookie));
     out.put(heads.raw);
+  }
+  void operator()(const LogOffer& offer) {
+    put_log_head(offer.end, out);
+    out.u32(to_number(offer.cookie));
+  }
+  void operator()(const LogReceipt& receipt) {
+    put_log_id(receipt.log, out);
+    out.u32(to_number(receipt.cookie));
+    put_u48(receipt.complete, out);
   }
 };
 

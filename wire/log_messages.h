@@ -16,6 +16,8 @@
 //    5 LogSummary  stage u8, member u64, other u64, cookie u32, echoed cookie u32, checksum u32,
 //                  then nothing or 64 bucket checksums u32
 //    6 LogHeads    cookie u32, then for each log: log id, epoch u64, head position, age u32
+//    7 LogOffer    log id, epoch u64, head position, age u32, cookie u32
+//    8 LogReceipt  log id, cookie u32, complete u48
 //
 // Ages are in milliseconds, and each member adds the time for which it held the value, so clocks
 // need not agree.
@@ -153,9 +155,20 @@ struct LogHeads {
   LogHead operator[](std::size_t index) const;
 };
 
+// Asks a peer to take custody of a log. One that stays responds with a LogReceipt.
+struct LogOffer {
+  LogHead end;
+  SyncCookie cookie{};  // issued to the recipient
+};
+struct LogReceipt {
+  LogId log;
+  SyncCookie cookie{};         // that of the offer
+  std::uint64_t complete = 0;  // the first packet that the peer lacks
+};
+
 // Append only: the variant index is the kind on the wire.
-using LogMessage =
-    std::variant<LogData, LogAck, LogRequest, LogStatus, LogReport, LogSummary, LogHeads>;
+using LogMessage = std::variant<LogData, LogAck, LogRequest, LogStatus, LogReport, LogSummary,
+                                LogHeads, LogOffer, LogReceipt>;
 
 // Expects the bytes after the type byte.
 Decoded<LogMessage> decode_log_message(Bytes body);

@@ -99,6 +99,10 @@ struct UserEvent {
 // Done::number is the number of packets without an ack. Errors: broadcast_timeout, and
 // leave_in_progress while an earlier such command is waiting.
 struct FinishEvents {};
+// Asks a peer once to take custody of this node's sender log, and of the logs in this node's
+// custody (core/events/custody.h). From then on, the node takes no custody itself. Completes at
+// once, and Done::number is the number of logs without a receipt. Repeat it until that is 0.
+struct OfferLogs {};
 
 // Adds a hosted member. Errors: name_taken, hosting_full, no_capacity, and too_large for any field
 // that validate(HostedView) rejects.
@@ -277,7 +281,7 @@ struct PingMember {
 using Any = std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, Host, Unhost,
                          Abandon, Fail, Stats, Coordinate, Explain, ChangeKeys, Query, Respond,
                          Acknowledge, EndQuery, TraceEvent, DirectMessage, FinishEvents,
-                         SendMessage, Broadcast, SetLocalState, PingMember, SetLabel>;
+                         SendMessage, Broadcast, SetLocalState, PingMember, SetLabel, OfferLogs>;
 
 }  // namespace commands
 

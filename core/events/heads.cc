@@ -1,5 +1,6 @@
 #include "core/events/heads.h"
 
+#include "core/events/custody.h"
 #include "core/events/messages.h"
 #include "core/events/receive.h"
 #include "core/membership/membership.h"
@@ -27,6 +28,7 @@ std::size_t head_bucket(const LogId& id) {
 }
 
 void set_checksum(LogState& state, SenderLog& log, std::uint32_t checksum) {
+  if (checksum == 0) end_custody(state, log);
   state.comparison.unexpired += (checksum != 0 ? 1u : 0u) - (log.checksum != 0 ? 1u : 0u);
   const std::uint32_t change = checksum - std::exchange(log.checksum, checksum);
   // Pairs with the loads in summary_for().
@@ -82,9 +84,7 @@ class HeadsPacket {
   bool full() const {
     return entries_.size() + log_head_bytes > std::min(buffer_.size(), state_.packet_bytes_max);
   }
-  void add(const SenderLog& log) {
-    put_log_head({log.id, log.epoch, log.head, age_ms_of(now_, log.head_at)}, entries_);
-  }
+  void add(const SenderLog& log) { put_log_head(head_of(log, now_), entries_); }
   void send(const Endpoint& to) {
     if (entries_.size() == 0) return;
     state_.send(to, LogHeads{cookie_for(state_.shard, to.address), entries_.written()});
@@ -99,6 +99,10 @@ class HeadsPacket {
 };
 
 }  // namespace
+
+LogHead head_of(const SenderLog& log, Instant now) {
+  return {log.id, log.epoch, log.head, age_ms_of(now, log.head_at)};
+}
 
 void update_checksum(LogState& state, Instant now, SenderLog& log) {
   const std::array<std::uint64_t, 4> fields{log.id.sender, log.id.run, log.epoch, log.head.packet};

@@ -12,6 +12,8 @@
 
 namespace starling {
 
+LogHead head_of(const SenderLog& log, Instant now);
+
 // Brings the log's share of the checksum up to date.
 void update_checksum(LogState& state, Instant now, SenderLog& log);
 void remove_from_checksum(LogState& state, SenderLog& log);

@@ -34,8 +34,10 @@ struct HeadsWanted {
   Endpoint to;
   std::uint64_t buckets = 0;  // bit mask
 };
+// Asks the receiving shard to offer the logs in its custody.
+struct Offer {};
 
-using Any = std::variant<Received, Candidates, SerfCopy, Head, HeadsWanted>;
+using Any = std::variant<Received, Candidates, SerfCopy, Head, HeadsWanted, Offer>;
 
 }  // namespace log_shard_messages
 

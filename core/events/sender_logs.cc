@@ -1,6 +1,7 @@
 #include "core/events/sender_logs.h"
 
 #include "core/events/append.h"
+#include "core/events/custody.h"
 #include "core/events/deliver.h"
 #include "core/events/heads.h"
 #include "core/events/messages.h"
@@ -43,6 +44,8 @@ struct LogMessageVisitor {
   }
   void operator()(const LogSummary& summary) { apply_log_summary(state, now, from, summary); }
   void operator()(const LogHeads& heads) { apply_log_heads(state, now, from, heads); }
+  void operator()(const LogOffer& offer) { apply_log_offer(state, now, from, offer); }
+  void operator()(const LogReceipt& receipt) { apply_log_receipt(state, from, receipt); }
 };
 
 }  // namespace
@@ -105,6 +108,10 @@ Instant SenderLogs::continue_finish(Instant now) {
   return Instant::max();
 }
 
+void SenderLogs::offer(Instant now, std::uint64_t request_id) {
+  state_.shard.report.done(now, request_id, CommandResult::ok, offer_logs(state_, now));
+}
+
 void SenderLogs::on_join(Instant now) {
   // A member that has had peers, even if it has reaped them, is rejoining and must miss nothing.
   if (state_.shard.join_evidence.table_received) return;
@@ -162,6 +169,8 @@ void SenderLogs::on_shard_message(Instant now, ShardId from, Bytes record) {
     apply_log_head(state_, now, head->head);
   } else if (const auto* const wanted = std::get_if<messages::HeadsWanted>(&message)) {
     send_log_heads(state_, now, wanted->to, wanted->buckets);
+  } else if (std::holds_alternative<messages::Offer>(message)) {
+    send_log_offers(state_, now);
   }
 }
 

@@ -6,7 +6,8 @@
 // (repair.h), and compare log heads to find those that they do not know of (heads.h). A member
 // delivers each sender's events once and in order, or delivers a gap with their number (deliver.h).
 // Flow control holds the sender back for slow members (flow_control.h), and congestion control for
-// slow links (congestion.h). Serf members receive copies by gossip (serf_copies.h).
+// slow links (congestion.h). Serf members receive copies by gossip (serf_copies.h). A node that
+// ends passes its log to a peer that stays (custody.h).
 //
 // A log belongs to the shard that owns its sender's row. The component owns its state (state.h), a
 // range of timers and its messages between shards (messages.h). It sends data only at the end of a
@@ -45,6 +46,8 @@ class SenderLogs final : private LogListener {
   // true. Shard 0 only.
   void finish(Instant now, std::uint64_t request_id);
   bool finishing() const { return finishing_; }
+  // Executes commands::OfferLogs. Shard 0 only.
+  void offer(Instant now, std::uint64_t request_id);
   // Call before a join. A node that has never had a peer will not deliver events before `now`.
   void on_join(Instant now);
 

@@ -58,8 +58,9 @@ struct OwnLog {
 
   SenderLog* log = nullptr;  // nullptr until the first event
   std::uint64_t epoch_min = 0;
-  std::uint64_t acked = 0;   // a peer has acked all packets before this one
-  bool began_alone = false;  // the epoch does not yet reflect the event clock of any peer
+  std::uint64_t acked = 0;        // a peer has acked all packets before this one
+  std::uint64_t transferred = 0;  // a peer has custody of all packets before this one
+  bool began_alone = false;       // the epoch does not yet reflect the event clock of any peer
   Instant next_epoch_change = Instant::min();
   FlowControl flow;
   // The open packet. It is empty between polls.
@@ -172,6 +173,7 @@ struct LogState {
   TreeRows rows;
   OwnLog own;
   HeadComparison comparison;
+  std::optional<Endpoint> custodian;  // has sent a receipt since the last round of offers
 };
 
 // Returns the age to put into a message. Saturates.

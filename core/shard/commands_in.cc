@@ -38,6 +38,7 @@ struct CommandVisitor {
   }
   void operator()(const commands::UserEvent&) {}  // has its own ring; see user_event_queue.h
   void operator()(const commands::FinishEvents&) { components.logs.finish(now, request_id); }
+  void operator()(const commands::OfferLogs&) { components.logs.offer(now, request_id); }
   void operator()(const commands::Host& command) {
     host_member(*components.membership, now, request_id, command);
   }

@@ -66,6 +66,9 @@ struct alignas(cache_line_bytes) SharedLogView {
   std::atomic<Instant::rep> joined_at{0};  // earlier events are not delivered
   std::atomic<std::uint64_t> position{0};  // this node's TreePosition
   std::atomic<std::int32_t> busy_logs{0};
+  // See core/events/custody.h.
+  std::atomic<std::uint32_t> logs_in_custody{0};
+  std::atomic<bool> departing{false};
   // checksums of the log heads
   alignas(cache_line_bytes) std::array<std::atomic<std::uint32_t>, log_buckets> buckets{};
 };

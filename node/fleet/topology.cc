@@ -108,7 +108,6 @@ void Topology::assign_cell(std::string cell) {
 
 void Topology::finish_events(std::function<void(member::Handover)> done) {
   finishing_ = true;
-  if (backbone_ != nullptr) backbone_->begin_departure();
   backbone_ != nullptr ? backbone_->finish_events(std::move(done)) : done(member::Handover::acked);
 }
 

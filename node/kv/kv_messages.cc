@@ -7,7 +7,7 @@ namespace starling::kv {
 namespace {
 
 constexpr std::uint8_t map_flag = 1;
-constexpr std::uint8_t ready_flag = 2;
+constexpr std::uint8_t ready_flag = 2, departs_flag = 4;
 constexpr std::size_t map_head_bytes = 2;
 constexpr std::size_t key_version_bytes = 20;
 constexpr std::size_t map_range_bytes = 17;  // without its key versions
@@ -35,6 +35,7 @@ KeyVersion take_key_version(Reader& in) {
 MapSums take_map_sums(std::uint8_t flags, Reader& in) {
   MapSums sums{.is_request = (flags & map_flag) != 0,
                .is_ready = (flags & ready_flag) != 0,
+               .departs = (flags & departs_flag) != 0,
                .total = in.u64(),
                .history = HistoryId{in.u64()},
                .parts = {}};
@@ -160,7 +161,8 @@ Decoded<KvMessage> decode_kv_message(Bytes message) {
 
 void put_map_sums(const MapSums& sums, Writer& out) {
   out.u8(static_cast<std::uint8_t>(DirectMessageKind::kv_checksums));
-  out.u8((sums.is_request ? map_flag : 0) | (sums.is_ready ? ready_flag : 0));
+  out.u8((sums.is_request ? map_flag : 0) | (sums.is_ready ? ready_flag : 0) |
+         (sums.departs ? departs_flag : 0));
   out.u64(sums.total);
   out.u64(static_cast<std::uint64_t>(sums.history));
   if (!sums.parts) return;

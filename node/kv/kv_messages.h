@@ -11,10 +11,12 @@
 //   request   requests those that A lacks
 //   entries   B sends them
 //
+// If A departs, B also sends its parts before its versions, or neither if it departs too.
+//
 // After the kind and a flags byte, with big-endian integers:
 //
 //   sums      u64 total, u64 history, optionally 64 × u64 parts to request versions.
-//             Flag 1: respond with sums. Flag 2: the sender is ready.
+//             Flag 1: respond with sums. Flag 2: the sender is ready. Flag 4: it departs.
 //   versions  ranges: u64 from, u64 to, u8 n, n × (u64 key hash, u64 timestamp, u32 fingerprint).
 //             Flag 1: the sender's store is full and accepts no new keys.
 //   request   n × u64 key hash
@@ -57,6 +59,7 @@ enum class HistoryId : std::uint64_t { none = 0 };
 struct MapSums {
   bool is_request = false;
   bool is_ready = false;
+  bool departs = false;
   std::uint64_t total = 0;
   HistoryId history = HistoryId::none;
   std::optional<MapParts> parts;

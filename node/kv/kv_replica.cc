@@ -336,6 +336,10 @@ void KvReplica::send_requests(Instant now) {
   if (responses_ == 0) fanout_ *= 2;
   if (responses_ > 1) fanout_ = (fanout_ + 1) / 2;
   fanout_ = std::min({fanout_, fanout_max, members_ - 1});
+  request_sums(fanout_);
+}
+
+void KvReplica::request_sums(std::size_t random_peers, const ReplyTo* known_peer) {
   responses_ = 0;
   differs_ = learnt_ = false;
   KvMessageBytes bytes;
@@ -343,10 +347,34 @@ void KvReplica::send_requests(Instant now) {
   MapSums request = own_sums();
   request.is_request = true;
   put_map_sums(request, out);
-  for (std::size_t i = 0; i < fanout_; ++i) sender_.send_to_random_peer(out.written());
-  budget_.spend(fanout_ * out.size());
-  counters_.direct_messages_sent += fanout_;
-  counters_.bytes_out += fanout_ * out.size();
+  for (std::size_t i = 0; i < random_peers; ++i) sender_.send_to_random_peer(out.written());
+  if (known_peer != nullptr) sender_.reply(*known_peer, out.written());
+  const std::size_t sent = random_peers + (known_peer != nullptr ? 1 : 0);
+  budget_.spend(sent * out.size());
+  counters_.direct_messages_sent += sent;
+  counters_.bytes_out += sent * out.size();
+}
+
+bool KvReplica::offer(Instant now) {
+  advance(now);
+  if (!departure_) {
+    departure_ = Departure{};
+    map_.visit(all_keys, [&keys = departure_->keys](const KeyVersion& version, const MapEntry&) {
+      keys.insert(keys.end(), version.number);
+    });
+  }
+  if (departure_->keys.empty()) return true;
+  // The last peer has received the most entries.
+  std::exchange(departure_->responded, false) ? request_sums(0, &departure_->peer)
+                                              : request_sums(1);
+  return false;
+}
+
+// `except` is sorted.
+void KvReplica::end_custody(KeyRange range, std::span<const KeyNumber> except) {
+  std::set<KeyNumber>& keys = departure_->keys;
+  for (auto key = keys.lower_bound(range.from); key != keys.end() && *key <= range.to;)
+    key = std::ranges::binary_search(except, *key) ? std::next(key) : keys.erase(key);
 }
 
 // The pause depends on the outcome of the last comparison.
@@ -361,7 +389,11 @@ Duration KvReplica::pause_after_request() {
 }
 
 MapSums KvReplica::own_sums() const {
-  return {.is_ready = ready_, .total = map_.total(), .history = history_, .parts = {}};
+  return {.is_ready = ready_,
+          .departs = departure_.has_value(),
+          .total = map_.total(),
+          .history = history_,
+          .parts = {}};
 }
 
 bool KvReplica::respond(const ReplyTo& to, Bytes message, Instant now) {
@@ -383,8 +415,17 @@ void KvReplica::send_sums(const ReplyTo& to, const MapSums& sums, Instant now) {
 void KvReplica::apply(const ReplyTo& from, const MapSums& sums, Time time) {
   // The response is as long as the request, so it may go to an unverified address.
   if (sums.is_request) return send_sums(from, own_sums(), time.now);
-  if (!from.proven) return;
-  if (sums.parts) return show_difference(from, *sums.parts, time.now);
+  if (!from.proven || (departure_ && sums.departs)) return;
+  MapSums with_parts = own_sums();
+  with_parts.parts = map_.parts();
+  if (departure_ && sums.total == map_.total()) end_custody(all_keys);
+  if (sums.parts) {
+    if (sums.departs) send_sums(from, with_parts, time.now);
+    for (std::size_t part = 0; departure_ && part < map_parts; ++part) {
+      if ((*sums.parts)[part] == map_.parts()[part]) end_custody(range_of_part(part));
+    }
+    return show_difference(from, *sums.parts, time.now);
+  }
   ++responses_;
   if (file_ && sums.history != HistoryId::none && sums.history == file_->header().history) {
     delegate_->on_file_discarded();
@@ -392,9 +433,11 @@ void KvReplica::apply(const ReplyTo& from, const MapSums& sums, Time time) {
   }
   if (sums.total == map_.total()) return on_equal(sums, time.clock);
   if (std::exchange(differs_, true)) return;  // one exchange per comparison
-  MapSums parts = own_sums();
-  parts.parts = map_.parts();
-  send_sums(from, parts, time.now);
+  if (departure_) {
+    departure_->peer = from;
+    departure_->responded = true;
+  }
+  send_sums(from, with_parts, time.now);
 }
 
 void KvReplica::on_equal(const MapSums& peer, Timestamp clock) {
@@ -453,13 +496,16 @@ void KvReplica::show_difference(const ReplyTo& to, const MapParts& theirs, Insta
 void KvReplica::apply(const ReplyTo& from, const KeyVersions& message, Time time) {
   if (!from.proven) return;
   ResponseWriter entries(*this, from, time.now, DirectMessageKind::kv_entries);
+  if (departure_ && message.full) departure_->responded = false;  // try another peer
   ResponseWriter key_requests(*this, from, time.now, DirectMessageKind::key_request);
   const auto want = [&](const KeyVersion& version) {
     key_requests.add([&](Writer& out) { put_key_request(version.number, out); });
   };
   const bool has_space = map_.has_space();
+  std::vector<KeyNumber> lacking;  // at the peer
   message.for_each([&](const MapRange& theirs) {
     std::size_t next = 0;
+    lacking.clear();
     const auto want_unknown = [&](auto is_before) {
       for (; next < theirs.size() && is_before(theirs[next]); ++next) {
         if (has_space) want(theirs[next]);
@@ -468,15 +514,20 @@ void KvReplica::apply(const ReplyTo& from, const KeyVersions& message, Time time
     map_.visit(theirs.keys, [&](const KeyVersion& ours, const MapEntry& entry) {
       want_unknown([&](const KeyVersion& their) { return their.number < ours.number; });
       if (next == theirs.size() || theirs[next].number != ours.number) {
+        lacking.push_back(ours.number);
         if (!message.full) entries.add(entry);
         return;
       }
       const KeyVersion their = theirs[next++];
       if (their == ours) return;
-      if (ours.timestamp >= their.timestamp) entries.add(entry);
+      if (ours.timestamp >= their.timestamp) {
+        lacking.push_back(ours.number);
+        entries.add(entry);
+      }
       if (their.timestamp >= ours.timestamp) want(their);
     });
     want_unknown([](const KeyVersion&) { return true; });
+    if (departure_ && from.at == departure_->peer.at) end_custody(theirs.keys, lacking);
   });
   key_requests.flush();
   entries.flush();

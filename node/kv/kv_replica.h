@@ -16,6 +16,9 @@
 // otherwise merges it after `settle_time`. A replica takes over a peer's id only when both are
 // equal, and never takes it from a file, so the id proves that the peer has continued that store.
 //
+// Custody. A replica that departs compares with staying peers until one has shown, for each key,
+// the same version or a newer one. That peer does likewise when it departs.
+//
 // Sans-I/O; used by the application's thread. After any call, next_deadline() may be earlier.
 #pragma once
 
@@ -105,6 +108,9 @@ class KvReplica {
   bool has_unshared_writes() const { return unshared_from_ || !drained() || broadcast_failed_; }
   // Returns true if there was a local write since the replica was last equal to a peer.
   bool has_unconfirmed_writes() const { return has_unconfirmed_; }
+  // Compares once with a peer, unless staying peers have all keys that the replica held at the
+  // first call. Returns true in that case. No write may follow the first call.
+  bool offer(Instant now);
 
   // Whether the file should be rewritten: after a change, and periodically, so that its age shows
   // how long the replica was offline.
@@ -137,6 +143,7 @@ class KvReplica {
   void broadcast_writes();
 
   void send_requests(Instant now);
+  void request_sums(std::size_t random_peers, const ReplyTo* known_peer = nullptr);
   Duration pause_after_request();
   MapSums own_sums() const;
   bool respond(const ReplyTo& to, Bytes message, Instant now);
@@ -145,6 +152,7 @@ class KvReplica {
   void apply(const ReplyTo& from, const KeyVersions& message, Time time);
   void apply(const ReplyTo& from, const KeyRequestMessage& requested, Time time);
   void apply(const ReplyTo& from, const MapEntries& entries, Time time);
+  void end_custody(KeyRange range, std::span<const KeyNumber> except = {});
   void on_equal(const MapSums& peer, Timestamp clock);
   void show_difference(const ReplyTo& to, const MapParts& theirs, Instant now);
 
@@ -174,6 +182,13 @@ class KvReplica {
   std::optional<Timestamp> unshared_from_;     // of the first write while no peer had a store
   bool broadcast_failed_ = false;              // since the replica was last equal to a peer
   std::size_t broadcasts_ = 0;                 // not yet completed
+
+  struct Departure {
+    std::set<KeyNumber> keys;  // that no staying peer has shown
+    ReplyTo peer;              // the last one that has responded and stays
+    bool responded = false;    // since the last offer
+  };
+  std::optional<Departure> departure_;
 
   Instant ask_at_;
   std::size_t fanout_ = 1;  // peers per comparison

@@ -6,6 +6,8 @@
 namespace starling::member {
 namespace {
 
+constexpr Duration offer_interval = std::chrono::milliseconds(50);
+
 bool has_logs(const MemberView& row) {
   return (row.versions.abilities & ability_logs) != 0;
 }
@@ -66,7 +68,6 @@ Instant Member::run_timers() {
 
 void Member::route(const Event& event) {
   if (const auto* user = event.as<events::User>()) {
-    has_events_ = true;
     if (!user->stamp.empty() && !user->benchmark) {
       for (Service* service : services_) {
         if (service->take(*user)) return;
@@ -150,9 +151,6 @@ void Member::apply(const Event& event, const events::Member& row) {
   if (row.change == MemberEventKind::join && row.name != name_) join_monitor_.on_peer();
   if (row.change == MemberEventKind::reap && before == MemberStatus::failed && has_logs(earlier))
     lost_abilities_ = lost_abilities_.value_or(UINT8_MAX) & earlier.versions.abilities;
-  const bool departs = row.status == MemberStatus::leaving || row.change == MemberEventKind::leave;
-  holds_events_of_others_ |=
-      departs && has_events_ && row.name != name_ && !context_.host.hosts(row.name);
   // A peer that joins or leaves shows that this member is not cut off.
   if ((row.change == MemberEventKind::join || row.change == MemberEventKind::leave) &&
       row.name != name_ && !context_.host.hosts(row.name))
@@ -161,58 +159,59 @@ void Member::apply(const Event& event, const events::Member& row) {
 }
 
 void Member::begin_departure() {
+  if (course_ != Course::stays) return;
+  course_ = Course::stops;
   join_loop_.stop();
-  standing_.set(PeerStanding::staying, false);
+  standing_.depart();
+  keep_offering();
 }
 
 void Member::leave(CommandQueue::OnDone done) {
   begin_departure();
-  leaves_ = true;
-  standing_.set(PeerStanding::leaving, true);
-  standing_.watch_leaves(true);
-  context_.commands.send(commands::Leave{},
-                         [this, done = std::move(done)](const events::Done& answer) {
-                           standing_.watch_leaves(false);
-                           if (done) done(answer);
-                         });
+  course_ = std::max(course_, Course::leaves);
+  context_.commands.send(commands::Leave{}, std::move(done));
 }
 
-void Member::finish_events(std::function<void(Handover)> done) {
-  context_.commands.send(commands::FinishEvents{}, [this, done](const events::Done& answer) {
-    if (answer.result != CommandResult::ok) return done(Handover::unacked);
-    Handover result = Handover::acked;
-    // A peer may have appeared after the engine had responded.
-    if (answer.number > 0)
-      result = lists_starling_peer(MemberStatus::alive) ? Handover::unacked : without_live_peer();
-    for (const Service* service : services_) result = std::max(result, service->handover());
-    if (result != Handover::acked || !leaves_ || !holds_events_of_others_) return done(result);
-    find_staying_peer(done);
+void Member::keep_offering() {
+  standing_.ask_peers();
+  context_.commands.send(commands::OfferLogs{}, [this](const events::Done& logs) {
+    Handover result = logs.number > 0 ? without_ack() : Handover::acked;
+    for (Service* service : services_) result = std::max(result, service->offer());
+    if (course_ == Course::ended) return;
+    if (!on_custody_ || (result == Handover::unacked && context_.host.now() < custody_until_))
+      return next_offer_.after(offer_interval);
+    course_ = Course::ended;
+    std::exchange(on_custody_, {})(result);
   });
 }
 
-void Member::find_staying_peer(std::function<void(Handover)> done) {
-  const auto is_alone = [this](const PeerStanding::Result& so_far) {
-    return !lists_peer([&](const MemberView& row) {
-      return row.status == MemberStatus::alive && has_logs(row) &&
-             !standing_.is_leaving(row.endpoint) &&
-             !so_far.others.contains(PeerStanding::key_of(row.endpoint));
-    });
-  };
-  const Instant until = context_.host.now() + broadcast_timeout_;
-  standing_.find_peer(
-      PeerStanding::staying,
-      [=, this](const auto& so_far) { return is_alone(so_far) || context_.host.now() >= until; },
-      [=, this](const PeerStanding::Result& found) {
-        done(found.peer        ? Handover::acked
-             : is_alone(found) ? without_live_peer()
-                               : Handover::unacked);
-      });
+void Member::finish_events(std::function<void(Handover)> done) {
+  begin_departure();
+  custody_until_ = context_.host.now() + broadcast_timeout_;
+  context_.commands.send(commands::FinishEvents{}, [this, done](const events::Done& answer) {
+    if (course_ == Course::leaves) {
+      on_custody_ = done;
+      return next_offer_.after({});
+    }
+    course_ = Course::ended;
+    if (answer.result != CommandResult::ok) return done(Handover::unacked);
+    Handover result = answer.number > 0 ? without_ack() : Handover::acked;
+    for (const Service* service : services_) result = std::max(result, service->handover());
+    done(result);
+  });
 }
 
-Handover Member::without_live_peer(std::uint8_t without) const {
+// Failed peers may only be cut off.
+Handover Member::without_ack(std::uint8_t without) const {
+  const auto lists = [=, this](MemberStatus status) {
+    return lists_peer([=, this](const MemberView& row) {
+      return row.status == status && has_logs(row) && (row.versions.abilities & without) == 0 &&
+             !standing_.departs(row.endpoint);
+    });
+  };
+  if (lists(MemberStatus::alive)) return Handover::unacked;
   const bool reaped = lost_abilities_ && (*lost_abilities_ & without) == 0;
-  return reaped || lists_starling_peer(MemberStatus::failed, without) ? Handover::peers_failed
-                                                                      : Handover::no_peer;
+  return reaped || lists(MemberStatus::failed) ? Handover::peers_failed : Handover::no_peer;
 }
 
 bool Member::lists_peer(const std::function<bool(const MemberView&)>& matches) const {
@@ -224,13 +223,6 @@ bool Member::lists_peer(const std::function<bool(const MemberView&)>& matches) c
   for (MembersMirror::Walk walk; mirror_.visit_more(walk, rows_per_step, visit) && !found;) {
   }
   return found;
-}
-
-bool Member::lists_starling_peer(MemberStatus status, std::uint8_t without) const {
-  return lists_peer([=, this](const MemberView& row) {
-    return row.status == status && has_logs(row) && (row.versions.abilities & without) == 0 &&
-           !standing_.is_leaving(row.endpoint);
-  });
 }
 
 bool Member::lists_serf_peer() const {

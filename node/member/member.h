@@ -73,6 +73,9 @@ class Service {
   // Returns whether peers have the data that the service has accepted, if they have the member's
   // log.
   virtual Handover handover() const { return Handover::acked; }
+  // Called repeatedly during a departure. Asks a staying peer to take custody of the service's
+  // data, and returns the result so far.
+  virtual Handover offer() { return Handover::acked; }
   virtual void on_keyring(const Keyring&) {}
   // Called after the policy has changed.
   virtual void on_policy() {}
@@ -103,22 +106,19 @@ class Member {
 
   // Call at most once.
   void start_joins(JoinLoop::Options options) { join_loop_.start(std::move(options), mirror_); }
-  // Stops the join loop, and no longer vouches for the data of peers that leave.
+  // Stops the join loop, takes no further custody, and starts to offer its data to staying peers.
   void begin_departure();
   // Calls begin_departure(), and sends commands::Leave.
   void leave(CommandQueue::OnDone done);
   // Sends commands::FinishEvents, after which the engine refuses events. Call at most once.
   //
-  // A peer that has left may have relied on this member's ack. After a leave, the member therefore
-  // also needs a response from a peer that stays, unless the whole cluster has left.
+  // After a leave, only the custody of a staying peer counts as an ack. Otherwise any ack does.
   void finish_events(std::function<void(Handover)> done);
-  // Returns true if a starling member of another node has this status, and none of the abilities
-  // in `without`. Scans the mirror.
-  bool lists_starling_peer(MemberStatus status, std::uint8_t without = 0) const;
   // Returns true if a live member of another node is no starling member. Scans the mirror.
   bool lists_serf_peer() const;
-  // Returns the result for data that no live peer has. Failed peers may only be cut off.
-  Handover without_live_peer(std::uint8_t without = 0) const;
+  // Returns the result for data that no peer has acked. Only starling peers count that do not
+  // depart and have none of the abilities in `without`. Scans the mirror.
+  Handover without_ack(std::uint8_t without = 0) const;
 
   // Sets or replaces the policy of signed commands. The first call must precede the creation of
   // services and the first poll().
@@ -146,7 +146,7 @@ class Member {
  private:
   void apply(const Event& event, const events::Member& row);
   bool lists_peer(const std::function<bool(const MemberView&)>& matches) const;
-  void find_staying_peer(std::function<void(Handover)> done);
+  void keep_offering();
   void route_without_fleet(Instant at, events::User user);
   void route_with_policy(Instant at, events::User user);
   void route_with_policy(Instant at, events::Query query);
@@ -166,8 +166,11 @@ class Member {
   Joiner joiner_;
   JoinLoop join_loop_;
   std::vector<Service*> services_;
-  // Whether the member has had events, whether a peer has left since, and whether it leaves itself.
-  bool has_events_ = false, holds_events_of_others_ = false, leaves_ = false;
+  enum class Course : std::uint8_t { stays, stops, leaves, ended };
+  Course course_ = Course::stays;
+  std::function<void(Handover)> on_custody_;  // set once the log of a leaving member is final
+  Instant custody_until_{};
+  Timer next_offer_{context_, [this] { keep_offering(); }};
   // Those that the failed peers share which were reaped since a peer has last joined or left.
   std::optional<std::uint8_t> lost_abilities_;
 };

@@ -81,6 +81,12 @@ struct LogText {
   std::string operator()(const LogHeads& heads) const {
     return "log-heads" + field("count", heads.size());
   }
+  std::string operator()(const LogOffer& offer) const {
+    return of("log-offer", offer.end.log) + field("head", offer.end.head.packet);
+  }
+  std::string operator()(const LogReceipt& receipt) const {
+    return of("log-receipt", receipt.log) + field("complete", receipt.complete);
+  }
 };
 
 }  // namespace

@@ -161,7 +161,7 @@ TEST(NodeLifecycle, StopDuringAnOutageSucceedsIfPeersHaveAllData) {
   cluster.run_for(1s);
   cluster.isolate(2);
   cluster.run_for(2min);
-  EXPECT_EQ(cluster.exit(2).text, "");
+  EXPECT_EQ(cluster.exit(2, NodeCluster::Exit::stop).text, "");
 }
 
 TEST(NodeLifecycle, LeaveThatOutlastsAnOutageDeliversTheWrites) {
@@ -290,6 +290,70 @@ TEST(NodeLifecycle, MembersThatLeaveTogetherDuringAnOutageReportTheirData) {
     ASSERT_TRUE(cluster.within(1min, [&] { return !cluster.nodes[3] && !cluster.nodes[4]; }));
     EXPECT_GE(errors, 1U);
   }
+}
+
+TEST(NodeLifecycle, LeavesDuringAPartitionThatHealsDeliverOrReportTheirData) {
+  std::size_t successes = 0;
+  for (std::uint64_t seed = 0; seed < 90; ++seed) {
+    NodeCluster cluster(seed, seed % 2 == 0 ? 1 : 3);
+    for (std::size_t machine = 0; machine < 5; ++machine) cluster.start(machine);
+    ASSERT_TRUE(cluster.all_ready());
+    std::size_t events = 0, errors = 0;
+    cluster.nodes[0]->event_hook = [&](const Event& each) { events += !!each.as<events::User>(); };
+    cluster.world.links().split(0, {0, 0, 0, 1, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0});
+    cluster.world.at_instant(cluster.world.now() + 1s + seed * 100ms,
+                             [&] { cluster.world.links().heal_all(); });
+    ASSERT_TRUE(cluster.nodes[3]->store->write({.key = "k"}));
+    cluster.nodes[3]->member().commands().send(commands::UserEvent{.name = "e"}, {});
+    cluster.run_for(500ms);
+    for (const std::size_t machine : {3U, 4U}) {
+      cluster.begin_exit(machine, NodeCluster::Exit::leave,
+                         [&](const Error& error) { errors += !error.empty(); });
+      cluster.run_for(seed % 3 * 700ms);
+    }
+    ASSERT_TRUE(cluster.within(1min, [&] { return !cluster.nodes[3] && !cluster.nodes[4]; }));
+    if (errors > 0) continue;
+    ++successes;
+    EXPECT_TRUE(cluster.within(1min, [&] { return events + keys_of(*cluster.nodes[0]) == 2; }))
+        << seed;
+  }
+  EXPECT_GE(successes, 45U);
+}
+
+TEST(NodeLifecycle, LeaveReportsDataThatOnlyACrashedPeerHasAcked) {
+  NodeCluster cluster;
+  ASSERT_TRUE(cluster.start_all());
+  cluster.isolate(0);
+  cluster.nodes[2]->member().commands().send(commands::UserEvent{.name = "e"}, {});
+  cluster.run_for(3s);
+  cluster.cut_power(1);
+  EXPECT_EQ(cluster.exit(2).code, ErrorCode::timeout);
+}
+
+TEST(NodeLifecycle, LeaveSucceedsAlthoughTheStoreNeverStopsChanging) {
+  NodeCluster cluster;
+  ASSERT_TRUE(cluster.start_all());
+  std::optional<Error> result;
+  for (std::size_t i = 0; !result; ++i) {
+    ASSERT_TRUE(cluster.nodes[i % 2]->store->write({.key = std::to_string(i % 4000)}));
+    if (i % 10 == 0) cluster.run_for(1ms);
+    if (i == 5000)
+      cluster.begin_exit(2, NodeCluster::Exit::leave, [&](const Error& error) { result = error; });
+  }
+  EXPECT_EQ(result->text, "");
+}
+
+TEST(NodeLifecycle, LastLoadedReplicaFillsANewOneBeforeItLeaves) {
+  NodeCluster cluster;
+  NodeHost& first = cluster.start(0, {.options = {}});
+  const std::string value(200, 'v');
+  for (int i = 0; i < 4000; ++i)
+    ASSERT_TRUE(first.store->write({.key = std::to_string(i), .value = value}));
+  cluster.run_for(1s);
+  const NodeHost &restarted = cluster.start(0, {.options = {}}), &fresh = cluster.start(1);
+  ASSERT_TRUE(cluster.within(5s, [&] { return restarted.mirror.living() == 2; }));
+  EXPECT_EQ(cluster.exit(0).text, "");
+  EXPECT_EQ(keys_of(fresh), 4000U);
 }
 
 TEST(NodeLifecycle, WholeClusterLeavesWithinThreeSecondsEach) {

@@ -33,7 +33,9 @@ std::vector<LogMessage> sample_log_messages() {
           LogStatus{sample_log, 1, SyncCookie{2}, 3, {4, 5}, {6, u48_max}},
           LogReport{sample_log, 1, u48_max, true},
           buckets,
-          LogHeads{SyncCookie{1}, {}}};
+          LogHeads{SyncCookie{1}, {}},
+          LogOffer{{sample_log, 1, {2, 3}, 4}, SyncCookie{5}},
+          LogReceipt{sample_log, SyncCookie{1}, u48_max}};
 }
 
 TEST(LogMessages, EveryKindRoundTripsAndRejectsTruncation) {

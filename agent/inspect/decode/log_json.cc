@@ -93,6 +93,12 @@ struct LogShown {
     for (std::size_t i = 0; i < heads.size(); ++i) all.push_back(log_head_json(heads[i]));
     return {{"kind", "heads"}, {"heads", std::move(all)}};
   }
+  Json operator()(const LogOffer& offer) const {
+    return {{"kind", "offer"}, {"end", log_head_json(offer.end)}};
+  }
+  Json operator()(const LogReceipt& receipt) const {
+    return {{"kind", "receipt"}, {"log", log_id_json(receipt.log)}, {"complete", receipt.complete}};
+  }
 };
 
 Json stamp_json(Bytes stamp) {

@@ -21,9 +21,9 @@ extern "C" {
  */
 STARLING_API starling_request starling_join(starling_node* node, const char* seed);
 
-/* Leaves gracefully, which takes a few seconds. It succeeds when a peer has acknowledged the sent
- events and KV writes; otherwise the result is STARLING_ETIMEOUT. A node that has left cannot join
- again. */
+/* Leaves gracefully, which takes a few seconds. It succeeds when a staying peer has the sent
+   events and the KV store, or when all peers leave too; otherwise the result is STARLING_ETIMEOUT.
+   A node that has left cannot join again. */
 STARLING_API starling_request starling_leave(starling_node* node);
 
 /* Marks the failed member `name` as left. If `prune` is not 0, also removes it from all lists. */

@@ -2,60 +2,76 @@
 
 #include <array>
 
+#include "core/base/endpoint.h"
+
 namespace starling::member {
 namespace {
 
-constexpr int peers_per_round = 3;
+// Append only: the values are part of the wire protocol.
+constexpr unsigned established_flag = 1, staying_flag = 2;
+constexpr Duration standing_interval = std::chrono::milliseconds(100);
+// The number grows with that of departing peers, because all may have to respond.
+constexpr std::size_t asked_peers_min = 3, asked_peers_max = 128;
 
-std::array<std::byte, 2> standing_message(DirectMessageKind kind, std::uint8_t flags) {
-  return {static_cast<std::byte>(kind), std::byte{flags}};
+std::array<std::byte, 2> standing_message(DirectMessageKind kind, unsigned flags) {
+  return {static_cast<std::byte>(kind), static_cast<std::byte>(flags)};
+}
+
+Endpoint standing_key(const Endpoint& at) {
+  return {unmapped(at.address), at.port};
 }
 
 }  // namespace
 
 PeerStanding::PeerStanding(Context& context, DirectDispatcher& direct)
-    : direct_(direct), timer_(context, [this] { ask(); }) {
+    : direct_(direct), timer_(context, [this] { continue_search(); }) {
   direct_.read({DirectMessageKind::standing_request}, [this](const ReplyTo& from, Bytes request) {
+    const unsigned flags = (established_ ? established_flag : 0) | (departs_ ? 0 : staying_flag);
     if (request.size() >= 2)
-      direct_.reply(from, standing_message(DirectMessageKind::standing, own_));
+      direct_.reply(from, standing_message(DirectMessageKind::standing, flags));
   });
-  direct_.read({DirectMessageKind::standing}, [this](const ReplyTo& from, Bytes response) {
-    if (!from.proven || from.fleet || response.size() < 2) return;
-    const auto flags = std::to_integer<std::uint8_t>(response[1]);
-    if (watches_ && (flags & leaving) != 0) leavers_.insert(key_of(from.at));
-    end_searches([&](Search& search) {
-      (flags & search.flag) != 0 ? void(search.result.peer = from.at)
-                                 : void(search.result.others.insert(key_of(from.at)));
-      return search.result.peer.has_value();
-    });
-  });
+  direct_.read({DirectMessageKind::standing}, std::bind_front(&PeerStanding::on_response, this));
 }
 
-void PeerStanding::find_peer(Flag flag, GiveUp give_up, Done done) {
-  searches_.push_back({flag, std::move(give_up), std::move(done)});
-  ask();
+void PeerStanding::on_response(const ReplyTo& from, Bytes response) {
+  if (!from.proven || from.fleet || response.size() < 2) return;
+  const auto flags = std::to_integer<unsigned>(response[1]);
+  departing_.erase(standing_key(from.at));  // it may have restarted
+  if (departs_ && (flags & staying_flag) == 0) departing_.insert(standing_key(from.at));
+  if (!search_) return;
+  if ((flags & established_flag) == 0) {
+    search_->result.met_new_member = true;
+    return;
+  }
+  search_->result.peer = from.at;
+  end_search();
 }
 
-void PeerStanding::watch_leaves(bool watches) {
-  watches_ = watches;
-  ask();
+void PeerStanding::find_established(std::function<bool()> give_up,
+                                    std::function<void(const Result&)> done) {
+  search_ = Search{std::move(give_up), std::move(done)};
+  continue_search();
 }
 
-void PeerStanding::ask() {
-  end_searches([](const Search& search) { return search.give_up(search.result); });
-  if (searches_.empty() && !watches_) return;
-  timer_.after(request_interval);
-  for (int i = 0; i < peers_per_round; ++i)
+void PeerStanding::continue_search() {
+  if (!search_) return;
+  if (search_->give_up()) return end_search();
+  timer_.after(standing_interval);
+  ask_peers();
+}
+
+void PeerStanding::end_search() {
+  const Search search = *std::exchange(search_, std::nullopt);
+  search.done(search.result);
+}
+
+void PeerStanding::ask_peers() {
+  for (std::size_t i = 0; i < std::min(asked_peers_min + departing_.size(), asked_peers_max); ++i)
     direct_.send_to_random_peer(standing_message(DirectMessageKind::standing_request, 0));
 }
 
-void PeerStanding::end_searches(const std::function<bool(Search&)>& ends) {
-  std::list<Search> ended;
-  for (auto search = searches_.begin(); search != searches_.end();) {
-    const auto current = search++;
-    if (ends(*current)) ended.splice(ended.end(), searches_, current);
-  }
-  for (const Search& search : ended) search.done(search.result);
+bool PeerStanding::departs(const Endpoint& at) const {
+  return departing_.contains(standing_key(at));
 }
 
 }  // namespace starling::member

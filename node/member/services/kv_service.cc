@@ -134,9 +134,13 @@ void KvService::on_search(ClusterSearch search) {
 Handover KvService::handover() const {
   const bool unshared = replica_.has_unshared_writes();
   if (!unshared && !replica_.has_unconfirmed_writes()) return Handover::acked;
-  if (member_.lists_starling_peer(MemberStatus::alive, ability_lacks_kv))
-    return unshared ? Handover::unacked : Handover::acked;
-  return member_.without_live_peer(ability_lacks_kv);
+  const Handover result = member_.without_ack(ability_lacks_kv);
+  return result == Handover::unacked && !unshared ? Handover::acked : result;
+}
+
+Handover KvService::offer() {
+  return replica_.offer(context_.host.now()) ? Handover::acked
+                                             : member_.without_ack(ability_lacks_kv);
 }
 
 void KvService::after_input() {

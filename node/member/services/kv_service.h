@@ -48,6 +48,7 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   }
   bool drained() const override { return replica_.drained(); }
   Handover handover() const override;
+  Handover offer() override;
   void broadcast(const commands::UserEvent& event) override;
   void on_change(const kv::MapEntry& entry) override;
   void on_ready() override;
