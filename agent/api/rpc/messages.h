@@ -31,6 +31,7 @@
 
 #include "agent/api/rpc/fields.h"
 #include "agent/host/requests.h"
+#include "node/error.h"
 #include "node/member/mirror/info.h"
 #include "wire/base/types.h"
 #include "wire/ping_payload.h"
