@@ -105,7 +105,10 @@ LogHead head_of(const SenderLog& log, Instant now) {
 }
 
 void update_checksum(LogState& state, Instant now, SenderLog& log) {
-  const std::array<std::uint64_t, 4> fields{log.id.sender, log.id.run, log.epoch, log.head.packet};
+  // The hash is linear in its last field. If that were the head, two nodes that are each one packet
+  // ahead in another log would have equal sums.
+  const std::array<std::uint64_t, 5> fields{log.id.sender, log.epoch, log.head.packet, log.id.run,
+                                            0};
   std::uint64_t hash = 0;
   for (const std::uint64_t field : fields)
     hash = ((hash ^ hash >> 29) + field) * 0x9e37'79b9'7f4a'7c15;
