@@ -5,6 +5,7 @@
 #include "core/state/broadcast.h"
 #include "core/state/route.h"
 #include "core/state/row_digest.h"
+#include "core/swim/versions.h"
 
 namespace starling {
 
@@ -69,12 +70,21 @@ void serf_updated(MembershipState& membership, Instant now, Slot slot) {
 }
 
 void serf_gone(MembershipState& membership, Instant now, Slot slot) {
-  const MemberStatus before = membership.shard.serf.status(slot);
+  MemberStatus before = membership.shard.serf.status(slot);
   if (before == MemberStatus::none) return;
   ShardState& shard = membership.shard;
-  if (shard.options.plain_memberlist() && shard.members.state(slot) == MemberState::left) {
-    // memberlist has no intents: a member's own dead message announces its leave.
-    shard.serf.leave_intent(slot, LamportTime{to_number(shard.serf.status_time(slot)) + 1}, {});
+  // A member's own dead message announces its leave. memberlist has no intents, and that of a
+  // starling member may be late or have an outdated time. A Serf member keeps Serf's rule.
+  const bool needs_no_intent =
+      shard.options.plain_memberlist() || (before == MemberStatus::alive && shard.digests &&
+                                           speaks_extensions(shard.members.versions(slot)));
+  if (needs_no_intent && shard.members.state(slot) == MemberState::left) {
+    const LamportTime time{to_number(shard.serf.status_time(slot)) + 1};
+    const Outcome intent = shard.serf.leave_intent(slot, time, {});
+    if (!shard.options.plain_memberlist()) {
+      carry_out(membership, now, slot, intent, before);
+      before = shard.serf.status(slot);
+    }
   }
   carry_out(membership, now, slot, membership.shard.serf.gone(slot, now), before);
 }

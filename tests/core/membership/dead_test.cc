@@ -28,5 +28,19 @@ TEST(SwimDead, DistinguishesLeftFromDead) {
   EXPECT_EQ(node.stats().members_alive, 2u);
 }
 
+TEST(SwimDead, OwnDeadMessageWithoutAnIntentIsALeaveOnlyOfAStarlingMember) {
+  LoneNode node = node_named("me");
+  const Peer peer{.name = "starling", .host = 2};
+  const VersionNumbers versions = write_versions({.abilities = ability_extensions});
+  Alive alive = peer.alive(1);
+  alive.versions = versions;
+  node.receive_message(alive);
+  node.receive_message(Peer{.name = "serf", .host = 3}.alive(1));
+  node.receive_message(dead("starling", 1, "starling"));
+  EXPECT_EQ(node.stats().members_left, 1u);
+  node.receive_message(dead("serf", 1, "serf"));
+  EXPECT_EQ(node.stats().members_failed, 1u);
+}
+
 }  // namespace
 }  // namespace starling::test
