@@ -91,7 +91,7 @@ class _Owner:
         for wake in list(self.wakers):
             wake()
 
-    def stop(self, leave_ms: int) -> bool:
+    def stop(self, leave_ms: int, raises: bool = False) -> bool:
         if os.getpid() != self._process:
             return False
         if self._interrupted():
@@ -100,6 +100,8 @@ class _Owner:
         with self.lock:
             node, self._node = self._node, None
             self.wake()
+        if node is not None and raises:
+            return native.call("stop", node, leave_ms) == 0
         return node is not None and native.library().starling_stop(node, leave_ms) == 0 and leave_ms > 0
 
 

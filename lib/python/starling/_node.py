@@ -150,7 +150,7 @@ class Node(Reads):
         return self
 
     def __exit__(self, *exception: object) -> None:
-        self.close()
+        self._handle.stop(milliseconds(_LEAVE_SECONDS), raises=not any(exception))
 
 
 class AsyncNode(Requests):
@@ -191,4 +191,4 @@ class AsyncNode(Requests):
         return self
 
     async def __aexit__(self, *exception: object) -> None:
-        await self.close()
+        await asyncio.to_thread(self._handle.stop, milliseconds(_LEAVE_SECONDS), raises=not any(exception))

@@ -231,6 +231,12 @@ class NodeTest(unittest.TestCase):
         results = self.pool.map(lambda payload: node.query("echo", payload, timeout=SECONDS).responses["one"], payloads)
         self.assertEqual(list(results), payloads)
 
+    def test_with_block_raises_if_no_peer_has_the_writes(self):
+        one, two = self.pair(kv=True, broadcast_timeout="1s")
+        with self.assertRaises(starling.TimedOutError), one:
+            two.close(0)
+            one.kv_set("k", "v")
+
     def test_close_from_another_thread_ends_all_calls_and_frees_descriptors(self):
         def repeat(call, started):
             started.append(call)
