@@ -38,6 +38,14 @@ Cell::Cell(Node& node, const EngineOptions& engine, const fleet::FleetOptions& o
 // The contacts are a random sample, so only a wider sample is saved before the interval ends.
 void Cell::save_contacts() {
   save_contacts_.after(std::chrono::seconds(2));
+  // The last member of a fleet must not wait for its former peers at its next start.
+  const member::Member* const backbone = fleet.topology.backbone();
+  if (joined_fleet_ && backbone != nullptr && fleet.topology.connected() &&
+      backbone->without_ack() == member::Handover::no_peer) {
+    cells_saved_ = 0;
+    node_.snapshot()->set_contacts("");
+    return;
+  }
   std::set<std::string> cells;
   std::string addresses;
   for (const fleet::Contact& contact : fleet.topology.current_contacts()) {
@@ -189,8 +197,9 @@ void Cell::on_placement(const fleet::Placement& placement, const Endpoint& seed)
 void Cell::finish_events(member::Handover cell, std::function<void(member::Handover)> done) {
   fleet.topology.finish_events([this, cell, done](member::Handover backbone) {
     using enum member::Handover;
-    if (!fleet.topology.knows_other_cells()) return done(cell);
     const member::Member* const engine = fleet.topology.backbone();
+    if (!fleet.topology.knows_other_cells() && (engine == nullptr || !engine->has_unlisted_peers()))
+      return done(cell);
     if (engine == nullptr || cell == acked || cell == unacked || backbone != acked)
       return done(std::max(cell, backbone));
     const member::Handover peers = engine->without_ack();

@@ -253,7 +253,7 @@ void Node::leave(Patience patience, Done done) {
   awaiting_stop_.push_back(report);
   if (is_leaving()) return;
   phase_ = Phase::draining;
-  member_.begin_departure();
+  member_.begin_departure(member::Member::Course::leaves);
   leave_result_ = {ErrorCode::timeout, "this member stopped before its leave was broadcast"};
   if (snapshot_) snapshot_->leave();
   drain(context_.host.now() + patience.leave_after, [this, patience](bool) {
@@ -269,7 +269,7 @@ void Node::stop(Duration drain_max, Done done) {
   if (phase_ == Phase::stopped) return done(stop_result_);
   awaiting_stop_.push_back(std::move(done));
   if (std::exchange(phase_, Phase::stopping) == Phase::stopping) return;
-  member_.begin_departure();
+  member_.begin_departure(member::Member::Course::stops);
   drain(context_.host.now() + drain_max, [this](bool drained) {
     // Each engine has a time limit of its own, unless a shard hangs.
     stop_timeout_.after(4 * options_.broadcast_timeout + std::chrono::seconds(1));

@@ -120,8 +120,10 @@ LogMessage read_log_body(std::uint8_t kind, Reader& in) {
       return LogOffer{.end = read_log_head(in.take(log_head_bytes)).value_or(LogHead{}),
                       .cookie = SyncCookie{in.u32()}};
     case 8:
-      return LogReceipt{
-          .log = read_log_id(in), .cookie = SyncCookie{in.u32()}, .complete = read_u48(in)};
+      return LogReceipt{.log = read_log_id(in),
+                        .cookie = SyncCookie{in.u32()},
+                        .oldest = read_u48(in),
+                        .complete = read_u48(in)};
     default:
       in.set_field("kind");
       in.fail(WireFault::unsupported);
@@ -203,6 +205,7 @@ struct LogBodyWriter {
   void operator()(const LogReceipt& receipt) {
     put_log_id(receipt.log, out);
     out.u32(to_number(receipt.cookie));
+    put_u48(receipt.oldest, out);
     put_u48(receipt.complete, out);
   }
 };

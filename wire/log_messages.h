@@ -17,7 +17,7 @@
 //                  then nothing or 64 bucket checksums u32
 //    6 LogHeads    cookie u32, then for each log: log id, epoch u64, head position, age u32
 //    7 LogOffer    log id, epoch u64, head position, age u32, cookie u32
-//    8 LogReceipt  log id, cookie u32, complete u48
+//    8 LogReceipt  log id, cookie u32, oldest u48, complete u48
 //
 // Ages are in milliseconds, and each member adds the time for which it held the value, so clocks
 // need not agree.
@@ -163,6 +163,7 @@ struct LogOffer {
 struct LogReceipt {
   LogId log;
   SyncCookie cookie{};         // that of the offer
+  std::uint64_t oldest = 0;    // the peer has skipped or evicted the earlier packets
   std::uint64_t complete = 0;  // the first packet that the peer lacks
 };
 

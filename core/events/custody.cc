@@ -2,7 +2,6 @@
 
 #include "core/events/heads.h"
 #include "core/events/messages.h"
-#include "core/events/receive.h"
 #include "core/events/relay.h"
 #include "core/state/cookie.h"
 #include "core/state/send.h"
@@ -13,6 +12,10 @@ namespace {
 
 // Per round and shard, so that the receipts fit in a socket buffer.
 constexpr std::uint32_t log_offers_max = 64;
+constexpr std::uint32_t custodian_idle_rounds_max = 10;
+// A peer that joined after some packets never stores them. It is accepted once so many such peers
+// have responded that few older ones can exist.
+constexpr std::uint32_t partial_custodians_max = 12;
 
 void set_custody(LogState& state, SenderLog& log, std::uint64_t end) {
   const std::uint32_t change = (end != 0 ? 1u : 0u) - (log.custody != 0 ? 1u : 0u);
@@ -42,14 +45,15 @@ std::uint32_t offer_logs(LogState& state, Instant now) {
 }
 
 void send_log_offers(LogState& state, Instant now) {
-  const std::optional<Endpoint> to =
-      state.custodian ? std::exchange(state.custodian, std::nullopt) : state.random_peer();
+  CustodySearch& custodian = state.custodian;
+  const std::optional<Endpoint> to = custodian.rounds_left > 0 ? custodian.at : state.random_peer();
+  if (custodian.rounds_left > 0) --custodian.rounds_left;
   std::uint32_t left = to ? log_offers_max : 0;
   for (const SenderLog* log = state.logs.newest();
        log != nullptr && left > 0 && may_respond(state.shard); log = state.logs.older_than(*log)) {
     if (log == state.own.log ? !own_log_lacks_receipt(state) : log->custody == 0) continue;
     state.send(*to, LogOffer{head_of(*log, now), cookie_for(state.shard, to->address)});
-    --left;
+    if (left-- == log_offers_max) custodian.first_offered = log;
   }
 }
 
@@ -57,26 +61,39 @@ void apply_log_offer(LogState& state, Instant now, const Endpoint& from, const L
   // Pairs with the store in offer_logs().
   if (state.shared().departing.load(std::memory_order_relaxed) || offer.end.log == state.own_id)
     return;
-  SenderLog& log = find_or_add_log(state, now, offer.end.log, offer.end.epoch);
   apply_log_head(state, now, offer.end);
+  SenderLog* const found = state.logs.find(offer.end.log);
+  if (found == nullptr) return;  // the table is full of newer logs
+  SenderLog& log = *found;
   update_checksum(state, now, log);
   log.repair.source = from;
   state.peer(from).cookie = offer.cookie;
   if (log.checksum != 0) set_custody(state, log, log.complete);
-  state.send(from, LogReceipt{log.id, offer.cookie, log.complete});
+  state.send(from, LogReceipt{log.id, offer.cookie, log.oldest, log.complete});
 }
 
 void apply_log_receipt(LogState& state, const Endpoint& from, const LogReceipt& receipt) {
   SenderLog* const log = state.logs.find(receipt.log);
   if (log == nullptr || receipt.cookie != cookie_for(state.shard, from.address)) return;
-  state.custodian = from;
-  if (log == state.own.log) {
-    state.own.transferred =
-        std::max(state.own.transferred, std::min(receipt.complete, log->complete));
-    state.own.acked = std::max(state.own.acked, state.own.transferred);
-  } else if (receipt.complete >= log->custody) {
-    end_custody(state, *log);
+  const bool own = log == state.own.log;
+  const std::uint64_t complete = std::min(receipt.complete, log->complete);
+  if (own) state.own.acked = std::max(state.own.acked, complete);
+  CustodySearch& custodian = state.custodian;
+  if (receipt.oldest > log->oldest && custodian.partial_peers < partial_custodians_max) {
+    if (custodian.rounds_left > 0 && custodian.at != from) return;
+    custodian.partial_peers += log == custodian.first_offered;
+    custodian.rounds_left = 0;
+    return;
   }
+  const bool advances =
+      custodian.at == from ? complete != custodian.progress : custodian.rounds_left == 0;
+  if (advances && log == custodian.first_offered) {
+    custodian.at = from;
+    custodian.progress = complete;
+    custodian.rounds_left = custodian_idle_rounds_max;
+  }
+  if (own) state.own.transferred = std::max(state.own.transferred, complete);
+  if (!own && complete >= log->custody) end_custody(state, *log);
 }
 
 void end_custody(LogState& state, SenderLog& log) {

@@ -94,6 +94,15 @@ struct HeadComparison {
   std::uint32_t unexpired = 0;
 };
 
+// The peer that receives this shard's offers. Used by custody.
+struct CustodySearch {
+  Endpoint at;
+  std::uint32_t rounds_left = 0;             // without progress; 0: offers go to a random peer
+  const SenderLog* first_offered = nullptr;  // in the last round; its receipts rate the peer
+  std::uint64_t progress = 0;                // LogReceipt::complete of its last receipt
+  std::uint32_t partial_peers = 0;           // receipts from peers that lack the start of a log
+};
+
 // The component's timers: these, then one for each entry of the LogTable.
 enum class LogTimer : std::uint32_t { comparison, count };
 
@@ -173,7 +182,7 @@ struct LogState {
   TreeRows rows;
   OwnLog own;
   HeadComparison comparison;
-  std::optional<Endpoint> custodian;  // has sent a receipt since the last round of offers
+  CustodySearch custodian;
 };
 
 // Returns the age to put into a message. Saturates.

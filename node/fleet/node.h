@@ -42,6 +42,10 @@ class Node final : member::FleetLink {
   bool has_remote_peers() override {
     return topology.backbone() != nullptr && topology.backbone()->mirror().living() > 1;
   }
+  bool has_staying_remote_peer() override {
+    return topology.backbone() != nullptr &&
+           topology.backbone()->without_ack() == member::Handover::unacked;
+  }
   std::optional<Endpoint> random_remote_peer() override {
     if (++peers_chosen_ % 2 == 0 && topology.cell().mirror().living() > 1) return std::nullopt;
     const std::optional<Contact> contact = topology.random_contact();

@@ -365,8 +365,8 @@ bool KvReplica::offer(Instant now) {
   }
   if (departure_->keys.empty()) return true;
   // The last peer has received the most entries.
-  std::exchange(departure_->responded, false) ? request_sums(0, &departure_->peer)
-                                              : request_sums(1);
+  const std::optional<ReplyTo> peer = std::exchange(departure_->peer, std::nullopt);
+  peer ? request_sums(0, &*peer) : request_sums(1);
   return false;
 }
 
@@ -421,10 +421,11 @@ void KvReplica::apply(const ReplyTo& from, const MapSums& sums, Time time) {
   if (departure_ && sums.total == map_.total()) end_custody(all_keys);
   if (sums.parts) {
     if (sums.departs) send_sums(from, with_parts, time.now);
-    for (std::size_t part = 0; departure_ && part < map_parts; ++part) {
+    if (!departure_) return show_difference(from, *sums.parts, time.now);
+    for (std::size_t part = 0; part < map_parts; ++part) {
       if ((*sums.parts)[part] == map_.parts()[part]) end_custody(range_of_part(part));
     }
-    return show_difference(from, *sums.parts, time.now);
+    return;  // the rate limit is left to the entries that the peer's versions call for
   }
   ++responses_;
   if (file_ && sums.history != HistoryId::none && sums.history == file_->header().history) {
@@ -435,7 +436,7 @@ void KvReplica::apply(const ReplyTo& from, const MapSums& sums, Time time) {
   if (std::exchange(differs_, true)) return;  // one exchange per comparison
   if (departure_) {
     departure_->peer = from;
-    departure_->responded = true;
+    departure_->staying.insert(from.at);
   }
   send_sums(from, with_parts, time.now);
 }
@@ -496,7 +497,7 @@ void KvReplica::show_difference(const ReplyTo& to, const MapParts& theirs, Insta
 void KvReplica::apply(const ReplyTo& from, const KeyVersions& message, Time time) {
   if (!from.proven) return;
   ResponseWriter entries(*this, from, time.now, DirectMessageKind::kv_entries);
-  if (departure_ && message.full) departure_->responded = false;  // try another peer
+  if (departure_ && message.full) departure_->peer.reset();  // try another peer
   ResponseWriter key_requests(*this, from, time.now, DirectMessageKind::key_request);
   const auto want = [&](const KeyVersion& version) {
     key_requests.add([&](Writer& out) { put_key_request(version.number, out); });
@@ -527,7 +528,7 @@ void KvReplica::apply(const ReplyTo& from, const KeyVersions& message, Time time
       if (their.timestamp >= ours.timestamp) want(their);
     });
     want_unknown([](const KeyVersion&) { return true; });
-    if (departure_ && from.at == departure_->peer.at) end_custody(theirs.keys, lacking);
+    if (departure_ && departure_->staying.contains(from.at)) end_custody(theirs.keys, lacking);
   });
   key_requests.flush();
   entries.flush();

@@ -184,9 +184,9 @@ class KvReplica {
   std::size_t broadcasts_ = 0;                 // not yet completed
 
   struct Departure {
-    std::set<KeyNumber> keys;  // that no staying peer has shown
-    ReplyTo peer;              // the last one that has responded and stays
-    bool responded = false;    // since the last offer
+    std::set<KeyNumber> keys;    // that no staying peer has shown
+    std::set<Endpoint> staying;  // peers that have responded since; at most one more per comparison
+    std::optional<ReplyTo> peer;  // the one that has done so since the last offer
   };
   std::optional<Departure> departure_;
 

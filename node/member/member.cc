@@ -7,6 +7,9 @@ namespace starling::member {
 namespace {
 
 constexpr Duration offer_interval = std::chrono::milliseconds(50);
+// Bounds two scans. In a larger table, some members are old enough to list the failed ones
+// themselves.
+constexpr std::size_t cut_off_members_max = 1'024;
 
 bool has_logs(const MemberView& row) {
   return (row.versions.abilities & ability_logs) != 0;
@@ -23,7 +26,7 @@ Member::Member(Engine& engine, const EngineOptions& engine_options, MembersMirro
       context_(host, engine.commands(), engine_options.capacity.command_ring_bytes),
       direct_(context_),
       paths_(context_, direct_),
-      standing_(context_, direct_),
+      standing_(context_, direct_, [this] { on_peer_lists_failed(); }),
       queries_(context_, mirror,
                {.own_name = name_,
                 .protocol = engine_options.versions.delegate_current,
@@ -151,29 +154,28 @@ void Member::apply(const Event& event, const events::Member& row) {
   if (row.change == MemberEventKind::join && row.name != name_) join_monitor_.on_peer();
   if (row.change == MemberEventKind::reap && before == MemberStatus::failed && has_logs(earlier))
     lost_abilities_ = lost_abilities_.value_or(UINT8_MAX) & earlier.versions.abilities;
-  // A peer that joins or leaves shows that this member is not cut off.
-  if ((row.change == MemberEventKind::join || row.change == MemberEventKind::leave) &&
-      row.name != name_ && !context_.host.hosts(row.name))
+  // A peer that joins shows that this member is not cut off.
+  if (row.change == MemberEventKind::join && row.name != name_ && !context_.host.hosts(row.name))
     lost_abilities_.reset();
   context_.host.on_member(event, before);
 }
 
-void Member::begin_departure() {
-  if (course_ != Course::stays) return;
-  course_ = Course::stops;
+void Member::begin_departure(Course course) {
+  if (course == Course::leaves) standing_.begin_leave();
+  if (std::exchange(course_, std::max(course_, course)) != Course::stays) return;
   join_loop_.stop();
-  standing_.depart();
   keep_offering();
 }
 
 void Member::leave(CommandQueue::OnDone done) {
-  begin_departure();
-  course_ = std::max(course_, Course::leaves);
+  begin_departure(Course::leaves);
   context_.commands.send(commands::Leave{}, std::move(done));
 }
 
 void Member::keep_offering() {
-  standing_.ask_peers();
+  if (course_ == Course::leaves)
+    standing_.ask_peers(has_unlisted_peers() ||
+                        (mirror_.size() <= cut_off_members_max && lists(MemberStatus::failed)));
   context_.commands.send(commands::OfferLogs{}, [this](const events::Done& logs) {
     Handover result = logs.number > 0 ? without_ack() : Handover::acked;
     for (Service* service : services_) result = std::max(result, service->offer());
@@ -186,7 +188,7 @@ void Member::keep_offering() {
 }
 
 void Member::finish_events(std::function<void(Handover)> done) {
-  begin_departure();
+  begin_departure(Course::stops);
   custody_until_ = context_.host.now() + broadcast_timeout_;
   context_.commands.send(commands::FinishEvents{}, [this, done](const events::Done& answer) {
     if (course_ == Course::leaves) {
@@ -201,17 +203,26 @@ void Member::finish_events(std::function<void(Handover)> done) {
   });
 }
 
+// A member that lists failed peers itself knows when they return or are removed.
+void Member::on_peer_lists_failed() {
+  if (!has_unlisted_peers() && mirror_.size() <= cut_off_members_max &&
+      !lists(MemberStatus::failed))
+    lost_abilities_ = 0;
+}
+
+bool Member::lists(MemberStatus status, std::uint8_t without) const {
+  return lists_peer([=, this](const MemberView& row) {
+    return row.status == status && has_logs(row) && (row.versions.abilities & without) == 0 &&
+           !standing_.leaves(row.endpoint);
+  });
+}
+
 // Failed peers may only be cut off.
 Handover Member::without_ack(std::uint8_t without) const {
-  const auto lists = [=, this](MemberStatus status) {
-    return lists_peer([=, this](const MemberView& row) {
-      return row.status == status && has_logs(row) && (row.versions.abilities & without) == 0 &&
-             !standing_.departs(row.endpoint);
-    });
-  };
-  if (lists(MemberStatus::alive)) return Handover::unacked;
+  if (lists(MemberStatus::alive, without)) return Handover::unacked;
   const bool reaped = lost_abilities_ && (*lost_abilities_ & without) == 0;
-  return reaped || lists(MemberStatus::failed) ? Handover::peers_failed : Handover::no_peer;
+  return reaped || lists(MemberStatus::failed, without) ? Handover::peers_failed
+                                                        : Handover::no_peer;
 }
 
 bool Member::lists_peer(const std::function<bool(const MemberView&)>& matches) const {

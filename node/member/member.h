@@ -107,7 +107,8 @@ class Member {
   // Call at most once.
   void start_joins(JoinLoop::Options options) { join_loop_.start(std::move(options), mirror_); }
   // Stops the join loop, takes no further custody, and starts to offer its data to staying peers.
-  void begin_departure();
+  enum class Course : std::uint8_t { stays, stops, leaves, ended };
+  void begin_departure(Course course);
   // Calls begin_departure(), and sends commands::Leave.
   void leave(CommandQueue::OnDone done);
   // Sends commands::FinishEvents, after which the engine refuses events. Call at most once.
@@ -117,8 +118,11 @@ class Member {
   // Returns true if a live member of another node is no starling member. Scans the mirror.
   bool lists_serf_peer() const;
   // Returns the result for data that no peer has acked. Only starling peers count that do not
-  // depart and have none of the abilities in `without`. Scans the mirror.
+  // leave and have none of the abilities in `without`. Scans the mirror.
   Handover without_ack(std::uint8_t without = 0) const;
+  // Returns true if, since the last join of a peer, it has reaped a failed starling peer or a
+  // leaving peer has reported one.
+  bool has_unlisted_peers() const { return lost_abilities_.has_value(); }
 
   // Sets or replaces the policy of signed commands. The first call must precede the creation of
   // services and the first poll().
@@ -146,6 +150,8 @@ class Member {
  private:
   void apply(const Event& event, const events::Member& row);
   bool lists_peer(const std::function<bool(const MemberView&)>& matches) const;
+  bool lists(MemberStatus status, std::uint8_t without = 0) const;
+  void on_peer_lists_failed();
   void keep_offering();
   void route_without_fleet(Instant at, events::User user);
   void route_with_policy(Instant at, events::User user);
@@ -166,12 +172,11 @@ class Member {
   Joiner joiner_;
   JoinLoop join_loop_;
   std::vector<Service*> services_;
-  enum class Course : std::uint8_t { stays, stops, leaves, ended };
   Course course_ = Course::stays;
   std::function<void(Handover)> on_custody_;  // set once the log of a leaving member is final
   Instant custody_until_{};
   Timer next_offer_{context_, [this] { keep_offering(); }};
-  // Those that the failed peers share which were reaped since a peer has last joined or left.
+  // Those that the peers of has_unlisted_peers() share.
   std::optional<std::uint8_t> lost_abilities_;
 };
 

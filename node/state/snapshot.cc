@@ -68,7 +68,7 @@ void Snapshot::set_cell(const std::string& cell) {
 }
 
 void Snapshot::set_contacts(const std::string& addresses) {
-  if (left_) return;
+  if (left_ || addresses == recovered_.contacts) return;
   recovered_.contacts = addresses;
   pending_.append(contacts_prefix).append(addresses) += '\n';
 }

@@ -35,7 +35,7 @@ std::vector<LogMessage> sample_log_messages() {
           buckets,
           LogHeads{SyncCookie{1}, {}},
           LogOffer{{sample_log, 1, {2, 3}, 4}, SyncCookie{5}},
-          LogReceipt{sample_log, SyncCookie{1}, u48_max}};
+          LogReceipt{sample_log, SyncCookie{1}, 2, u48_max}};
 }
 
 TEST(LogMessages, EveryKindRoundTripsAndRejectsTruncation) {

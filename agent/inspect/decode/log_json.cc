@@ -97,7 +97,10 @@ struct LogShown {
     return {{"kind", "offer"}, {"end", log_head_json(offer.end)}};
   }
   Json operator()(const LogReceipt& receipt) const {
-    return {{"kind", "receipt"}, {"log", log_id_json(receipt.log)}, {"complete", receipt.complete}};
+    return {{"kind", "receipt"},
+            {"log", log_id_json(receipt.log)},
+            {"oldest", receipt.oldest},
+            {"complete", receipt.complete}};
   }
 };
 

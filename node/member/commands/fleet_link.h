@@ -23,6 +23,8 @@ class FleetLink {
   virtual bool is_cell_only(std::string_view name) = 0;
   // Returns true on a member of a backbone that has other live members.
   virtual bool has_remote_peers() = 0;
+  // Returns true if one of those peers is alive and does not leave. Scans the backbone.
+  virtual bool has_staying_remote_peer() = 0;
   // Returns a random member of the backbone, or nullopt if the caller should use its own cell.
   virtual std::optional<Endpoint> random_remote_peer() = 0;
   // Returns true if the members of the backbone, and not those of the cell, count in elections.

@@ -1,7 +1,7 @@
-// PeerStanding: asks peers whether they belong to an established cluster and whether they depart,
+// PeerStanding: asks peers whether they belong to an established cluster and whether they leave,
 // and responds to such requests.
 //
-// A request and its response have the kind and one byte of flags, which is 0 in a request. Owned by
+// A request and its response have the kind and one byte of flags. Owned by
 // Member; control thread only.
 #pragma once
 
@@ -15,7 +15,8 @@ namespace starling::member {
 class PeerStanding {
  public:
   // The references must outlive this object.
-  PeerStanding(Context& context, DirectDispatcher& direct);
+  // `on_failed_peers` is called for each request with `lists_failed`.
+  PeerStanding(Context& context, DirectDispatcher& direct, std::function<void()> on_failed_peers);
 
   // Sets whether the member has founded a cluster or joined an established member. Initially true.
   void set_established(bool value) { established_ = value; }
@@ -28,12 +29,13 @@ class PeerStanding {
   // running search.
   void find_established(std::function<bool()> give_up, std::function<void(const Result&)> done);
 
-  // Reports from now on that the member leaves or stops.
-  void depart() { departs_ = true; }
+  // Reports from now on that the member leaves.
+  void begin_leave() { leaves_ = true; }
   // Asks random peers once. A member that has left receives no gossip about later leaves.
-  void ask_peers();
-  // Returns true if the peer at `at` has responded, after depart(), that it departs too.
-  bool departs(const Endpoint& at) const;
+  // `lists_failed` is true if it leaves and may be cut off, which a newer peer cannot know.
+  void ask_peers(bool lists_failed = false);
+  // Returns true if the peer at `at` has responded, after begin_leave(), that it leaves too.
+  bool leaves(const Endpoint& at) const;
 
  private:
   struct Search {
@@ -47,9 +49,9 @@ class PeerStanding {
 
   DirectDispatcher& direct_;
   Timer timer_;
-  bool established_ = true, departs_ = false;
+  bool established_ = true, leaves_ = false;
   std::optional<Search> search_;
-  std::set<Endpoint> departing_;  // grows only during this member's departure
+  std::set<Endpoint> leaving_;  // grows only during this member's leave
 };
 
 }  // namespace starling::member

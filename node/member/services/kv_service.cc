@@ -139,8 +139,10 @@ Handover KvService::handover() const {
 }
 
 Handover KvService::offer() {
-  return replica_.offer(context_.host.now()) ? Handover::acked
-                                             : member_.without_ack(ability_lacks_kv);
+  if (replica_.offer(context_.host.now())) return Handover::acked;
+  if (context_.fleet != nullptr && context_.fleet->has_staying_remote_peer())
+    return Handover::unacked;
+  return member_.without_ack(ability_lacks_kv);
 }
 
 void KvService::after_input() {
