@@ -12,7 +12,7 @@
 #include "sim/scenarios/matrix/goals.h"
 #include "sim/scenarios/matrix/output.h"
 #include "sim/scenarios/matrix/runner.h"
-#include "sim/scenarios/operators.h"
+#include "sim/scenarios/operators/campaign.h"
 #include "sim/scenarios/replay.h"
 
 namespace starling::sim {
@@ -35,51 +35,65 @@ double seconds_of(Duration time) {
   return std::chrono::duration<double>(time).count();
 }
 
-void print_violations(const RunResult& result) {
-  for (const Violation& each : result.kept) {
-    std::printf("  %s at %s: %s\n", std::string(to_text(each.rule)).c_str(),
-                name_of(each.observer).c_str(), each.text.c_str());
-  }
-  if (result.violations > result.kept.size()) {
-    std::printf("  and %zu more\n", result.violations - result.kept.size());
-  }
-  std::printf("to reproduce: scripts/sim %llu, with the same options\n",
-              static_cast<unsigned long long>(result.seed));
+Features features_of(const CommandLine& line, std::uint64_t seed) {
+  return line.features.value_or(sample_features(seed, line.known_defects));
 }
 
-void print_result(const RunResult& result) {
-  std::printf(
-      "seed %llu: %s, %s, %.1f s, converged %.1f s after the faults (bound %.0f s), trace "
-      "%016llx\n",
-      static_cast<unsigned long long>(result.seed), result.ok() ? "ok" : "FAILED",
-      result.cluster.c_str(), seconds_of(result.lasted), seconds_of(result.converged_after),
-      seconds_of(result.convergence_bound), static_cast<unsigned long long>(result.hash));
-  if (!result.ok()) print_violations(result);
+RunResult run_one(const CommandLine& line, std::uint64_t seed, const TraceSink& sink = {}) {
+  current_seed = seed;
+  return line.operators ? run_operators(seed, features_of(line, seed), sink)
+                        : run_seed(seed, line.run, sink);
+}
+
+void print_result(const RunResult& result, const std::string& options) {
+  constexpr std::size_t violations_max = 3, history_max = 25;
+  const auto seed = static_cast<unsigned long long>(result.seed);
+  std::printf("seed %llu: %s, %s, %.1f s, trace %016llx\n", seed, result.ok() ? "ok" : "FAILED",
+              result.cluster.c_str(), seconds_of(result.lasted),
+              static_cast<unsigned long long>(result.hash));
+  if (result.ok()) return;
+  for (const Violation& each :
+       std::span(result.kept).first(std::min(result.kept.size(), violations_max))) {
+    std::printf("  %s: %s at %s after %.3f s: %s\n", std::string(guarantee_of(each.rule)).c_str(),
+                std::string(to_text(each.rule)).c_str(), name_of(each.observer).c_str(),
+                seconds_of(each.at - result.began), each.text.c_str());
+  }
+  if (result.violations > violations_max)
+    std::printf("  and %zu more\n", result.violations - violations_max);
+  if (result.faults.size() > history_max) std::puts("    ...");
+  for (const std::string& fault :
+       std::span(result.faults).last(std::min(result.faults.size(), history_max)))
+    std::printf("    %s\n", fault.c_str());
+  std::printf("to reproduce: scripts/sim %llu%s\n", seed, options.c_str());
 }
 
 int print_trace(const CommandLine& line) {
-  const RunResult result = run_seed(line.seed, line.run, [](std::string_view text) {
+  const RunResult result = run_one(line, line.seed, [](std::string_view text) {
     std::printf("%.*s\n", static_cast<int>(text.size()), text.data());
   });
-  print_result(result);
+  print_result(result, line.seed_options);
   return result.ok() ? 0 : 1;
 }
 
 int run_campaign(const CommandLine& line) {
   Report total;
   Duration slowest{};
-  std::uint64_t done = 0;
+  unsigned long long done = 0, failed = 0;
   for (std::uint64_t seed = line.first_seed; line.seeds == 0 || done < line.seeds; ++seed, ++done) {
-    current_seed = seed;
-    const RunResult result = run_seed(seed, line.run);
+    const RunResult result = run_one(line, seed);
     total.merge(result.report);
     slowest = std::max(slowest, result.converged_after);
-    if (!line.quiet || !result.ok()) print_result(result);
+    if (!line.quiet || !result.ok()) print_result(result, line.seed_options);
     std::fflush(stdout);
-    if (!result.ok()) return 1;
+    failed += !result.ok();
+    if (failed > 0 && !line.keep_going) return 1;
   }
-  std::printf("%s%llu seeds ok, slowest convergence %.1f s\n", total.to_text().c_str(),
-              static_cast<unsigned long long>(done), seconds_of(slowest));
+  if (failed > 0 || line.operators) {
+    std::printf("%llu seeds, %llu failed\n", done, failed);
+    return failed == 0 ? 0 : 1;
+  }
+  std::printf("%s%llu seeds ok, slowest convergence %.1f s\n", total.to_text().c_str(), done,
+              seconds_of(slowest));
   const std::vector<Count> missing = total.never_seen();
   for (const Count count : missing) {
     std::printf("never seen: %s\n", std::string(to_text(count)).c_str());
@@ -107,24 +121,12 @@ int run_replay_campaign(const CommandLine& line) {
   return 0;
 }
 
-int run_operator_campaign(const CommandLine& line) {
-  unsigned long long done = 0, failed = 0, writes = 0, events = 0;
-  for (; line.seeds == 0 || done < line.seeds; ++done) {
-    current_seed = line.first_seed + done;
-    const OperatorResult result = run_operators(current_seed);
-    writes += result.writes;
-    events += result.events;
-    if (result.violation.empty()) continue;
-    ++failed;
-    std::printf("seed %llu: FAILED: %s\n", line.first_seed + done, result.violation.c_str());
-    for (const std::string& step : result.history) std::printf("  %s\n", step.c_str());
-    std::printf("to reproduce: scripts/sim --operators --seeds 1 --first %llu\n",
-                line.first_seed + done);
-    std::fflush(stdout);
-  }
-  std::printf("%llu seeds, %llu failed, %llu writes and %llu events checked\n", done, failed,
-              writes, events);
-  return failed == 0 ? 0 : 1;
+int reduce_operators(const CommandLine& line) {
+  const RunResult whole = run_one(line, line.seed);
+  Features features = features_of(line, line.seed);
+  if (!whole.ok()) features = reduce_features(line.seed, features, whole.kept.front().rule);
+  print_result(run_operators(line.seed, features), " --operators --features " + features.text());
+  return whole.ok() ? 1 : 0;
 }
 
 // Disables one kind of fault after another, as long as the seed still fails.
@@ -148,10 +150,8 @@ int reduce(const CommandLine& line) {
     without = less;
     list += (list.empty() ? "" : ",") + std::string(to_text(static_cast<FaultKind>(i)));
   }
-  const RunResult result = run_without(without);
-  print_result(result);
-  for (const std::string& fault : result.faults) std::printf("  %s\n", fault.c_str());
-  std::printf("still fails with: --without %s\n", list.empty() ? "(nothing)" : list.c_str());
+  print_result(run_without(without),
+               line.seed_options + (list.empty() ? "" : " --without " + list));
   return 0;
 }
 
@@ -245,11 +245,9 @@ int run(std::span<const std::string_view> arguments) {
     case CommandLine::Task::campaign:
       return run_campaign(*line);
     case CommandLine::Task::reduce:
-      return reduce(*line);
+      return line->operators ? reduce_operators(*line) : reduce(*line);
     case CommandLine::Task::replay:
       return run_replay_campaign(*line);
-    case CommandLine::Task::operators:
-      return run_operator_campaign(*line);
     case CommandLine::Task::stalls:
       return measure_stalls(*line);
     case CommandLine::Task::matrix:

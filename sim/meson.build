@@ -10,14 +10,15 @@ world_sources = files(
   'world/bounds.cc',
   'world/checkers.cc',
   'world/convergence.cc',
+  'world/disk.cc',
   'world/due_queue.cc',
   'world/forger.cc',
   'world/hosted_members.cc',
-  'world/key_rotation.cc',
   'world/links.cc',
   'world/machine.cc',
   'world/member_host.cc',
   'world/network.cc',
+  'world/node_host.cc',
   'world/probe.cc',
   'world/process.cc',
   'world/query_checker.cc',
@@ -31,8 +32,8 @@ world_sources = files(
   'world/world.cc',
   'world/world_options.cc',
 )
-sim_world = declare_dependency(dependencies: node,
-  link_with: static_library('starling_world', world_sources, dependencies: node, override_options: simulated_options))
+sim_world = declare_dependency(dependencies: fleet,
+  link_with: static_library('starling_world', world_sources, dependencies: fleet, override_options: simulated_options))
 
 scenario_sources = files(
   'scenarios/campaign.cc',
@@ -50,28 +51,31 @@ scenario_sources = files(
   'scenarios/matrix/runner.cc',
   'scenarios/matrix/scenarios.cc',
   'scenarios/matrix/traffic.cc',
-  'scenarios/operators.cc',
+  'scenarios/operators/campaign.cc',
+  'scenarios/operators/event_clients.cc',
+  'scenarios/operators/features.cc',
+  'scenarios/operators/known_defects.cc',
+  'scenarios/operators/member_clients.cc',
+  'scenarios/operators/operator.cc',
+  'scenarios/operators/query_clients.cc',
+  'scenarios/operators/site.cc',
   'scenarios/replay.cc',
   'scenarios/stalls.cc',
-  'workloads/application_sender.cc',
   'workloads/broadcast_checker.cc',
   'workloads/broadcast_workload.cc',
   'workloads/chaos.cc',
   'workloads/faults.cc',
+  'workloads/key_rotation.cc',
   'workloads/kv_workload.cc',
   'workloads/memory_journal.cc',
   'workloads/order_checker.cc',
   'workloads/order_consumer.cc',
   'workloads/order_workload.cc',
-  'workloads/ordering_host.cc',
+  'workloads/process_timer.cc',
   'workloads/query_workload.cc',
-  # These need the cells, which the lab omits.
-  'world/disk.cc',
-  'world/node_cluster.cc',
-  'world/node_host.cc',
 )
-sim = declare_dependency(dependencies: [sim_world, fleet],
-  link_with: static_library('starling_scenarios', scenario_sources, dependencies: [sim_world, fleet],
+sim = declare_dependency(dependencies: sim_world,
+  link_with: static_library('starling_scenarios', scenario_sources, dependencies: sim_world,
     override_options: simulated_options))
 # The program behind scripts/sim. It is not installed.
 starling_sim = executable('starling_sim', 'main.cc', dependencies: sim)

@@ -15,6 +15,9 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
+// The longest time between two dials of a missing seed; see node/member/join/join_loop.h.
+constexpr Duration partition_check_interval = std::chrono::minutes(5);
+
 Profile pick_profile(Random& random) {
   const std::uint64_t roll = random.below(10);
   return roll < 6 ? Profile::lan : roll < 9 ? Profile::local : Profile::wan;
@@ -68,6 +71,7 @@ std::string describe(const WorldOptions& options) {
           : swim.stream_timeout == seconds(1) ? "local"
                                               : "lan";
   if (options.encrypted) text += ", encrypted";
+  if (options.data_directories) text += ", data directories";
   if (options.compress) text += ", compressed";
   if (!options.label.empty()) text += ", labeled";
   if (options.hosted_members > 0) {
@@ -95,13 +99,18 @@ class Run {
         queries_(world_, Random(seed).fork("answers")) {
     result_.seed = seed;
     result_.cluster = describe(world_.options());
+    if (world_.options().data_directories)
+      options_.without.set(std::to_underlying(FaultKind::user_event));  // see sample_world()
     if (has_broadcast(seed, options)) add_broadcast();
+    const bool with_kv = options.everything || Random(seed).fork("with kv").chance(0.3);
     const bool with_order = options.everything || Random(seed).fork("with order").chance(0.2);
-    if ((with_order || options.order) && !options.short_run && !faultless_) {
-      order_.emplace(world_, Random(seed).fork("ordered"));
+    if ((with_order || options.order) && !faultless_) {
+      // The operator campaign combines the KV store with wrong clocks.
+      order_.emplace(world_, Random(seed).fork("ordered"),
+                     OrderWorkload::Options{.wrong_clocks = !with_kv && random_.chance(0.8)});
       result_.cluster += ", ordered events (" + order_->describe() + ")";
     }
-    if (order_ && !options.order) {
+    if (with_kv) {
       kv_.emplace(world_, Random(seed).fork("map"));
       result_.cluster += ", KV store";
     }
@@ -146,10 +155,7 @@ class Run {
     }
   }
 
-  void fail(Rule rule, std::string text) {
-    world_.trace().note(world_.now(), "VIOLATION " + std::string(to_text(rule)) + ": " + text);
-    world_.checkers().violations().add(rule, world_.now(), NodeId{0}, std::move(text));
-  }
+  void fail(Rule rule, std::string text) { world_.violate(rule, NodeId{0}, std::move(text)); }
 
   // settled() visits every pair of nodes, so a larger cluster checks it less often.
   bool wait_until_settled(Duration bound) {
@@ -196,7 +202,7 @@ class Run {
     FaultPlan plan = sample_plan(Random(result_.seed).fork("plan"), nodes(), length,
                                  options_.without, options_.everything);
     for (const Fault& fault : plan.faults) result_.faults.push_back(to_text(fault));
-    Chaos chaos(world_, queries_, std::move(plan));
+    Chaos& chaos = chaos_.emplace(world_, queries_, std::move(plan));
     if (order_) order_->schedule_for(length);
     if (kv_) kv_->schedule_for(length);
     if (broadcast_) broadcast_->schedule_for(length);
@@ -215,7 +221,7 @@ class Run {
     // Address changes can split the cluster into groups that know only each other's old addresses.
     // Allow time for the partition check to reconnect them.
     if (world_.report()[Count::moves] > 0) {
-      result_.convergence_bound += world_.options().partition_check_interval;
+      result_.convergence_bound += partition_check_interval;
     }
     if (!wait_until_settled(result_.convergence_bound)) {
       fail(Rule::not_converged,
@@ -223,11 +229,21 @@ class Run {
     }
     result_.converged_after = world_.now() - end_faults;
     if (broadcast_) broadcast_->expect_all(delivery(swim(), members()));
-    if (options_.short_run) return;
-    wait_for_stale_state();
+    if (!options_.short_run) wait_for_stale_state();
+    expect_ready();
     if (kv_) kv_->expect_equal();
-    check_chaos_events(chaos);
+    if (!options_.short_run) check_chaos_events(chaos);
     if (order_) order_->expect_all();
+  }
+
+  void expect_ready() {
+    const Duration bound = delivery(swim(), members());
+    for (const NodeId node : world_.running_nodes()) {
+      if (!world_.await(bound, seconds(1), [&] { return world_.host(node)->ready(); }))
+        world_.violate(Rule::never_ready, node, world_.host(node)->node.status().not_ready);
+    }
+    if (!world_.await(bound, seconds(1), [this] { return !chaos_->rotates_keys(); }))
+      fail(Rule::key_change_failed, "the rotation does not end");
   }
 
   // A push/pull that was in flight at convergence may carry older state. If gossip missed the join
@@ -382,15 +398,7 @@ class Run {
     }
   }
 
-  RunResult finish() {
-    const Violations& violations = world_.checkers().violations();
-    result_.violations = violations.count();
-    result_.kept = violations.kept();
-    result_.report = world_.report();
-    result_.hash = world_.trace().hash();
-    result_.lasted = world_.now() - world_.start_of_time();
-    return std::move(result_);
-  }
+  RunResult finish() { return result_of(world_, std::move(result_)); }
 
   Random random_;
   RunOptions options_;
@@ -400,12 +408,24 @@ class Run {
   std::optional<OrderWorkload> order_;
   std::optional<KvWorkload> kv_;
   std::optional<BroadcastWorkload> broadcast_;
+  std::optional<Chaos> chaos_;
   bool faultless_ = false;
   std::optional<NodeId> late_joiner_;
   NodeId left_{};
 };
 
 }  // namespace
+
+RunResult result_of(World& world, RunResult result) {
+  result.seed = world.options().seed;
+  result.violations = world.violations().count();
+  result.kept = world.violations().kept();
+  result.report = world.report();
+  result.hash = world.trace().hash();
+  result.began = world.start_of_time();
+  result.lasted = world.now() - result.began;
+  return result;
+}
 
 WorldOptions sample_world(std::uint64_t seed, const RunOptions& options) {
   Random random = Random(seed).fork("world");
@@ -434,7 +454,9 @@ WorldOptions sample_world(std::uint64_t seed, const RunOptions& options) {
   // Only among starling peers, which accept joins by datagram.
   if (world.serf_share == 0 && Random(seed).fork("streamless kinds").chance(0.2))
     world.streamless = 0.5;
-  world.remember_incarnations = Random(seed).fork("snapshots").chance(0.5);
+  // A known defect: after a restart, the saved event clock can drop a gossiped event.
+  world.data_directories =
+      Random(seed).fork("snapshots").chance(0.5) && !has_broadcast(seed, options);
   // Set a detection time in a third of the runs.
   Random times = Random(seed).fork("detect");
   if (times.chance(0.33)) {

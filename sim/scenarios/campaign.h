@@ -24,8 +24,8 @@ struct RunOptions {
   bool large = false;                   // selects 17 to 64 nodes in every seed, not only in a few
   // Runs the broadcast workload in every seed, not only in some. One seed in five has no faults.
   bool broadcast = false;
-  bool order = false;  // runs the ordering workload in every seed, without the KV workload
-  // Injects faults for 2 to 10 s, and omits ordered events, KV writes and the fault-free phase.
+  bool order = false;  // runs the ordering workload in every seed
+  // Injects faults for 2 to 10 s, and omits the fault-free phase.
   bool short_run = false;
 };
 
@@ -37,12 +37,16 @@ struct RunResult {
   Report report;
   std::string cluster;  // "9 nodes, lan, encrypted"
   std::vector<std::string> faults;
+  Instant began{};
   Duration lasted{};           // virtual time
   Duration converged_after{};  // measured from the end of the faults
   Duration convergence_bound{};
 
   bool ok() const { return violations == 0; }
 };
+
+// Completes `result` with the seed, the violations, the counts and the trace of `world`.
+RunResult result_of(World& world, RunResult result);
 
 // Returns the cluster configuration that the seed selects.
 WorldOptions sample_world(std::uint64_t seed, const RunOptions& options);

@@ -26,6 +26,9 @@ bool read_kinds(std::string_view text, FaultMask& mask) {
 bool* campaign_flag(std::string_view name, CommandLine& line) {
   if (name == "--quiet") return &line.quiet;
   if (name == "--demand-all") return &line.demand_all;
+  if (name == "--keep-going") return &line.keep_going;
+  if (name == "--operators") return &line.operators;
+  if (name == "--known-defects") return &line.known_defects;
   if (name == "--everything") return &line.run.everything;
   if (name == "--order") return &line.run.order;
   if (name == "--broadcast") return &line.run.broadcast;
@@ -36,6 +39,7 @@ bool* campaign_flag(std::string_view name, CommandLine& line) {
 // Returns false if the option is unknown or its value is invalid.
 bool read_campaign_option(std::string_view name, std::string_view value, CommandLine& line) {
   if (name == "--first") return read_number(value, 0, UINT64_MAX, line.first_seed);
+  if (name == "--features") return (line.features = Features::from(value)).has_value();
   if (name == "--without") return read_kinds(value, line.run.without);
   if (name == "--seeds" && read_number(value, 0, UINT64_MAX, line.seeds)) {
     line.task = CommandLine::Task::campaign;
@@ -66,7 +70,7 @@ std::string_view usage() {
          "starling_sim --replay        Record and replay encrypted traffic, for --seeds N.\n"
          "                             With --serf-envelope, the attack succeeds.\n"
          "starling_sim --operators     Restart, reinstall, add and remove whole nodes under\n"
-         "                             client load, for --seeds N.\n"
+         "                             client load, for SEED, --seeds N or --reduce SEED.\n"
          "starling_sim --matrix        Measure the failure detector on degraded networks.\n"
          "                             Exits with 1 if it misses a goal.\n"
          "starling_sim --fleet         Run a large fleet, flat or in cells, through failures,\n"
@@ -82,14 +86,19 @@ std::string_view usage() {
          "  --broadcast      Run the broadcast workload in each seed, with 1 to 8 shards unless\n"
          "                   --shards is given. One seed in five has no faults.\n"
          "  --order          Run the ordering workload in each seed.\n"
-         "  --short          Inject faults for 2 to 10 s. Omit ordered events, KV writes and\n"
-         "                   the fault-free phase.\n"
+         "  --short          Inject faults for 2 to 10 s. Omit the fault-free phase.\n"
          "  --everything     Enable every feature and kind of fault in each seed.\n"
          "  --nodes N        Number of nodes, 2 to 4096 (default: set by the seed).\n"
          "  --quiet          Do not print a line for each passing seed.\n"
+         "  --keep-going     Continue after a failing seed.\n"
          "  --demand-all     Fail if a kind of fault or behavior never occurs.\n"
          "  --shards N       Shards per node, 1 to 32 (default 1).\n"
          "  --within TIME    Detection time of all nodes in --stalls.\n"
+         "\n"
+         "Options of --operators:\n"
+         "  --features A,B   Use exactly these features (default: set by the seed). They are\n"
+         "                   listed in sim/scenarios/operators/features.h.\n"
+         "  --known-defects  Also draw the combinations that have known defects.\n"
          "\n"
          "Options of --matrix (a LIST is separated by commas):\n"
          "  --scenarios LIST     Prefixes of scenario names (default: all scenarios).\n"
@@ -145,21 +154,25 @@ std::expected<CommandLine, std::string> read_command_line(
     const std::string_view name = arguments[i];
     if (bool* const flag = campaign_flag(name, line)) {
       *flag = true;
+      if (flag != &line.quiet && flag != &line.demand_all && flag != &line.keep_going)
+        line.seed_options += " " + std::string(name);
     } else if (name == "--serf-envelope") {
       line.freshness = false;
     } else if (name == "--stalls") {
       line.task = Task::stalls;
     } else if (read_number(name, 0, UINT64_MAX, line.seed)) {
       line.task = Task::trace;
-    } else if (name != "--replay" && name != "--operators" &&
+    } else if (name != "--replay" &&
                (++i == arguments.size() || !read_campaign_option(name, arguments[i], line))) {
       return std::unexpected("unknown option or invalid value; see --help: option=" +
                              std::string(name));
+    } else if (name == "--without" || name == "--nodes" || name == "--shards" ||
+               name == "--features") {
+      line.seed_options += " " + std::string(name) + " " + std::string(arguments[i]);
     }
   }
   line.stalls.seed = line.first_seed;
   if (has("--replay")) line.task = Task::replay;
-  if (has("--operators")) line.task = Task::operators;
   return line;
 }
 

@@ -26,6 +26,11 @@ std::vector<std::byte> random_payload(Random random, std::size_t bytes) {
   return payload;
 }
 
+// Each process numbers its own commands.
+std::uint64_t unique_request(ProcessId process, std::uint64_t request_id) {
+  return request_id + (index_of(process.node) << 36) + (std::uint64_t{process.generation} << 26);
+}
+
 }  // namespace
 
 BroadcastWorkload::BroadcastWorkload(World& world, Random random)
@@ -39,7 +44,8 @@ BroadcastWorkload::BroadcastWorkload(World& world, Random random)
   world.add_listener([this](Instant, NodeId node, const Event& event) { on_event(node, event); });
   world.set_command_hook([this](NodeId node, const Command& command) {
     if (const auto* const event = std::get_if<commands::UserEvent>(&command.what)) {
-      checker_.on_submitted(world_.now(), process_of(node), command.request_id, *event);
+      checker_.on_submitted(world_.now(), process_of(node),
+                            unique_request(process_of(node), command.request_id), *event);
     }
   });
 }
@@ -134,14 +140,16 @@ bool BroadcastWorkload::knows_serf_member(NodeId node) const {
 }
 
 void BroadcastWorkload::on_event(NodeId node, const Event& event) {
+  if (world_.joined(node)) checker_.on_founded(world_.now(), process_of(node));
   if (const auto* const user = event.as<events::User>()) {
     checker_.on_user(world_.now(), process_of(node), *user);
   } else if (const auto* const gap = event.as<events::Gap>()) {
     world_.report().add(Count::event_gaps);
     checker_.on_gap(world_.now(), process_of(node), *gap);
   } else if (const auto* const done = event.as<events::Done>()) {
-    if (world_.joined(node)) checker_.on_founded(event.at, process_of(node));
-    checker_.on_done(event.at, *done, knows_serf_member(node));
+    events::Done unique = *done;
+    unique.request_id = unique_request(process_of(node), done->request_id);
+    checker_.on_done(event.at, unique, knows_serf_member(node));
     Sender& sender = senders_[index_of(node)];
     if (sender.pending.erase(done->request_id) == 1 && done->result != CommandResult::ok &&
         !world_.leaving(node)) {

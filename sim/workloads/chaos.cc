@@ -167,7 +167,7 @@ void Chaos::begin(std::uint32_t number) {
       break;
     }
     case FaultKind::rotate_keys:
-      world_.keys().rotate();
+      rotation_.rotate();
       break;
     case FaultKind::name_conflict:
       world_.claim(fault.node, fault.other, choice_of(fault) % 2 == 0 ? fault.node : fault.other);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "sim/workloads/faults.h"
+#include "sim/workloads/key_rotation.h"
 #include "sim/workloads/query_workload.h"
 #include "sim/world/world.h"
 
@@ -27,13 +28,14 @@ StopRule pick_stop_rule(Random random);
 
 class Chaos {
  public:
-  // Times in `plan` are relative to now.
+  // Times in `plan` are relative to now. The world must not run after the destruction.
   Chaos(World& world, QueryWorkload& queries, FaultPlan plan);
 
   // Ends all faults: repairs the network and starts or resumes every node. The cluster must then
   // converge within a bound.
   void end_faults();
 
+  bool rotates_keys() const { return rotation_.rotating(); }
   const std::vector<SentEvent>& sent_events() const { return sent_; }
 
  private:
@@ -44,6 +46,7 @@ class Chaos {
 
   World& world_;
   QueryWorkload& queries_;
+  KeyRotation rotation_{world_};
   FaultPlan plan_;
   std::vector<bool> active_;
   bool over_ = false;

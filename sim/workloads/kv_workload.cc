@@ -1,225 +1,201 @@
 #include "sim/workloads/kv_workload.h"
 
 #include <algorithm>
-#include <set>
 
-#include "node/kv/kv_replica.h"
-#include "sim/workloads/application_sender.h"
-#include "wire/stamp.h"
+#include "sim/world/node_host.h"
 
 namespace starling::sim {
 
 namespace {
-constexpr int kv_writes_per_run = 12;
-constexpr std::uint64_t kv_key_count = 4;  // few keys, so that writes conflict
+constexpr int kv_writes_per_run = 24;
+constexpr std::uint64_t kv_shared_keys = 3;  // few keys, so that writes conflict
 // An empty replica syncs only twice a minute, and its random peer may be empty too. The timeout
 // therefore allows for several attempts.
 constexpr Duration kv_convergence_timeout = std::chrono::minutes(3);
 constexpr Duration kv_ttl_max = std::chrono::seconds(20);
 constexpr Duration kv_check_interval = std::chrono::milliseconds(500);
-
-// Also true for a fragment, whose kind is known only after reassembly.
-bool is_kv_message(Bytes content) {
-  return !content.empty() &&
-         static_cast<DirectMessageKind>(content[0]) >= DirectMessageKind::kv_checksums;
-}
-
-bool concerns_kv(const Event& event) {
-  if (const auto* const message = event.as<events::DirectMessage>()) {
-    return is_kv_message(message->content);
-  }
-  if (const auto* const user = event.as<events::User>()) {
-    return !user->stamp.empty() && stamp_kind(user->stamp) == StampKind::kv;
-  }
-  return event.as<events::Done>() || event.as<events::Member>();
-}
+constexpr Duration kv_saving_time = std::chrono::seconds(1);
+// A replica counts a TTL from its receipt, so the time in transit adds to it.
+constexpr Duration kv_expiry_delay_max = std::chrono::minutes(2);
 }  // namespace
 
-struct KvWorkload::Written {
-  std::string key, value, writer;
-  bool deletes = false;
-  Duration ttl{};
-  kv::Timestamp timestamp{};  // 0 while the write is in progress
+void KvWorkload::configure(NodeId node, NodeSetup& setup) {
+  setup.kv = !is_serf_peer(world_.options(), node);
+  setup.on_kv_change = std::bind_front(&KvWorkload::on_entry, this, node);
+}
 
-  bool is(const kv::MapEntry& entry) const {
-    const bool expired = ttl != Duration{} && entry.deleted;
-    return entry.key == key && entry.writer == writer &&
-           (expired || (entry.value == value && entry.deleted == deletes)) &&
-           (timestamp == kv::Timestamp{} || entry.timestamp == timestamp);
-  }
-};
+void KvWorkload::on_start(NodeId node, NodeHost& host) {
+  if (!host.store) return;
+  host.store->replica().map().visit(
+      kv::all_keys,
+      [&](const kv::KeyVersion&, const kv::MapEntry& entry) { on_entry(node, entry); });
+}
 
-class KvWorkload::Replica final : private kv::KvReplica::Delegate {
- public:
-  Replica(KvWorkload& workload, NodeId at)
-      : node(at),
-        sender(workload.world_, at, [this] { sender.wake_at(sync.poll(time())); }),
-        sync({.name = name_of(at), .seed = workload.random_.next()}, sender, *this, {},
-             time_of(workload.world_)),
-        workload_(workload) {
-    count_members();
-  }
+std::vector<NodeId> KvWorkload::replicas() const {
+  std::vector<NodeId> nodes = world_.running_nodes();
+  std::erase_if(nodes, [this](NodeId node) { return !world_.host(node)->store; });
+  return nodes;
+}
 
-  static kv::KvReplica::Time time_of(const World& world) {
-    return {world.now(), kv::Timestamp{clock_of(world.now())}};
-  }
-  kv::KvReplica::Time time() const { return time_of(workload_.world_); }
-  void count_members() {
-    const SerfChecker& serf = workload_.world_.checkers().serf();
-    sync.set_members(serf.rows(node, MemberStatus::alive) + serf.rows(node, MemberStatus::leaving),
-                     workload_.world_.now());
-    sender.wake_at(sync.next_deadline());
-  }
-  void take(const Event& event) {
-    const std::uint64_t before = sync.counters().entries_in;
-    if (const auto* const message = event.as<events::DirectMessage>()) {
-      const auto content = sender.reassemble(*message);
-      if (!content || !is_kv_message(as_bytes(*content))) return;
-      sync.take(reply_to_of(*message), as_bytes(*content), time());
-    } else if (const auto* const user = event.as<events::User>()) {
-      sync.take_broadcast(user->payload, time());
-    } else if (const auto* const done = event.as<events::Done>()) {
-      if (broadcasts_.erase(done->request_id) == 0) return;
-      sync.on_broadcast_done(done->result == CommandResult::ok);
-    } else {
-      count_members();
-    }
-    workload_.world_.report().add(Count::kv_entries_received, sync.counters().entries_in - before);
-    sender.wake_at(sync.next_deadline());
-  }
-  // Returns true if the replica has this write or a later one to the same key.
-  bool has(std::size_t number) const {
-    const auto entry = sync.map().find(workload_.written_[number].key);
-    return entry && std::ranges::any_of(std::span(workload_.written_).subspan(number),
-                                        [&](const Written& write) { return write.is(*entry); });
-  }
-  void fault(Rule rule, std::string text) {
-    workload_.world_.checkers().violations().add(rule, workload_.world_.now(), node,
-                                                 std::move(text));
-  }
-
-  const NodeId node;
-  ApplicationSender sender;
-  kv::KvReplica sync;
-  std::vector<std::size_t> known;  // writes that the replica has ever held
-
- private:
-  void broadcast(const commands::UserEvent& event) override {
-    World& world = workload_.world_;
-    if (world.command(node, event)) {
-      broadcasts_.insert(world.last_request_id());
-      return;
-    }
-    // The command ring is full. Anti-entropy must then spread the writes.
-    world.at_instant(world.now(), [this, alive = std::weak_ptr(alive_)] {
-      if (alive.lock()) sync.on_broadcast_done(false);
-    });
-  }
-  void on_change(const kv::MapEntry& entry) override {
-    const auto found = std::ranges::find_if(workload_.written_,
-                                            [&](const Written& write) { return write.is(entry); });
-    if (found == workload_.written_.end())
-      return fault(Rule::unexpected_entry, std::string(entry.key));
-    known.push_back(static_cast<std::size_t>(found - workload_.written_.begin()));
-  }
-
-  KvWorkload& workload_;
-  std::set<std::uint64_t> broadcasts_;  // request ids
-  const std::shared_ptr<bool> alive_ = std::make_shared<bool>();
-};
-
-KvWorkload::KvWorkload(World& world, Random random)
-    : world_(world), random_(random), replicas_(world.options().nodes) {
-  world_.add_listener([this](Instant, NodeId node, const Event& event) {
-    if (!concerns_kv(event)) return;
-    if (Replica* const replica = replica_of(node)) replica->take(event);
+KvWorkload::Written* KvWorkload::origin_of(const kv::MapEntry& entry) {
+  const auto found = std::ranges::find_if(written_, [&](const Written& write) {
+    if (entry.key != write.key) return false;
+    if (write.timestamp == kv::Timestamp{}) return true;
+    if (!sign && entry.writer != name_of(write.writer.node)) return false;
+    // The tombstone of a value that has expired in a file has the preceding timestamp.
+    if (entry.deleted && !write.deletes)
+      return write.ttl != Duration{} &&
+             to_number(write.timestamp) - to_number(entry.timestamp) <= 1;
+    return entry.timestamp == write.timestamp && entry.value == write.value &&
+           entry.deleted == write.deletes;
   });
+  return found == written_.end() ? nullptr : &*found;
 }
 
-KvWorkload::~KvWorkload() = default;
-
-KvWorkload::Replica* KvWorkload::replica_of(NodeId node) {
-  if (replicas_.empty() || !world_.running(node)) return nullptr;
-  std::unique_ptr<Replica>& replica = replicas_[index_of(node)];
-  if (replica && replica->sender.running()) return replica.get();
-  if (!is_serf_peer(world_.options(), node)) replica = std::make_unique<Replica>(*this, node);
-  return replica.get();
-}
-
-std::vector<KvWorkload::Replica*> KvWorkload::replicas() {
-  std::vector<Replica*> all;
-  for (const NodeId node : world_.all_nodes()) {
-    if (Replica* const replica = replica_of(node)) all.push_back(replica);
+void KvWorkload::on_entry(NodeId node, const kv::MapEntry& entry) {
+  Written* const write = origin_of(entry);
+  if (write == nullptr) return world_.violate(Rule::unexpected_entry, node, std::string(entry.key));
+  const std::size_t number = static_cast<std::size_t>(write - written_.data());
+  const std::size_t replaced = std::exchange(held_[{world_.process(node), write->key}], number);
+  if (replaced > number && !written_[replaced].wrong_clock && !write->wrong_clock)
+    world_.violate(Rule::earlier_write_wins, node, write->key);
+  for (Written& earlier : written_) {  // the entry also stands for those that it supersedes
+    if (earlier.key == write->key && earlier.timestamp < entry.timestamp && !earlier.lost)
+      earlier.copies.emplace(node, world_.now());
   }
-  return all;
+  write->copies.emplace(node, world_.now());
+  write->lost = false;
+  write->shared |= node != write->writer.node;
+  world_.report().add(Count::kv_entries_received, node != write->writer.node);
+  if (std::ranges::all_of(replicas(), [&](NodeId each) { return write->copies.contains(each); }))
+    write->everywhere_at = std::min(write->everywhere_at, world_.now());
+}
+
+void KvWorkload::on_exit(NodeId node, Exit how) {
+  const bool peer_stays = std::ranges::any_of(replicas(), [&](NodeId peer) {
+    return peer != node && !world_.leaving(peer) && world_.host(peer)->ready();
+  });
+  const bool has_file = world_.host(node)->node.kv_file.enabled();
+  const Instant saved_until = std::min(
+      world_.disk(node).faulty_since() - kv_saving_time,
+      how >= Exit::crash ? world_.responsive_until(node) - kv_saving_time : Instant::max());
+  for (Written& write : written_) {
+    const auto copy = write.copies.find(node);
+    if (copy == write.copies.end()) continue;
+    const bool own = write.writer == world_.process(node) && !write.shared;
+    const bool handed_over = peer_stays && (how == Exit::leave || (how == Exit::stop && own));
+    if (!handed_over && has_file && copy->second < saved_until) continue;
+    write.copies.erase(copy);
+    write.lost = !handed_over && write.copies.empty();
+  }
+}
+
+void KvWorkload::on_disk_lost(NodeId node) {
+  for (Written& write : written_)
+    write.lost |= write.copies.erase(node) > 0 && write.copies.empty();
 }
 
 void KvWorkload::schedule_for(Duration length) {
   for (int i = 0; i < kv_writes_per_run; ++i) {
-    const NodeId node = node_id(random_.below(world_.options().nodes));
-    world_.at_instant(world_.now() + random_.between(Duration::zero(), length),
-                      [this, node] { write(node); });
+    world_.at_instant(world_.now() + random_.between(Duration::zero(), length), [this] {
+      if (const auto node = world_.pick_responsive(random_)) write(*node);
+    });
   }
 }
 
 void KvWorkload::write(NodeId node) {
-  Replica* const replica = replica_of(node);
-  if (replica == nullptr || world_.paused(node)) return;
-  const bool deletes = random_.chance(0.2);
+  node::Store* const store = world_.host(node)->store.get();
+  if (store == nullptr) return;
+  const bool shared = random_.chance(0.5), deletes = shared && random_.chance(0.2);
+  const std::string number = std::to_string(written_.size());
   // Some values are so long that two do not fit into one direct message.
   const std::string filler(random_.chance(0.3) ? 900 : 0, 'v');
   written_.push_back(
-      {.key = "key-" + std::to_string(random_.below(kv_key_count)),
-       .value = deletes ? "" : std::to_string(written_.size()) + filler,
-       .writer = name_of(node),
+      {.key = shared ? "shared-" + std::to_string(random_.below(kv_shared_keys)) : "key-" + number,
+       .value = deletes ? "" : number + filler,
        .deletes = deletes,
-       .ttl = random_.chance(0.2) ? random_.between(kv_check_interval, kv_ttl_max) : Duration{}});
+       .ttl = random_.chance(0.15) && !deletes ? random_.between(kv_check_interval, kv_ttl_max)
+                                               : Duration{},
+       .writer = world_.process(node),
+       .at = world_.now(),
+       .wrong_clock = world_.clock_error(node) != Duration{}});
   Written& write = written_.back();
-  const auto entry = replica->sync.write(
-      {.key = write.key, .value = write.value, .deletes = deletes, .ttl = write.ttl},
-      replica->time());
+  kv::LwwMap::Write request{
+      .key = write.key, .value = write.value, .deletes = deletes, .ttl = write.ttl};
+  const std::string value = sign ? sign(node, request) : write.value;
+  request.value = value;
+  const kv::Timestamp replaced = read(node, write.key).value_or(kv::MapEntry{}).timestamp;
+  const auto entry = store->write(request);
   if (!entry) return written_.pop_back();
   write.timestamp = entry->timestamp;
-  world_.trace().note(world_.now(), "kv write " + write.writer + " " + write.key);
+  if (world_.leaving(node))
+    world_.violate(Rule::exit_failed, node, "it has accepted a write during its exit");
+  if (write.timestamp <= replaced)
+    world_.violate(Rule::earlier_write_wins, node,
+                   write.key + " may lose to the entry that it replaces");
+  world_.trace().note(world_.now(), "kv write " + name_of(node) + " " + write.key + "=" + number);
   world_.report().add(Count::kv_store_writes);
-  replica->sender.wake_at(replica->sync.next_deadline());
 }
 
-void KvWorkload::expect_equal() {
-  const auto equal = [&] {
-    const std::vector<Replica*> all = replicas();
-    return std::ranges::all_of(all, [&](const Replica* replica) {
-      return replica->sync.map().total() == all[0]->sync.map().total();
-    });
+std::optional<kv::MapEntry> KvWorkload::read(NodeId node, const std::string& key) {
+  return world_.host(node)->store->replica().map().find(key);
+}
+
+std::optional<Violation> KvWorkload::check(NodeId node, const Written& write) {
+  if (write.lost) return std::nullopt;
+  const auto violation = [&](Rule rule, const char* text) {
+    return Violation{rule, world_.now(), node,
+                     member::format_text("{}={} from {} {}", write.key, &write - written_.data(),
+                                         name_of(write.writer.node), text)};
   };
-  const Instant end = world_.now() + kv_convergence_timeout;
-  while (!equal() && world_.now() < end) world_.run_until(world_.now() + kv_check_interval);
-  check(replicas());
-  replicas_.clear();
+  const auto entry = read(node, write.key);
+  const Written* const held = entry ? origin_of(*entry) : nullptr;
+  if (held == &write && write.ttl != Duration{} && !entry->deleted &&
+      world_.now() > write.at + write.ttl + kv_expiry_delay_max)
+    return violation(Rule::unexpected_entry, "has not expired");
+  if (held != nullptr && held >= &write && !(held->wrong_clock || write.wrong_clock)) return {};
+  if (held == nullptr || (held < &write && held->timestamp < write.timestamp))
+    return violation(Rule::write_lost, "is missing");
+  if (held->wrong_clock || write.wrong_clock) return std::nullopt;
+  return violation(Rule::earlier_write_wins, "has lost to an earlier write");
+}
+
+void KvWorkload::expect_loaded(NodeId node, Instant started) {
+  if (!world_.host(node)->store) return;
+  for (const Written& write : written_) {
+    if (write.everywhere_at > started - kv_saving_time) continue;
+    if (const auto found = check(node, write); found && found->rule == Rule::write_lost)
+      return world_.violate(Rule::ready_without_keys, node, found->text);
+  }
 }
 
 // Compares entries instead of checksums, because the checksums are under test.
-void KvWorkload::check(const std::vector<Replica*>& all) {
-  std::vector<bool> kept(written_.size());
-  for (const Replica* const replica : all) {
-    for (const std::size_t number : replica->known) kept[number] = true;
-  }
-  for (Replica* const replica : all) {
-    world_.report().add(Count::kv_replicas_compared);
+std::vector<Violation> KvWorkload::check_all() {
+  std::vector<Violation> found;
+  const std::vector<NodeId> all = replicas();
+  const auto runs = [this](const auto& copy) { return world_.running(copy.first); };
+  for (const NodeId node : all) {
+    for (const Written& write : written_) {
+      if (!write.copies.empty() && std::ranges::none_of(write.copies, runs)) continue;
+      if (auto violation = check(node, write)) {
+        found.push_back(std::move(*violation));
+        break;
+      }
+    }
     const auto differs = std::ranges::find_if(written_, [&](const Written& write) {
-      return replica->sync.map().find(write.key) != all[0]->sync.map().find(write.key);
+      return read(node, write.key) != read(all[0], write.key);
     });
-    if (differs != written_.end()) {
-      replica->fault(Rule::replicas_differ,
-                     differs->key + " differs from " + name_of(all[0]->node));
-    }
-    for (std::size_t number = 0; number < written_.size(); ++number) {
-      if (!kept[number] || replica->has(number)) continue;
-      replica->fault(Rule::write_lost,
-                     written_[number].key + " written by " + written_[number].writer);
-      break;
-    }
+    if (differs == written_.end()) continue;
+    found.push_back({Rule::replicas_differ, world_.now(), node,
+                     differs->key + " differs from " + name_of(all[0])});
   }
+  return found;
+}
+
+void KvWorkload::expect_equal() {
+  world_.await(kv_convergence_timeout, kv_check_interval, [this] { return check_all().empty(); });
+  for (const Violation& each : check_all()) world_.violate(each.rule, each.observer, each.text);
+  world_.report().add(Count::kv_replicas_compared, replicas().size());
 }
 
 }  // namespace starling::sim

@@ -1,50 +1,68 @@
-// A workload of KV writes that runs alongside the faults, and its checks.
+// Clients that write to the KV store and watch it on every starling node, and their checks.
 //
-// Each starling process has an in-memory replica (kv::KvReplica, as in the agent). It sets
-// or deletes one of a few keys at random times, sometimes with a TTL. The workload
-// checks that:
-//  - a replica holds only entries that were written;
-//  - all replicas are equal after the faults end;
-//  - each replica has every write, or a later one to the same key, unless all processes that knew
-//    the write have exited.
+//  - A replica holds only entries that were written.
+//  - After the faults, the replicas are equal, and have each acknowledged write or a later one.
+//    Between a write from a wrong clock and another write, the timestamps decide which is later.
+//  - A write may be lost only with its last copy: by a crash within a second of its arrival, or
+//    with a disk. A successful leave never loses a copy, nor does a stop lose the node's own
+//    writes.
+//  - A replica that is ready has the writes that all replicas had before its start.
 //
-// Owned by a campaign; single-threaded. The world must not run after the workload is destroyed.
+// Create it before the nodes start. Single-threaded.
 #pragma once
 
-#include <memory>
-#include <vector>
+#include <map>
 
+#include "node/kv/lww_map.h"
 #include "sim/world/world.h"
 
 namespace starling::sim {
 
-class KvWorkload {
+class KvWorkload final : private Client {
  public:
-  KvWorkload(World& world, Random random);
-  ~KvWorkload();
-  KvWorkload(const KvWorkload&) = delete;
-  KvWorkload& operator=(const KvWorkload&) = delete;
+  KvWorkload(World& world, Random random) : Client(world), random_(random) {}
 
-  // Schedules a dozen writes at random times within the next `length`.
+  // Sets or deletes a key, sometimes with a TTL, if the node has a store.
+  void write(NodeId node);
+  // Schedules writes at random times within the next `length`.
   void schedule_for(Duration length);
-  // Runs the world until the replicas are equal, then checks them. Destroys the replicas afterward,
-  // because their sync requests would slow down the rest of the run.
+  // Checks a node that has started at `started` and has now become ready.
+  void expect_loaded(NodeId node, Instant started);
+  // Runs the world until the replicas are correct, or reports why they are not.
   void expect_equal();
 
- private:
-  struct Written;
-  class Replica;
-  // Returns the replica of the node's current process, or nullptr for a Serf peer or a stopped
-  // node.
-  Replica* replica_of(NodeId node);
-  std::vector<Replica*> replicas();
-  void write(NodeId node);
-  void check(const std::vector<Replica*>& all);
+  // If set, returns the signed value of a request.
+  std::function<std::string(NodeId, const kv::LwwMap::Write&)> sign;
 
-  World& world_;
+ private:
+  struct Written {
+    std::string key, value;
+    bool deletes = false;
+    Duration ttl{};
+    ProcessId writer;
+    Instant at{};
+    bool wrong_clock = false;
+    kv::Timestamp timestamp{};               // 0 while the write is in progress
+    std::map<NodeId, Instant> copies = {};   // the machines that have it, and since when
+    bool shared = false;                     // a second machine has had it
+    bool lost = false;                       // with its last copy
+    Instant everywhere_at = Instant::max();  // when all running replicas first had it
+  };
+  void configure(NodeId node, NodeSetup& setup) override;
+  void on_start(NodeId node, NodeHost& host) override;
+  void on_exit(NodeId node, Exit how) override;
+  void on_disk_lost(NodeId node) override;
+  void on_entry(NodeId node, const kv::MapEntry& entry);
+  // Returns the write that has produced `entry`, or nullptr.
+  Written* origin_of(const kv::MapEntry& entry);
+  std::vector<NodeId> replicas() const;
+  std::optional<kv::MapEntry> read(NodeId node, const std::string& key);
+  std::optional<Violation> check(NodeId node, const Written& write);
+  std::vector<Violation> check_all();
+
   Random random_;
-  std::vector<std::unique_ptr<Replica>> replicas_;  // by node; empty after expect_equal()
-  std::vector<Written> written_;                    // in chronological order
+  std::vector<Written> written_;                                   // in chronological order
+  std::map<std::pair<ProcessId, std::string>, std::size_t> held_;  // the write that a key has
 };
 
 }  // namespace starling::sim

@@ -9,7 +9,7 @@
 #include <optional>
 
 #include "node/order/journal.h"
-#include "sim/workloads/application_sender.h"
+#include "sim/workloads/process_timer.h"
 
 namespace starling::sim {
 
@@ -50,7 +50,7 @@ class MemoryJournal {
 
     MemoryJournal& journal_;
     const NodeId node_;
-    ApplicationSender process_;
+    ProcessTimer process_;
     User* user_ = nullptr;    // nullptr while closed
     std::uint64_t term_ = 0;  // 0 unless open
     std::uint32_t reach_ = 0;

@@ -43,28 +43,28 @@ OrderConsumer::OrderConsumer(World& world, OrderChecker& checker, Random random,
   id_ = checker_.add_reader(std::move(name), subscription_.topic, subscription_.oldest);
 }
 
-void OrderConsumer::tick(OrderingHost* other, bool faults) {
+void OrderConsumer::tick(NodeHost* other, bool faults) {
   slow_ &= faults;
-  if (host_ != nullptr && (!host_->running() || (random_.chance(0.03) && faults))) {
-    OrderingHost& same = *host_;
+  if (host_ != nullptr && random_.chance(0.03) && faults) {
+    NodeHost& same = *host_;
     leave(same);
-    if (same.running() && random_.chance(0.5)) other = &same;
+    if (!world_.leaving(same.id()) && random_.chance(0.5)) other = &same;
   }
   if (host_ == nullptr && other != nullptr) subscribe(*other);
-  if (host_ == nullptr || world_.paused(host_->process().node)) return;
-  if (!subscription_.total_only && world_.joined(host_->process().node)) checker_.on_listening(id_);
+  if (host_ == nullptr || !world_.responsive(host_->id())) return;
+  if (!subscription_.total_only && host_->ready()) checker_.on_listening(id_);
   if (slow_) read(random_.below(2));
   if (!slow_) read(SIZE_MAX);
   if (!subscription_.name.empty() && random_.chance(0.2)) commit();
 }
 
-void OrderConsumer::leave(const OrderingHost& host) {
+void OrderConsumer::leave(const NodeHost& host) {
   if (host_ != &host) return;
   consumer_ = nullptr;
   host_ = nullptr;
 }
 
-void OrderConsumer::subscribe(OrderingHost& host) {
+void OrderConsumer::subscribe(NodeHost& host) {
   order::Subscription subscription = subscription_;
   if (!subscription.name.empty()) {
     checker_.on_resume_named(id_, commits_->acknowledged, commits_->attempted);
@@ -78,7 +78,7 @@ void OrderConsumer::subscribe(OrderingHost& host) {
   world_.trace().note(world_.now(), name_ + " subscribes at " + name_of(host.process().node) +
                                         " after " + order::to_text(cursor_));
   host_ = &host;
-  consumer_ = host.ordering().subscribe(host.now(), std::move(subscription)).value();
+  consumer_ = host.ordering().subscribe(host.order_time(), std::move(subscription)).value();
 }
 
 void OrderConsumer::read(std::size_t deliveries_max) {
@@ -100,7 +100,7 @@ void OrderConsumer::commit() {
   if (cursor_.empty() || !host_->ordering().has_space()) return;
   commits_->by_tag.push_back(cursor_);
   advance_cursor(commits_->attempted, cursor_);
-  if (host_->ordering().commit(host_->now(), subscription_.name, cursor_, commits_,
+  if (host_->ordering().commit(host_->order_time(), subscription_.name, cursor_, commits_,
                                commits_->by_tag.size() - 1)) {
     world_.report().add(Count::total_commits);
   }

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "sim/workloads/order_checker.h"
-#include "sim/workloads/ordering_host.h"
+#include "sim/world/node_host.h"
 
 namespace starling::sim {
 
@@ -21,13 +21,13 @@ class OrderConsumer {
 
   // Reads, commits or restarts. `other` is the member at which it would subscribe, or nullptr.
   // Without `faults`, the client keeps its member and reads at full speed.
-  void tick(OrderingHost* other, bool faults);
+  void tick(NodeHost* other, bool faults);
   // Call before `host` is destroyed.
-  void leave(const OrderingHost& host);
+  void leave(const NodeHost& host);
 
  private:
   struct Commits;
-  void subscribe(OrderingHost& host);
+  void subscribe(NodeHost& host);
   void read(std::size_t deliveries_max);
   void commit();
 
@@ -41,7 +41,7 @@ class OrderConsumer {
   std::shared_ptr<Commits> commits_;
   order::Cursor cursor_;
   std::optional<ProcessId> local_log_;  // the process that the cursor's local part refers to
-  OrderingHost* host_ = nullptr;
+  NodeHost* host_ = nullptr;
   std::unique_ptr<order::Consumer> consumer_;
 };
 

@@ -15,19 +15,6 @@ constexpr Duration order_tick_interval = std::chrono::milliseconds(500);
 constexpr Duration order_recovery_time = std::chrono::seconds(90);
 constexpr std::array<const char*, 2> order_topics{"a", "b"};
 
-// The first Ed25519 key pair of RFC 8032, section 7.1.
-constexpr std::array<std::uint64_t, 4> order_secret_key{0x9d61b19deffd5a60, 0xba844af492ec2cc4,
-                                                        0x4449c5697b326919, 0x703bac031cae7f60},
-    order_public_key{0xd75a980182b10ab7, 0xd54bfed3c964073a, 0x0ee172f3daa62325,
-                     0xaf021a68f707511a};
-
-std::vector<std::byte> order_key_bytes(const std::array<std::uint64_t, 4>& words) {
-  std::vector<std::byte> bytes(sizeof words);
-  Writer out(bytes);
-  for (const std::uint64_t word : words) out.u64(word);
-  return bytes;
-}
-
 // No name is a prefix of another, so that the checker can search the journal for it.
 std::string order_event_name(std::size_t call) {
   return std::string(workload_event_prefix) + "order-" + std::to_string(call) + ".";
@@ -37,7 +24,7 @@ std::string order_event_name(std::size_t call) {
 
 struct OrderWorkload::Member {
   std::optional<MemoryJournal::Handle> journal;
-  std::optional<OrderingHost> host;
+  NodeHost* host = nullptr;
   OrderChecker::ReaderId reader{};  // of Host::deliver()
 };
 
@@ -69,38 +56,28 @@ struct OrderWorkload::Outcomes final : order::OutcomeListener {
   OrderWorkload& workload;
 };
 
-OrderWorkload::OrderWorkload(World& world, Random random)
-    : world_(world),
+OrderWorkload::OrderWorkload(World& world, Random random, Options options)
+    : Client(world),
+      options_(std::move(options)),
       random_(random),
       starlings_(world.all_nodes()),
       shared_(random_.chance(0.7)),
-      wrong_clocks_(random_.chance(0.6)),
       restores_(random_.chance(0.2)),
       outcomes_(std::make_shared<Outcomes>(*this)),
       members_(world.options().nodes) {
   std::erase_if(starlings_, [&](NodeId node) { return is_serf_peer(world_.options(), node); });
   if (starlings_.empty()) return;
-  random_.shuffle(std::span(starlings_));
-  checker_.checks_time_order = !wrong_clocks_;
-  options_.spread_time = 2 * world_.options().swim.probe_interval;
-  if (random_.chance(0.3))
-    options_.journal_retention_bytes = std::size_t{1'024} << random_.below(8);
-  if (random_.chance(0.4)) options_.retention_bytes = std::size_t{1'024} << random_.below(8);
-  if (random_.chance(0.2)) {
-    options_.signing_key = order_key_bytes(order_secret_key);
-    const auto key =
-        std::make_shared<Ed25519Key>(*Ed25519Key::from_public(order_key_bytes(order_public_key)));
-    options_.sequencer_trust = [key](std::string_view) {
-      return order::SequencerTrust{.hmac = false, .keys = {key.get()}};
-    };
-  }
+  const std::size_t candidates = std::min(options_.candidates, starlings_.size());
+  random_.shuffle(std::span(starlings_).first(candidates));
+  checker_.checks_time_order = !options_.wrong_clocks;
+  if (random_.chance(0.3)) journal_retention_bytes_ = std::size_t{1'024} << random_.below(8);
+  if (random_.chance(0.4)) retention_bytes_ = 1'024 << random_.below(8);
 
-  const bool two_lists = random_.chance(0.25) && starlings_.size() >= 4;
+  const bool two_lists = random_.chance(0.25) && candidates >= 4;
   auto next = starlings_.begin();
   for (std::size_t list = 0; list < (two_lists ? 2 : 1); ++list) {
     Group& group = groups_.emplace_back(two_lists ? order_topics[list] : "all");
-    const std::size_t count =
-        std::min(random_.between(2, 3), starlings_.size() / (two_lists ? 2 : 1));
+    const std::size_t count = std::min(random_.between(2, 3), candidates / (two_lists ? 2 : 1));
     while (group.sequencers.size() < count) group.sequencers.push_back(*next++);
     while (group.journals.size() < (shared_ ? 1 : count)) {
       group.journals.push_back(std::make_unique<MemoryJournal>(
@@ -113,52 +90,54 @@ OrderWorkload::OrderWorkload(World& world, Random random)
                             "consumer-" + std::to_string(i),
                             topic < order_topics.size() ? order_topics[topic] : "");
   }
-  world_.add_listener([this](Instant, NodeId node, const Event& event) {
-    if (Member* const member = member_of(node)) member->host->on_event(event);
-  });
   world_.at_instant(world_.now(), [this] { tick(); });
 }
 
-OrderWorkload::~OrderWorkload() = default;
+OrderWorkload::~OrderWorkload() {
+  for (const NodeId node : starlings_) world_.stop(node, false);
+}
 
 std::string OrderWorkload::describe() const {
   std::string text = shared_ ? "shared journal" : "file journals";
   if (groups_.size() > 1) text += ", 2 lists";
-  if (wrong_clocks_) text += ", wrong clocks";
-  if (options_.sequencer_trust) text += ", signed";
-  return text + ", retention " + std::to_string(options_.journal_retention_bytes >> 10) + " and " +
-         std::to_string(options_.retention_bytes >> 10) + " KiB";
+  if (options_.wrong_clocks) text += ", wrong clocks";
+  return text + ", retention " + std::to_string(journal_retention_bytes_ >> 10) + " and " +
+         std::to_string(retention_bytes_ >> 10) + " KiB";
 }
 
 OrderWorkload::Member* OrderWorkload::member_of(NodeId node) {
-  if (stopped_ || !world_.running(node)) return nullptr;
-  const std::unique_ptr<Member>& member = members_[index_of(node)];
-  if (!(member && member->host->running()) && !is_serf_peer(world_.options(), node))
-    start_member(node);
-  return member.get();
+  return world_.running(node) ? members_[index_of(node)].get() : nullptr;
 }
 
-void OrderWorkload::start_member(NodeId node) {
-  std::unique_ptr<Member>& member = members_[index_of(node)];
-  if (member) {
-    for (OrderConsumer& consumer : consumers_) consumer.leave(*member->host);
-    checker_.on_exit(member->host->process());
-    checker_.retire(member->reader);
-  }
-  member = std::make_unique<Member>();
-  order::OrderOptions options = options_;
+void OrderWorkload::on_start(NodeId node, NodeHost& host) {
+  if (Member* const member = member_of(node)) member->host = &host;
+}
+
+void OrderWorkload::on_exit(NodeId node, Exit) {
+  const Member* const member = member_of(node);
+  if (member == nullptr) return;
+  for (OrderConsumer& consumer : consumers_) consumer.leave(*member->host);
+  checker_.on_exit(member->host->process());
+  checker_.retire(member->reader);
+}
+
+void OrderWorkload::configure(NodeId node, NodeSetup& setup) {
+  if (is_serf_peer(world_.options(), node)) return;
+  const std::unique_ptr<Member>& member = members_[index_of(node)] = std::make_unique<Member>();
+  setup.options.order_retention = retention_bytes_;
+  setup.ordering = {.retention_bytes = journal_retention_bytes_};
   for (const Group& group : groups_) {
     for (std::size_t i = 0; i < group.sequencers.size(); ++i) {
       if (group.sequencers[i] != node) continue;
-      options.journal = &member->journal.emplace(*group.journals[shared_ ? 0 : i], node);
-      options.sequencer_topics = group.topics;
+      setup.ordering->journal = &member->journal.emplace(*group.journals[shared_ ? 0 : i], node);
+      setup.ordering->topics = group.topics;
+      setup.ordering->signing_key = options_.signing_key;
     }
   }
   member->reader = checker_.add_reader(
       name_of(node) + " life " + std::to_string(world_.generation(node)), "", false);
-  member->host.emplace(world_, node, std::move(options), pick_clock_error());
-  member->host->on_delivery = [this, node,
-                               reader = member->reader](const order::Delivery& delivery) {
+  if (options_.steps_clocks) world_.clock_error(node) = pick_clock_error();
+  setup.on_ordered = [this, node, reader = member->reader](const order::Delivery& delivery) {
     world_.trace().note(world_.now(), name_of(node) + " receives " + delivery_text(delivery));
     checker_.on_delivery(reader, delivery, {});
     if (delivery.kind == order::Delivery::Kind::gap)
@@ -168,12 +147,17 @@ void OrderWorkload::start_member(NodeId node) {
 }
 
 OrderWorkload::Member* OrderWorkload::pick_member() {
-  const NodeId node = starlings_[random_.below(starlings_.size())];
-  return world_.paused(node) || world_.leaving(node) ? nullptr : member_of(node);
+  const std::optional<NodeId> node = world_.pick_responsive(random_);
+  return !node || world_.leaving(*node) ? nullptr : member_of(*node);
+}
+
+OrderWorkload::Member& OrderWorkload::any_member() {
+  Member* const member = pick_member();
+  return member != nullptr ? *member : *member_of(starlings_.front());
 }
 
 Duration OrderWorkload::pick_clock_error() {
-  if (!wrong_clocks_ || random_.chance(0.3)) return {};
+  if (random_.chance(0.3)) return {};
   const Duration error = random_.across(std::chrono::seconds(1), std::chrono::days(10));
   return random_.chance(0.5) ? error : -error;
 }
@@ -183,11 +167,11 @@ void OrderWorkload::tick() {
   world_.at_instant(world_.now() + order_tick_interval, [this] { tick(); });
   for (const NodeId node : starlings_) {
     const Member* const member = member_of(node);
-    if (member != nullptr && world_.joined(node)) checker_.on_listening(member->reader);
+    if (member != nullptr && member->host->ready()) checker_.on_listening(member->reader);
   }
   for (OrderConsumer& consumer : consumers_) {
     Member* const other = pick_member();
-    consumer.tick(other != nullptr ? &*other->host : nullptr, faults_);
+    consumer.tick(other != nullptr ? other->host : nullptr, faults_);
   }
 }
 
@@ -200,8 +184,9 @@ void OrderWorkload::schedule_for(Duration length) {
   };
   schedule(order_bursts_per_run, [this] { publish_burst(); });
   schedule(random_.below(8), [this, end] { inject_journal_fault(end); });
-  schedule(order_clock_jumps, [this] {
-    if (Member* const member = pick_member()) member->host->set_clock_error(pick_clock_error());
+  schedule(options_.steps_clocks ? order_clock_jumps : 0, [this] {
+    if (Member* const member = pick_member())
+      world_.clock_error(member->host->id()) = pick_clock_error();
   });
   world_.at_instant(end, [this] { faults_ = false; });
 }
@@ -251,7 +236,7 @@ void OrderWorkload::publish_burst() {
 std::size_t OrderWorkload::publish(Member& member, Request request) {
   const std::size_t call = requests_.size();
   const std::string name = order_event_name(call);
-  OrderingHost& host = *member.host;
+  NodeHost& host = *member.host;
   checker_.on_call({name, request.payload, request.topic, request.order, host.process(),
                     world_.now(), member.reader});
   world_.trace().note(world_.now(), name_of(host.process().node) + " publishes " + name + " in " +
@@ -260,7 +245,7 @@ std::size_t OrderWorkload::publish(Member& member, Request request) {
   world_.report().add(Count::total_submitted, request.order == Order::total);
   requests_.push_back(request);
   CHECK(host.ordering().has_space());  // a whole run publishes less than the limit
-  const auto accepted = host.ordering().publish(host.now(),
+  const auto accepted = host.ordering().publish(host.order_time(),
                                                 {.order = request.order,
                                                  .topic = request.topic,
                                                  .name = name,
@@ -297,15 +282,13 @@ void OrderWorkload::on_outcome(std::size_t call, const order::Outcome& outcome) 
 
 bool OrderWorkload::wait_until(const std::function<bool()>& holds) {
   const WorldOptions& options = world_.options();
-  const Instant end = world_.now() + order_recovery_time +
-                      delivery(options.swim, options.nodes + options.hosted_members);
-  while (!holds() && world_.now() < end) world_.run_until(world_.now() + order_tick_interval);
-  return holds();
+  return world_.await(
+      order_recovery_time + delivery(options.swim, options.nodes + options.hosted_members),
+      order_tick_interval, holds);
 }
 
 void OrderWorkload::fail(Rule rule, const std::string& text) {
-  world_.trace().note(world_.now(), "VIOLATION " + std::string(to_text(rule)) + ": " + text);
-  world_.checkers().violations().add(rule, world_.now(), starlings_[0], text);
+  world_.violate(rule, starlings_[0], text);
 }
 
 bool OrderWorkload::expect_leaders() {
@@ -324,8 +307,8 @@ bool OrderWorkload::expect_leaders() {
 
 // Publishes one event, and waits until every reader has recovered far enough to pass it.
 bool OrderWorkload::expect_sequenced(const std::string& topic) {
-  const std::size_t call = publish(*member_of(starlings_[random_.below(starlings_.size())]),
-                                   {.topic = topic, .payload = std::to_string(requests_.size())});
+  const std::size_t call =
+      publish(any_member(), {.topic = topic, .payload = std::to_string(requests_.size())});
   wait_until([&] { return requests_[call].succeeded.has_value(); });
   if (requests_[call].succeeded != true) {
     fail(Rule::never_sequenced, order_event_name(call));
@@ -345,10 +328,9 @@ void OrderWorkload::expect_all() {
     checker_.on_faults_ended();
     // One small event at a time, which even the smallest retention holds.
     for (const Order order : {Order::total, Order::total, Order::causal}) {
-      publish(*member_of(starlings_[random_.below(starlings_.size())]),
-              {.order = order,
-               .topic = order_topics[requests_.size() % order_topics.size()],
-               .payload = std::to_string(requests_.size())});
+      publish(any_member(), {.order = order,
+                             .topic = order_topics[requests_.size() % order_topics.size()],
+                             .payload = std::to_string(requests_.size())});
       if (!wait_until([&] { return checker_.missing().empty(); })) break;
     }
     expect_leaders();
@@ -358,6 +340,7 @@ void OrderWorkload::expect_all() {
   for (const std::string& text : checker_.violations(histories)) fail(Rule::order_broken, text);
   for (const std::string& text : checker_.missing()) fail(Rule::order_broken, text);
   for (const NodeId node : starlings_) {
+    if (!world_.running(node)) continue;
     const order::OrderCounters counters =
         member_of(node)->host->ordering().status(world_.now()).counters;
     world_.report().add(Count::total_fetched, counters.fetches);
@@ -365,8 +348,6 @@ void OrderWorkload::expect_all() {
   }
   stopped_ = true;
   consumers_.clear();
-  // The engines may still read the payloads of the last heartbeats, so the hosts must stay.
-  for (const NodeId node : starlings_) members_[index_of(node)]->host->stop();
 }
 
 }  // namespace starling::sim

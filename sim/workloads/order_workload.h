@@ -1,8 +1,8 @@
 // A workload of ordered events that runs alongside the faults, and its checks.
 //
-// Each starling process runs the shipped order::Ordering. The seed selects two or three sequencers
-// for each of one or two topic lists, a shared journal or file journals, the retention and the kind
-// of token. Publishers use all orders, in bursts and with retries. The workload adds its own
+// Each starling node has ordered events. The seed selects two or three sequencers
+// for each of one or two topic lists, a shared journal or file journals, and the retention.
+// Publishers use all orders, in bursts and with retries. The workload adds its own
 // faults: wrong and jumping clocks, and journals that are slow, fail, fill up or are restored.
 //
 // It checks the rules of order_checker.h. After the faults, each list must have exactly one leader,
@@ -15,12 +15,16 @@
 
 namespace starling::sim {
 
-class OrderWorkload {
+class OrderWorkload final : private Client {
  public:
-  OrderWorkload(World& world, Random random);
-  ~OrderWorkload();
-  OrderWorkload(const OrderWorkload&) = delete;
-  OrderWorkload& operator=(const OrderWorkload&) = delete;
+  struct Options {
+    std::size_t candidates = SIZE_MAX;  // the sequencers are among the first nodes
+    bool wrong_clocks = false;
+    bool steps_clocks = wrong_clocks;  // the workload itself makes them wrong
+    std::string signing_key = {};
+  };
+  OrderWorkload(World& world, Random random, Options options);
+  ~OrderWorkload() override;  // stops all nodes, because they refer to its journals
 
   // Describes the seed's choices, such as "shared journal, 2 lists".
   std::string describe() const;
@@ -44,7 +48,10 @@ class OrderWorkload {
 
   // Returns nullptr for a Serf peer or a stopped node.
   Member* member_of(NodeId node);
-  void start_member(NodeId node);
+  void configure(NodeId node, NodeSetup& setup) override;
+  void on_start(NodeId node, NodeHost& host) override;
+  void on_exit(NodeId node, Exit) override;
+  Member& any_member();
   // Returns a member that can run now, or nullptr if the chosen one cannot.
   Member* pick_member();
   Duration pick_clock_error();
@@ -58,11 +65,12 @@ class OrderWorkload {
   bool expect_sequenced(const std::string& topic);
   void fail(Rule rule, const std::string& text);
 
-  World& world_;
+  const Options options_;
   Random random_;
   std::vector<NodeId> starlings_;
-  order::OrderOptions options_;
-  bool shared_, wrong_clocks_, restores_;
+  std::size_t journal_retention_bytes_ = order::OrderOptions().journal_retention_bytes;
+  int retention_bytes_ = node::Options().order_retention;
+  bool shared_, restores_;
   bool faults_ = true, stopped_ = false;
   OrderChecker checker_;
   std::vector<Request> requests_;  // by call

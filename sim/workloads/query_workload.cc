@@ -10,7 +10,7 @@ namespace {
 // exceeds the size limit once encoded, and at twice that size the payload alone exceeds it.
 constexpr std::size_t short_response_max = 300;
 constexpr std::size_t long_response = 1000;
-// The tag that QuerySpec::tagged filters on. The application compares it with the node's name.
+// The tag that QuerySpec::tagged filters on. Its value is the node's name.
 constexpr std::string_view tag_of_name = "node";
 
 bool matches_tag_filters(NodeId node, const events::Query& event) {
@@ -71,15 +71,8 @@ void QueryWorkload::on_query(NodeId node, const events::Query& event) {
       name + " by " + name_of(node) + " in life " + std::to_string(generation);
   if (event.filter_count > 0) {
     if (!matches_tag_filters(node, event)) return;
-    if ((event.flags & Query::flag_ack) != 0) {
-      world_.at_instant(world_.now(), [this, node, generation, number, name] {
-        if (world_.generation(node) != generation) return;
-        const std::string member = name_of(node);
-        if (world_.command(node, commands::Acknowledge{.query = number, .name = member})) {
-          world_.checkers().queries().on_acknowledged(world_.now(), node, name);
-        }
-      });
-    }
+    if ((event.flags & Query::flag_ack) != 0)  // the node sends it
+      world_.checkers().queries().on_acknowledged(world_.now(), node, name);
   }
   // Late responses are delayed by up to 1.5 times the remaining time.
   const Duration wait = late ? Duration(static_cast<Duration::rep>(

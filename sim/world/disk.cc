@@ -1,5 +1,7 @@
 #include "sim/world/disk.h"
 
+#include "sim/world/world.h"
+
 namespace starling::sim {
 
 const std::string& Disk::path(node::StateFile file) const {
@@ -17,6 +19,8 @@ void Disk::submit(node::StateFile file, node::FileOp op, std::string bytes, Done
 void Disk::schedule(node::StateFile file) {
   world_.at_instant(world_.now() + latency, [this, file, process = process_] {
     if (process != process_) return;
+    if (file == node::StateFile::kv)
+      faulty_since_ = frozen || full ? std::min(faulty_since_, world_.now()) : Instant::max();
     if (frozen) return schedule(file);
     std::deque<Operation>& queue = files_[std::to_underlying(file)].queue;
     const Operation operation = std::move(queue.front());
@@ -42,6 +46,16 @@ std::string Disk::execute(node::StateFile name, node::FileOp op, const std::stri
   if (op != append && op != begin_compaction && op != append_compacted)
     file.synced = file.content.size();
   return {};
+}
+
+Disk::Backup Disk::backup() const {
+  Backup contents;
+  std::ranges::transform(files_, contents.begin(), &File::content);
+  return contents;
+}
+
+void Disk::restore(const Backup& backup) {
+  for (std::size_t i = 0; i < backup.size(); ++i) files_[i] = {backup[i], backup[i].size()};
 }
 
 bool Disk::idle() const {

@@ -2,7 +2,7 @@
 //
 // The operations on one file run in order, and each takes `latency`. A crash drops the queued ones.
 // A power loss also drops a random part of the bytes that were appended since the last sync.
-// Owned by a test or a scenario; single-threaded.
+// Owned by the world; single-threaded.
 #pragma once
 
 #include <array>
@@ -10,9 +10,11 @@
 #include <optional>
 
 #include "node/state/storage.h"
-#include "sim/world/world.h"
+#include "sim/world/random.h"
 
 namespace starling::sim {
+
+class World;
 
 class Disk final : public node::Storage {
  public:
@@ -36,7 +38,12 @@ class Disk final : public node::Storage {
   // Call when the process ends.
   void drop_operations();
   void lose_power(Random& random);
-  void erase() { files_ = {}; }
+  using Backup = std::array<std::string, node::state_file_count>;
+  Backup backup() const;
+  void restore(const Backup& backup);
+  void erase() { restore({}); }
+  // Returns since when a fault has kept the KV file outdated, or Instant::max().
+  Instant faulty_since() const { return faulty_since_; }
 
   const std::string& path(node::StateFile file) const override;
   void submit(node::StateFile file, node::FileOp op, std::string bytes, Done done) override;
@@ -57,6 +64,7 @@ class Disk final : public node::Storage {
 
   World& world_;
   std::array<File, node::state_file_count> files_;
+  Instant faulty_since_ = Instant::max();
   std::uint64_t process_ = 0;  // counts the calls of drop_operations()
 };
 

@@ -22,11 +22,12 @@ std::optional<NodeId> SimHostedMembers::host_of(NodeId hosted_member) const {
   return of.hosted ? std::optional(of.home) : std::nullopt;
 }
 
-std::size_t SimHostedMembers::at(NodeId node) const {
-  return static_cast<std::size_t>(
-      std::ranges::count_if(hosted_members_, [&](const SimHostedMember& hosted_member) {
-        return hosted_member.hosted && hosted_member.home == node;
-      }));
+std::vector<std::string> SimHostedMembers::names_at(NodeId node) const {
+  std::vector<std::string> names;
+  for (std::size_t i = 0; i < count(); ++i) {
+    if (host_of(member(i)) == node) names.push_back(name_of(member(i)));
+  }
+  return names;
 }
 
 bool SimHostedMembers::waits(NodeId hosted_member) const {

@@ -31,7 +31,7 @@ class SimHostedMembers {
   }
   // Returns the node that hosts the member now, if any.
   std::optional<NodeId> host_of(NodeId hosted_member) const;
-  std::size_t at(NodeId node) const;  // number of members that `node` hosts
+  std::vector<std::string> names_at(NodeId node) const;  // of the members that `node` hosts
   // Returns true if the member is not hosted yet and its home node is running and not leaving.
   bool waits(NodeId hosted_member) const;
 

@@ -48,6 +48,7 @@ Engine& Machine::attach(std::function<void()> application) {
 
 void Machine::stop() {
   application_ = nullptr;
+  tap_.reset();
   process_.reset();
   slots_.clear();
   unsent_.clear();
@@ -150,6 +151,7 @@ void Machine::poll_shard(std::size_t number, Instant now, Random& random, Networ
   ShardSlot& slot = slots_[number];
   slot.dirty = false;
   ++polls_;
+  if (tap_ && number == 0) tap_->forward();
   buffers_.rx.clear();
   for (const Datagram& each : slot.rx_queue) {
     if (stalled() || buffers_.rx.size() == burst_max) break;
@@ -177,7 +179,7 @@ void Machine::poll_shard(std::size_t number, Instant now, Random& random, Networ
   }
   slot.due = result.next_due;
   // As in production, a shard runs again if it has pending messages or another shard wakes it.
-  slot.dirty |= shard.has_shard_messages();
+  slot.dirty |= shard.has_shard_messages() || (tap_ && number == 0 && tap_->forward());
   for (std::size_t i = 0; i < slots_.size(); ++i)
     slots_[i].dirty |= (result.shards_to_wake >> i & 1) != 0;
   unread_ = stalled() ? 0 : slot.rx_queue.size();

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "core/state/workspace.h"
+#include "sim/world/command_tap.h"
 #include "sim/world/network.h"
 #include "sim/world/process.h"
 #include "sim/world/random.h"
@@ -56,6 +57,11 @@ class Machine {
   // Until the process stops, `application` runs after each poll and drains the events in place of
   // the machine. Returns the engine. Requires a running process.
   Engine& attach(std::function<void()> application);
+  // Until the process stops, `observer` sees each command that its engine's rings accept.
+  void tap_commands(std::size_t ring_bytes, CommandTap::Observer observer) {
+    tap_ = std::make_unique<CommandTap>(process_->engine().commands(), ring_bytes,
+                                        std::move(observer));
+  }
   // Makes shard 0, and thus the application, due.
   void wake() {
     if (running()) slots_.front().dirty = true;
@@ -113,6 +119,7 @@ class Machine {
   MachineOutput& output_;
   double short_polls_;
   std::unique_ptr<Process> process_;
+  std::unique_ptr<CommandTap> tap_;
   std::function<void()> application_;
   std::uint32_t paused_ = 0;
   bool application_slow_ = false;

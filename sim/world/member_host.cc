@@ -19,13 +19,25 @@ std::size_t MemberHost::logged(std::string_view text) const {
 }
 
 std::uint64_t MemberHost::wall_us() {
-  return simulated_wall_us(nullptr, now());
+  return simulated_wall_us(&world_.clock_error(node_), now());
 }
 
+void MemberHost::log(member::LogLevel, std::string_view text) {
+  world_.trace().log(now(), node_, text);
+  lines.emplace_back(text);
+}
+
+// The engine's checkers see each event before the member does.
 void MemberHost::poll() {
-  constexpr std::size_t events_max = 1024;
   if (wake_at_ <= now()) wake_at_ = Instant::max();
-  request_poll(member_.poll(events_max));
+  constexpr std::size_t events_max = 1024;
+  const std::size_t drained = engine_.events().drain(events_max, [this](const Event& event) {
+    world_.on_event(node_, event);
+    member_.route(event);
+  });
+  member_.commands().resume();
+  const Instant due = member_.run_timers();
+  request_poll(drained == events_max ? now() : due);
 }
 
 void MemberHost::request_poll(Instant due) {
@@ -50,7 +62,7 @@ std::expected<std::unique_ptr<member::Runner>, std::string> MemberHost::start_en
   options.seed = machine.seed;
   options.entropy = machine.entropy;
   options.capacity = machine.capacity;
-  options.clock_incarnation = incarnation_at(simulated_wall_us(nullptr, now()));
+  options.clock_incarnation = incarnation_at(wall_us());
   return std::make_unique<MemberHost>(world_, *second_node, options, member_options);
 }
 

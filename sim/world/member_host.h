@@ -18,6 +18,7 @@ class MemberHost : public member::Host, public member::Runner {
   ~MemberHost() override { world_.stop(node_, false); }
 
   member::Member& member() final { return member_; }
+  NodeId id() const { return node_; }
   Engine& engine() { return engine_; }
   // Returns the number of log lines that contain `text`.
   std::size_t logged(std::string_view text) const;
@@ -31,7 +32,7 @@ class MemberHost : public member::Host, public member::Runner {
   // Starts the engine on `second_node`, which supplies its capacities.
   std::expected<std::unique_ptr<member::Runner>, std::string> start_engine(
       EngineOptions options, member::MemberOptions member_options) override;
-  void log(member::LogLevel, std::string_view text) override { lines.emplace_back(text); }
+  void log(member::LogLevel, std::string_view text) override;
   void on_event(const Event& event) override {
     if (event_hook) event_hook(event);
   }
@@ -46,11 +47,13 @@ class MemberHost : public member::Host, public member::Runner {
   std::vector<member::SeenQuery> seen;
   std::function<void(const Event&)> event_hook;
 
+ protected:
+  World& world_;
+  const NodeId node_;
+
  private:
   void poll();
 
-  World& world_;
-  const NodeId node_;
   std::vector<std::string> hosted_;
   Instant wake_at_ = Instant::max();
   Engine& engine_;

@@ -84,7 +84,14 @@ std::optional<Instant> Network::enqueue(Instant now, NodeId from, NodeId to, std
       return Duration(std::chrono::seconds(size)) /
              static_cast<Duration::rep>(queue.link.bytes_per_second);
     };
-    const Instant departure = std::max(now, queue.empty_at) + time_for(bytes + header_bytes);
+    if (bytes + header_bytes > queue.link.mtu) return std::nullopt;
+    Duration backlog{};
+    if (const Duration period = queue.link.competitor_period; period > Duration::zero()) {
+      const auto percent = 50 + now.time_since_epoch() % period * 51 / period;
+      backlog = time_for(queue.link.queue_bytes) * percent / 100;
+    }
+    const Instant departure =
+        std::max(now + backlog, queue.empty_at) + time_for(bytes + header_bytes);
     if (departure - now > time_for(queue.link.queue_bytes)) return std::nullopt;
     return queue.empty_at = departure;
   }

@@ -36,6 +36,10 @@ struct Bottleneck {
   std::function<bool(NodeId from, NodeId to)> carries;
   std::uint64_t bytes_per_second = 0;  // including IP and UDP headers; must not be 0
   std::size_t queue_bytes = 0;
+  // If not zero, a loss-based TCP transfer shares the link. Once in each such period, it fills the
+  // queue from a half to the whole.
+  Duration competitor_period{};
+  std::size_t mtu = SIZE_MAX;  // larger IP packets are dropped without an ICMP message
 };
 
 struct Datagram {
@@ -59,6 +63,7 @@ class Network {
   NetworkConditions& conditions() { return conditions_; }
   // Streams are not affected. A datagram passes only the first bottleneck that carries it.
   void add_bottleneck(Bottleneck bottleneck) { queues_.push_back({std::move(bottleneck)}); }
+  void clear_bottlenecks() { queues_.clear(); }
 
   SendResult send(Instant now, NodeId from, const Endpoint& to, Bytes bytes);
   // Delivers at the current instant if the link is open, ignoring the network conditions.

@@ -29,7 +29,9 @@ NodeHost::Start NodeHost::prepare(World& world, NodeId id, NodeSetup setup) {
   if (options.node_name.empty()) options.node_name = machine.name;
   options.members_max =
       std::min(options.members_max, static_cast<int>(machine.capacity.members_max));
-  EngineOptions& engine = start.engine = node::engine_options(options, options.label).value();
+  EngineOptions& engine = start.engine =
+      start.world_engine ? machine : node::engine_options(options, options.label).value();
+  engine.swim.digests = machine.swim.digests;
   engine.advertise = machine.advertise;
   engine.seed = machine.seed;
   engine.entropy = machine.entropy;
@@ -40,14 +42,16 @@ NodeHost::Start NodeHost::prepare(World& world, NodeId id, NodeSetup setup) {
   engine.envelope_limits = machine.envelope_limits;
   engine.capacity = machine.capacity;
   engine.capacity.members_max = static_cast<std::uint32_t>(options.members_max);
-  engine.services.kv = start.kv;
-  engine.clock_incarnation = incarnation_at(simulated_wall_us(nullptr, world.now()));
+  engine.services = {.kv = start.kv, .ordering = start.ordering.has_value()};
+  if (const Environment& clock = engine.environment; clock.wall_us != nullptr)
+    engine.clock_incarnation = incarnation_at(clock.wall_us(clock.context, world.now()));
   if (start.disk != nullptr) read_files(start);
   start.tags = start.saved_tags.applied_to(options.tags);
   if (start.cell) {
     fleet::FleetOptions& role = *start.cell;
     if (role.cell == fleet::unassigned_cell)
       role.cell = node::cell_without_seeds(options, start.earlier);
+    role.sequencer = start.ordering && start.ordering->journal != nullptr;
     role.label = options.label;
     role.zone = options.zone;
     role.advertise = engine.advertise;
@@ -73,19 +77,46 @@ NodeHost::NodeHost(World& world, NodeId id, Start start)
             .cell = start.cell && !start.cell->serf ? start.cell->cell : "",
             .discovers = start.discovers,
             .seed = start.engine.seed}),
-      cell(!start.cell
-               ? nullptr
-               : std::make_unique<node::Cell>(
-                     node, start.engine, *start.cell,
-                     [own = start.engine.advertise](const Endpoint& at) { return at == own; })),
-      store(!start.kv
-                ? nullptr
-                : std::make_unique<node::Store>(node, member::KvService::Callbacks{},
-                                                std::move(start.saved_kv), start.engine.seed)),
       disk_(start.disk) {
-  if (cell) second_node = start.backbone;
+  const EngineOptions& engine = start.engine;
+  if (!start.policy.empty()) member().set_policy(member::Policy::parse(start.policy).value());
   node.tags.restore(std::move(start.tags), start.saved_tags, {});
+  if (start.cell) {
+    second_node = start.backbone;
+    cell = std::make_unique<node::Cell>(
+        node, engine, *start.cell,
+        [own = engine.advertise](const Endpoint& at) { return at == own; });
+  }
+  if (start.kv) {
+    store = std::make_unique<node::Store>(node, member::KvService::Callbacks{start.on_kv_change},
+                                          std::move(start.saved_kv), engine.seed);
+  }
+  if (start.ordering) {
+    ordered = std::make_unique<node::OrderedEvents>(node, engine, *start.ordering, start.on_ordered,
+                                                    engine.seed);
+  }
   node.start();
+}
+
+void NodeHost::on_event(const Event& event) {
+  MemberHost::on_event(event);
+  if (const auto* const user = event.as<events::User>()) {
+    if (user->auxiliary || user->repeated) return;
+    if (node.snapshot() != nullptr) node.snapshot()->on_user_event(to_number(user->time));
+  }
+  for (Client* client : world_.clients()) client->on_event(node_, event);
+}
+
+void NodeHost::on_query(member::SeenQuery query) {
+  if (node.snapshot() != nullptr) node.snapshot()->on_query(to_number(query.time));
+  for (Client* client : world_.clients()) client->on_query(node_, query);
+  MemberHost::on_query(std::move(query));
+}
+
+bool NodeHost::hosts(std::string_view name) {
+  const SimHostedMembers& all = world_.hosted_members();
+  const auto id = node_with_name(name, world_.options().nodes + all.count());
+  return id && all.is_hosted_member(*id) && all.home_of(*id) == node_;
 }
 
 NodeHost::~NodeHost() {

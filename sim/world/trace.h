@@ -35,6 +35,11 @@ class Trace {
   void event(Instant now, NodeId node, const Event& event);
   // Records a fault, a phase change or a violation.
   void note(Instant now, std::string_view text);
+  // Prints a line of a node's log, which is not part of the hash.
+  void log(Instant now, NodeId node, std::string_view text) const {
+    if (sink_) line(now, name_of(node) + " logs: " + std::string(text));
+  }
+  void close() { sink_ = nullptr; }
 
   std::uint64_t hash() const { return hash_; }
   // Call when the keyring changes. Later datagrams are decoded with the keys in `options`.

@@ -25,26 +25,25 @@ enum class Rule : std::uint8_t {
   dead_with_unread_input,  // a suspicion expired right after a pause, while datagrams were still
                            // unread
   reaped_too_early,
-  refutation_stale,     // a refutation did not raise the incarnation
-  unknown_name,         // a name that no node has
-  unexpected_endpoint,  // a member at an address that it never had
-  unexpected_conflict,  // a name conflict for a name that was neither forged nor moved
-  unexpected_meta,      // metadata that the member never had
-  impossible_status,    // a status transition that protocol/serf section 6 does not allow
-  event_twice,          // a user event delivered a second time to one process
-  unexpected_event,     // a user event that was never sent
-  event_lost,           // a user event that a running node never received
-  event_damaged,        // a user event with another payload or sender than it was sent with
-  gap_miscounted,       // gaps count more or fewer events than were skipped
-  unexpected_gap,       // a gap in a run without faults
-  false_failure,        // a member reported as failed in a run without faults
-  out_of_order,         // an event delivered before a predecessor
-  order_broken,         // a violation found by order_checker.h
-  not_one_leader,       // a topic list has no leader or several after the faults
-  never_sequenced,      // the sequencer did not acknowledge an event after the faults
-  replicas_differ,      // KV replicas differ after the faults
-  // a replica has neither a write that a running process has seen nor a later one to the same key
-  write_lost,
+  refutation_stale,           // a refutation did not raise the incarnation
+  unknown_name,               // a name that no node has
+  unexpected_endpoint,        // a member at an address that it never had
+  unexpected_conflict,        // a name conflict for a name that was neither forged nor moved
+  unexpected_meta,            // metadata that the member never had
+  impossible_status,          // a status transition that protocol/serf section 6 does not allow
+  event_twice,                // a user event delivered a second time to one process
+  unexpected_event,           // a user event that was never sent
+  event_lost,                 // a user event that a running node never received
+  event_damaged,              // a user event with another payload or sender than it was sent with
+  gap_miscounted,             // gaps count more or fewer events than were skipped
+  unexpected_gap,             // a gap in a run without faults
+  false_failure,              // a member reported as failed in a run without faults
+  out_of_order,               // an event delivered before a predecessor
+  order_broken,               // a violation found by order_checker.h
+  not_one_leader,             // a topic list has no leader or several after the faults
+  never_sequenced,            // the sequencer did not acknowledge an event after the faults
+  replicas_differ,            // KV replicas differ after the faults
+  write_lost,                 // a replica has neither an acknowledged write nor a later one
   unexpected_entry,           // a KV entry that was never written
   unexpected_query,           // a query that was never sent, or does not target the reporting node
   query_twice,                // a query delivered a second time to one process
@@ -62,11 +61,29 @@ enum class Rule : std::uint8_t {
   // traces were lost or member events deferred, although the application was not slow
   reports_lost,
   packet_too_large,
-  never_idle,  // a shard keeps requesting polls at the same instant
+  never_idle,        // a shard keeps requesting polls at the same instant
+  crash_unreported,  // a handler was not notified of an exit in time
+  leave_as_failure,
+  never_ready,
+  ready_without_keys,
+  ready_without_members,
+  instance_missing,  // a ready node omits a healthy member that it can reach
+  exit_failed,       // a leave or stop hangs, or fails in a settled cluster
+  state_lost,        // an acknowledged tag did not survive a restart
+  disk_fault,        // a disk fault was not reported or not contained, or writing did not resume
+  event_late,
+  handled_twice,  // an event was delivered again after a graceful restart
+  skipped_by_restart,
+  cell_missing,  // a query reports a cell as incomplete
+  earlier_write_wins,
+  key_change_failed,
+  unsigned_accepted,
   not_converged,
 };
 inline constexpr std::size_t rule_count = static_cast<std::size_t>(Rule::not_converged) + 1;
 std::string_view to_text(Rule rule);
+// Returns the rule's guarantee in docs/guarantees.md, or "Protocol" for an internal invariant.
+std::string_view guarantee_of(Rule rule);
 
 struct Violation {
   Rule rule{};

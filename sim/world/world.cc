@@ -4,44 +4,82 @@
 
 #include "core/base/rng.h"
 #include "sim/world/forger.h"
+#include "sim/world/node_host.h"
 
 namespace starling::sim {
 
 namespace {
 
 constexpr std::uint32_t polls_max = 1000;  // per instant; more means that a shard never idles
+constexpr Duration leave_drain_max = std::chrono::milliseconds(250);
 
 // Starts the clock well above zero, so that no code can mistake the start for "never".
 Instant start_time_of(std::uint64_t seed) {
   return Instant{std::chrono::hours(1) + std::chrono::milliseconds(seed % 1000)};
 }
 
+Keyring first_keyring(const WorldOptions& options) {
+  Keyring keyring;
+  Random random = Random(options.seed).fork("key");
+  if (options.encrypted) CHECK(keyring.add(random_key(random)).has_value());
+  return keyring;
+}
+
+// Returns false for the results of a node's own commands, and for its internal queries.
+bool concerns_world(const Event& event) {
+  if (const auto* query = event.as<events::Query>())
+    return !query->name.starts_with(member::internal_query_prefix);
+  return std::visit(
+      [](const auto& what) {
+        if constexpr (requires { what.request_id; })
+          return what.request_id / first_world_request == 1;
+        return true;
+      },
+      event.what);
+}
+
 }  // namespace
+
+Client::Client(World& world) : world_(world) {
+  world_.clients_.push_back(this);
+}
+
+Client::~Client() {
+  std::erase(world_.clients_, this);
+}
 
 World::World(const WorldOptions& options, TraceSink sink)
     : options_(options),
       start_(start_time_of(options.seed)),
       now_(start_),
       polling_(Random(options.seed).fork("polling")),
-      joining_(Random(options.seed).fork("joining")),
-      links_(options.nodes, options.latency, Random(options.seed).fork("floors").next()),
+      power_(Random(options.seed).fork("power")),
+      links_(options.nodes * (options.backbones ? 2 : 1), options.latency,
+             Random(options.seed).fork("floors").next()),
       network_(links_, Random(options.seed).fork("network"), options.encrypted, report_),
       streams_(links_, Random(options.seed).fork("streams"), report_),
-      keys_(*this, options.nodes, Random(options.seed).fork("key"), options.encrypted),
+      keyring_(first_keyring(options)),
+      clock_errors_(options.nodes),
       hosted_members_(*this, options.nodes, options.hosted_members),
-      records_(options.nodes),
+      records_(links_.nodes()),
       trace_(start_, std::move(sink), engine_options(NodeId{0})),
       buffers_(engine_options(NodeId{0}).tx_buffer_bytes()),
-      due_(options.nodes) {
+      due_(links_.nodes()),
+      hosts_(links_.nodes()) {
   CHECK(options.nodes >= 1 && options.nodes + options.hosted_members <= nodes_max);
   if (options.checked) {
     CHECK(options.nodes + options.hosted_members <= checked_nodes_max);
     checkers_.emplace(engine_options(NodeId{0}), options.nodes + options.hosted_members, report_);
   }
-  for (const NodeId node : all_nodes()) {
+  for (std::size_t port = 0; port < links_.nodes(); ++port) {
     machines_.push_back(std::make_unique<Machine>(
-        node, buffers_, static_cast<MachineOutput&>(*this), options.short_polls));
+        node_id(port), buffers_, static_cast<MachineOutput&>(*this), options.short_polls));
   }
+}
+
+World::~World() {
+  trace_.close();
+  for (std::unique_ptr<NodeHost>& each : hosts_) each.reset();
 }
 
 std::vector<NodeId> World::all_nodes() const {
@@ -59,18 +97,48 @@ std::vector<NodeId> World::all_members() const {
   return all;
 }
 
+std::vector<NodeId> World::running_nodes() const {
+  std::vector<NodeId> nodes = all_nodes();
+  std::erase_if(nodes, [this](NodeId node) { return host(node) == nullptr; });
+  return nodes;
+}
+
+bool World::joined(NodeId node) const {
+  return host(node) != nullptr && host(node)->member().join_monitor().has_table();
+}
+
+bool World::responsive(NodeId node) const {
+  return host(node) != nullptr && !paused(node) && !machine(node).application_slow();
+}
+
+Instant World::responsive_until(NodeId node) const {
+  const NodeRecord& of = records_[index_of(node)];
+  const bool lasts = responsive(node) && now_ >= of.responsive_since + std::chrono::seconds(1);
+  return lasts ? now_ : of.responsive_until;
+}
+
+// Call before each change of responsive().
+void World::note_responsive(NodeId node) {
+  records_[index_of(node)].responsive_until = responsive_until(node);
+  records_[index_of(node)].responsive_since = now_;
+}
+
+std::optional<NodeId> World::pick_responsive(Random& random) const {
+  std::vector<NodeId> nodes = all_nodes();
+  std::erase_if(nodes, [this](NodeId node) { return !responsive(node); });
+  return nodes.empty() ? std::nullopt : std::optional(nodes[random.below(nodes.size())]);
+}
+
 EngineOptions World::engine_options(NodeId node) const {
   EngineOptions options;
   options.name = name_of(node);
   options.advertise = links_.endpoint(node);
-  options.meta = meta_of(node);
-  options.seed =
-      Random(options_.seed).fork("engine", index_of(node) * 65536 + generation(node)).next();
+  options.meta = meta_of_tags(node_tags(options_, node, ""));
+  options.seed = Random(options_.seed)
+                     .fork("engine", index_of(node) * 65536 + records_[index_of(node)].engines)
+                     .next();
   Rng(options.seed).fill(options.entropy);
-  options.keyring = keys_.keyring();
-  if (options_.remember_incarnations) {
-    options.earlier_incarnation = Incarnation{records_[index_of(node)].incarnation};
-  }
+  options.keyring = keyring_;
   options.label = options_.label;
   options.compress = options_.compress;
   options.shards = options_.shards;
@@ -78,6 +146,7 @@ EngineOptions World::engine_options(NodeId node) const {
   options.serf = options_.serf;
   if (is_serf_peer(options_, node)) options.swim.digests = false;
   if (!is_serf_peer(options_, node)) options.environment.wall_us = simulated_wall_us;
+  options.environment.context = &clock_error(node);
   options.swim.streams = !is_streamless(options_, node);
   options.capacity = small_capacity(options_);
   options.envelope_limits = PollBuffers::envelope_limits;
@@ -85,53 +154,127 @@ EngineOptions World::engine_options(NodeId node) const {
   return options;
 }
 
-std::string World::meta_of(NodeId node) const {
-  const NodeRecord& of = records_[index_of(node)];
-  return node_meta(options_, std::to_string(of.number) + "." + std::to_string(of.meta_version),
-                   zone_of(options_, node), of.tags);
-}
-
 void World::start(NodeId node) {
   if (running(node)) return;
-  links_.set_powered_off(node, false);
-  NodeRecord& of = records_[index_of(node)];
-  of = {.number = of.number + 1, .incarnation = of.incarnation};
-  if (of.number > 1) report_.add(Count::restarts);
-  if (checkers_) checkers_->on_start(node, meta_of(node));
-  trace_.note(now_, "start " + name_of(node) + " life " + std::to_string(of.number));
-  touch(node).start(engine_options(node), now_);
-  streams_.set_running(now_, node, true);
-  keys_.on_start(node);
-  hosted_members_.on_start(node);
+  NodeSetup setup{.options = {.reconnect_timeout = options_.serf.reconnect_timeout,
+                              .retry_interval = std::chrono::seconds(1),
+                              .replay_on_join = true,
+                              .broadcast_timeout = options_.serf.broadcast_timeout},
+                  .disk = options_.data_directories ? &disk(node) : nullptr,
+                  .kv = false,
+                  .world_engine = true};
+  for (std::size_t contact = 0; contact < std::min(options_.contacts, options_.nodes); ++contact)
+    setup.options.retry_join.push_back(name_of(node_id(contact)));
+  if (setup.options.retry_join == std::vector{name_of(node)}) setup.options.retry_join.clear();
+  start(node, std::move(setup));
+}
 
-  const std::uint32_t number = of.number;
-  const Duration first = joining_.between(Duration::zero(), std::chrono::milliseconds(200));
-  at_instant(now_ + first, [this, node, number] { try_join(node, number); });
-  at_instant(now_ + options_.partition_check_interval,
-             [this, node, number] { check_partition(node, number); });
+NodeHost& World::start(NodeId node, NodeSetup setup) {
+  NodeRecord& of = records_[index_of(node)];
+  of = {.number = of.number + 1, .engines = of.engines, .reverts_to = of.reverts_to};
+  if (of.number > 1) report_.add(Count::restarts);
+  trace_.note(now_, "start " + name_of(node) + " life " + std::to_string(of.number));
+  setup.backbone = node_id(options_.nodes + index_of(node));
+  for (Client* client : clients_) client->configure(node, setup);
+  constexpr std::size_t sequencer_tag_bytes = 64;
+  if (setup.ordering && setup.ordering->journal != nullptr)
+    of.spare_tag_bytes = sequencer_tag_bytes;
+  if (setup.world_engine)
+    setup.options.tags = node_tags(options_, node, std::to_string(of.number), of.spare_tag_bytes);
+  if (checkers_) checkers_->on_start(node, meta_of_tags(setup.options.tags));
+  hosts_[index_of(node)] = std::make_unique<NodeHost>(*this, node, std::move(setup));
+  wake(node);
+  hosted_members_.on_start(node);
+  for (Client* client : clients_) client->on_start(node, *host(node));
   if (options_.stats_interval > Duration::zero()) {
     at_instant(now_ + options_.stats_interval,
-               [this, node, number] { request_stats(node, number); });
+               [this, node, number = of.number] { request_stats(node, number); });
   }
+  return *host(node);
 }
 
 Engine& World::start_application(NodeId node, const EngineOptions& options,
                                  std::function<void()> application) {
-  CHECK(!checkers_);
   links_.set_powered_off(node, false);
-  ++records_[index_of(node)].number;
-  touch(node).start(options, now_);
+  NodeRecord& of = records_[index_of(node)];
+  ++of.engines;
+  of.started = std::exchange(of.reverts_to, std::nullopt).value_or(now_);
+  touch(node).start(options, of.started);
+  if (command_hook_)
+    touch(node).tap_commands(options.capacity.command_ring_bytes,
+                             std::bind_front(command_hook_, node));
   streams_.set_running(now_, node, true);
   return touch(node).attach(std::move(application));
 }
 
+// A node wakes its engine for each change of its tags.
+void World::wake(NodeId node) {
+  touch(node).wake();
+  member::Tags& known = records_[index_of(node)].checked_tags;
+  if (!checkers_ || host(node) == nullptr || host(node)->node.tags.get() == known) return;
+  known = host(node)->node.tags.get();
+  checkers_->serf().on_meta(node, meta_of_tags(known));
+}
+
 void World::stop(NodeId node, bool dark) {
+  end_process(node, dark ? Exit::power_loss : Exit::crash);
+}
+
+void World::end_process(NodeId node, Exit how) {
   if (!running(node)) return;
-  trace_.note(now_, (dark ? "power loss " : "crash ") + name_of(node));
+  const bool dark = how == Exit::power_loss;
+  trace_.note(now_, (dark                 ? "power loss "
+                     : how == Exit::crash ? "crash "
+                                          : "exit ") +
+                        name_of(node));
+  if (const NodeHost* const ending = host(node)) {
+    for (Client* client : clients_) client->on_exit(node, how);
+    if (ending->second_node) end_process(*ending->second_node, how);
+  }
   links_.set_powered_off(node, dark);
   streams_.set_running(now_, node, false);
   touch(node).stop();
   hosted_members_.on_stop(node);
+  hosts_[index_of(node)].reset();
+  if (dark && disks_.contains(node)) disk(node).lose_power(power_);
+}
+
+void World::begin_exit(NodeId node, Exit how, std::function<void(const Error&)> done) {
+  records_[index_of(node)].leaving = true;
+  node::Node& inner = host(node)->node;
+  const auto stopped = [=, this, &inner](const Error& error) {
+    inner.close();
+    exit_when_saved(process(node), now_ + node::SavedFile::write_timeout, [=, this] {
+      end_process(node, error.empty() ? how : Exit::error);
+      done(error);
+    });
+  };
+  const Duration drain_max = inner.options().broadcast_timeout;
+  how == Exit::leave ? inner.leave({leave_drain_max, drain_max}, stopped)
+                     : inner.stop(drain_max, stopped);
+}
+
+void World::exit_when_saved(ProcessId ending, Instant until, std::function<void()> then) {
+  at_instant(now_ + std::chrono::microseconds(100), [=, this] {
+    if (!running(ending.node) || process(ending.node) != ending) return;
+    disk(ending.node).idle() || now_ >= until ? then() : exit_when_saved(ending, until, then);
+  });
+}
+
+void World::restore(NodeId node, const Disk::Backup& backup, bool memory) {
+  if (running(node)) return;
+  disk(node).restore(backup);
+  if (NodeRecord& of = records_[index_of(node)]; memory) {
+    --of.engines;
+    of.reverts_to = of.started;
+  }
+  for (Client* client : clients_) client->on_disk_lost(node);
+}
+
+void World::violate(Rule rule, NodeId observer, std::string text) {
+  trace_.note(now_,
+              "VIOLATION " + std::string(to_text(rule)) + " at " + name_of(observer) + ": " + text);
+  violations().add(rule, now_, observer, std::move(text));
 }
 
 void World::move(NodeId node) {
@@ -146,9 +289,10 @@ void World::move(NodeId node) {
 void World::set_application_slow(NodeId node, bool slow) {
   if (!running(node) || machines_[index_of(node)]->application_slow() == slow) return;
   trace_.note(now_, "application of " + name_of(node) + (slow ? " is slow" : " has recovered"));
+  note_responsive(node);
   touch(node).set_application_slow(slow);
   if (!slow) return;
-  checkers().on_slow_application(node);
+  if (checkers_) checkers_->on_slow_application(node);
   report_.add(Count::slow_applications);
 }
 
@@ -158,7 +302,8 @@ void World::pause_logs(NodeId node, bool paused) {
   touch(node).pause_logs(paused);
 }
 
-void World::on_keys() {
+void World::set_keyring(const Keyring& keyring) {
+  keyring_ = keyring;
   trace_.note(now_, "keys change");
   trace_.learn(engine_options(NodeId{0}));
 }
@@ -193,13 +338,17 @@ void World::send_invalid_message(NodeId node, NodeId to, std::uint64_t choice) {
 }
 
 void World::pause(NodeId node) {
+  note_responsive(node);
   if (!touch(node).pause()) return;
+  if (host(node) != nullptr && host(node)->second_node) pause(*host(node)->second_node);
   trace_.note(now_, "pause " + name_of(node));
   streams_.set_paused(now_, node, true);
 }
 
 void World::resume(NodeId node) {
+  note_responsive(node);
   if (!touch(node).resume()) return;
+  if (host(node) != nullptr && host(node)->second_node) resume(*host(node)->second_node);
   trace_.note(now_, "resume " + name_of(node));
   if (checkers_) checkers_->swim().on_late(now_, node);
   records_[index_of(node)].resumed = now_;
@@ -222,12 +371,12 @@ bool World::command(NodeId node, const commands::Any& what) {
   const Command command{++request_ids_, what};
   if (!touch(node).send(command)) return false;
   if (checkers_) checkers_->api().on_command(node, command.request_id);
-  if (command_hook_) command_hook_(node, command);
   return true;
 }
 
 bool World::leave(NodeId node) {
-  if (!command(node, commands::Leave{})) return false;
+  if (!running(node)) return false;
+  host(node)->node.leave({leave_drain_max, options_.serf.broadcast_timeout}, [](const Error&) {});
   trace_.note(now_, "leave " + name_of(node));
   checkers().on_leave(node);
   for (std::size_t i = 0; i < hosted_members_.count(); ++i) {
@@ -241,7 +390,8 @@ bool World::leave(NodeId node) {
 
 bool World::force_leave(NodeId node, NodeId other) {
   const std::string name = name_of(other);
-  if (!command(node, commands::ForceLeave{.name = name})) return false;
+  if (!running(node)) return false;
+  host(node)->node.force_leave(name, false, [](const Error&) {});
   trace_.note(now_, "force leave " + name_of(node) + ">" + name);
   report_.add(Count::forced_leaves);
   return true;
@@ -249,17 +399,14 @@ bool World::force_leave(NodeId node, NodeId other) {
 
 bool World::set_meta(NodeId node) {
   if (!running(node)) return false;
-  ++records_[index_of(node)].meta_version;
-  const std::string meta = meta_of(node);
-  if (!command(node, commands::SetMeta{.name = {}, .meta = as_bytes(meta)})) return false;
+  NodeRecord& of = records_[index_of(node)];
+  const std::string version = member::format_text("{}.{}", of.number, ++of.meta_version);
+  member::Tags tags = node_tags(options_, node, version, of.spare_tag_bytes);
+  node::OwnTags& own = host(node)->node.tags;
+  tags.insert(own.get().begin(), own.get().end());
   trace_.note(now_, "set meta " + name_of(node));
-  checkers().serf().on_meta(node, meta);
+  own.set(std::move(tags), [](const Error&) {});
   return true;
-}
-
-bool World::set_tags(NodeId node, const ExtraTags& tags) {
-  records_[index_of(node)].tags = tags;
-  return set_meta(node);
 }
 
 bool World::send_user_event(NodeId node, std::string_view name, std::string_view payload,
@@ -276,84 +423,6 @@ bool World::send_user_event(NodeId node, std::string_view name, std::string_view
   return true;
 }
 
-void World::try_join(NodeId node, std::uint32_t node_generation) {
-  NodeRecord& of = records_[index_of(node)];
-  if (!running(node) || of.number != node_generation || of.joined || of.leaving) return;
-  // The first contact is random. Later attempts go round-robin.
-  const std::size_t contacts = std::min(options_.contacts, options_.nodes);
-  if (of.join_attempts == 0) of.join_attempts = joining_.below(contacts);
-  NodeId contact = node_id(of.join_attempts++ % contacts);
-  if (contact == node) contact = node_id(of.join_attempts++ % contacts);
-  if (contact == node) return;  // there is no other contact
-  if (command(node, commands::Join{.at = links_.endpoint(contact), .announce = true})) {
-    of.join_request_id = request_ids_;
-    of.join_contact = contact;
-  } else {
-    on_join_done(node, CommandResult::no_capacity);
-  }
-}
-
-void World::on_join_done(NodeId node, CommandResult result) {
-  NodeRecord& of = records_[index_of(node)];
-  // A leaving contact still accepts the join, but its peers never learn of the new node. An
-  // operator would then join through another contact.
-  const bool contact_stays =
-      running(of.join_contact) && !records_[index_of(of.join_contact)].leaving;
-  of.joined = result == CommandResult::ok && contact_stays;
-  if (of.joined) return;
-  at_instant(now_ + options_.join_retry_delay,
-             [this, node, node_generation = of.number] { try_join(node, node_generation); });
-}
-
-// Rejoins a node that has no live peers left, as an operator would. Peers that left will not
-// return, so the node rejoins at once. Failed peers may now have addresses that the engine does not
-// know, so the node rejoins after isolated_timeout.
-void World::on_members_changed(NodeId node) {
-  const NodeRecord& of = records_[index_of(node)];
-  if (!of.joined || of.leaving || !isolated(node)) return;
-  const bool some_failed = checkers().serf().rows(node, MemberStatus::failed) > 0;
-  at_instant(now_ + (some_failed ? options_.isolated_timeout : options_.join_retry_delay),
-             [this, node, node_generation = of.number] {
-               NodeRecord& later = records_[index_of(node)];
-               if (!running(node) || later.number != node_generation || !isolated(node)) return;
-               later.joined = false;
-               try_join(node, node_generation);
-             });
-}
-
-bool World::isolated(NodeId node) const {
-  const SerfChecker& serf = checkers().serf();
-  return serf.rows(node, MemberStatus::alive) <= 1 + hosted_members_.at(node) &&
-         serf.rows(node, MemberStatus::leaving) == 0;
-}
-
-// Detects a split cluster. Nodes that changed address may form their own cluster while the other
-// nodes keep trying the old addresses. So each node periodically joins a contact at whose address
-// it knows no live member, as agents do (node/member/join/join_loop.h).
-void World::check_partition(NodeId node, std::uint32_t node_generation) {
-  NodeRecord& of = records_[index_of(node)];
-  if (!checkers_ || !running(node) || of.number != node_generation) return;
-  at_instant(now_ + options_.partition_check_interval,
-             [this, node, node_generation] { check_partition(node, node_generation); });
-  if (!of.joined || of.leaving) return;
-  const std::size_t contacts = std::min(options_.contacts, options_.nodes);
-  for (std::size_t i = 0; i < contacts; ++i) {
-    const NodeId contact = node_id(of.partition_checks++ % contacts);
-    const Endpoint address = links_.endpoint(contact);
-    if (contact == node || has_live_member_at(node, address)) continue;
-    command(node, commands::Join{.at = address});
-    return;
-  }
-}
-
-bool World::has_live_member_at(NodeId node, const Endpoint& address) const {
-  return std::ranges::any_of(all_members(), [&](NodeId member) {
-    const MemberRow& row = checkers().serf().row(node, member);
-    const bool is_live = row.status == MemberStatus::alive || row.status == MemberStatus::leaving;
-    return is_live && row.endpoint == address;
-  });
-}
-
 void World::request_stats(NodeId node, std::uint32_t node_generation) {
   if (!running(node) || records_[index_of(node)].number != node_generation) return;
   // Requests would pile up during a pause, and their results would crowd traces out of the ring.
@@ -366,7 +435,7 @@ void World::on_packet(NodeId from, const Endpoint& to, Bytes bytes) {
   if (checkers_) checkers_->api().on_packet(now_, from, bytes.size());
   if (packet_hook_) packet_hook_(from, to, bytes);
   const SendResult result = network_.send(now_, from, to, bytes);
-  if (checkers_) trace_.sent(now_, from, to, bytes, result);
+  if (checkers_ || options_.traced) trace_.sent(now_, from, to, bytes, result);
 }
 
 void World::on_stream_ops(NodeId from, std::span<const StreamOp> ops) {
@@ -375,20 +444,15 @@ void World::on_stream_ops(NodeId from, std::span<const StreamOp> ops) {
 }
 
 void World::on_event(NodeId from, const Event& event) {
+  for (const EventHook& listener : listeners_) listener(now_, from, event);
+  if (!concerns_world(event)) return;
   const std::size_t before = checkers_ ? checkers_->violations().count() : 0;
   if (checkers_) check_event(from, event);
-  NodeRecord& record = records_[index_of(from)];
-  if (const auto* done = event.as<events::Done>()) {
-    if (done->request_id == record.join_request_id) on_join_done(from, done->result);
-    keys_.on_done(from, done->request_id, done->result);
+  if (!checkers_ && options_.traced) trace_.event(now_, from, event);
+  if (const auto* done = event.as<events::Done>())
     hosted_members_.on_done(from, done->request_id, done->result);
-  }
   if (event.as<events::Trace>() || event.as<events::Member>()) ++views_changed_;
-  if (const auto* stats = event.as<events::Stats>()) {
-    record.incarnation = std::max(record.incarnation, stats->stats.incarnation_max);
-  }
   if (hook_) hook_(now_, from, event);
-  for (const EventHook& listener : listeners_) listener(now_, from, event);
   if (!checkers_) return;
   const std::vector<Violation>& kept = checkers_->violations().kept();
   for (std::size_t i = before; i < kept.size(); ++i) {
@@ -400,7 +464,6 @@ void World::on_event(NodeId from, const Event& event) {
 void World::check_event(NodeId from, const Event& event) {
   trace_.event(now_, from, event);
   checkers_->on_event(now_, from, event);
-  if (event.as<events::Member>()) on_members_changed(from);
   // Compare with the event's time: a slow application may only now drain events from before the
   // pause.
   const auto* const trace = event.as<events::Trace>();
@@ -444,6 +507,13 @@ bool World::run_until(Instant end, const std::function<bool()>& done) {
   return false;
 }
 
+bool World::await(Duration limit, Duration step, const std::function<bool()>& done) {
+  for (const Instant end = now_ + limit; !done(); run_until(now_ + step)) {
+    if (now_ >= end) return false;
+  }
+  return true;
+}
+
 void World::step() {
   run_due_actions();
   deliver();
@@ -480,7 +550,9 @@ void World::poll_ready() {
     const std::uint32_t polls = touch(node).poll(now_, polling_, network_, polls_max);
     if (checkers_) checkers_->api().on_polls(now_, node, polls);
     // A shard that never idles would stop the clock forever.
-    if (polls > polls_max) stop(node, false);
+    if (polls <= polls_max) continue;
+    if (!checkers_) violate(Rule::never_idle, node, "");
+    stop(machine_of(node), false);
   }
 }
 

@@ -1,29 +1,17 @@
 #include "sim/world/world_options.h"
 
 #include <array>
-#include <vector>
 
 #include "core/swim/tree_position.h"
+#include "node/member/mirror/tag_text.h"
+#include "node/options.h"
 #include "sim/world/frozen_labels.h"
-#include "wire/tags.h"
 
 namespace starling::sim {
 
-namespace {
-
-std::string encode_with_detect_tag(const WorldOptions& options, std::vector<Tag> tags) {
-  if (!options.detect_tag.empty()) tags.push_back({detect_tag, options.detect_tag});
-  std::array<std::byte, meta_bytes_max> buffer;
-  Writer out(buffer);
-  encode_meta(tags, out);
-  CHECK(out.ok());
-  return std::string(as_text(out.written()));
-}
-
-}  // namespace
-
 bool is_serf_peer(const WorldOptions& options, NodeId node) {
-  return Random(options.seed).fork(serf_peer_label, index_of(node)).chance(options.serf_share);
+  return index_of(node) >= options.starling_nodes &&
+         Random(options.seed).fork(serf_peer_label, index_of(node)).chance(options.serf_share);
 }
 
 bool is_streamless(const WorldOptions& options, NodeId node) {
@@ -53,23 +41,32 @@ CapacityOptions small_capacity(const WorldOptions& options) {
   return capacity;
 }
 
-std::string node_meta(const WorldOptions& options, std::string_view version, std::string_view zone,
-                      const ExtraTags& extra) {
-  // Fills the 512 bytes that metadata may have.
-  std::size_t other_bytes = zone.empty() ? 0 : 2 + zone_tag.size() + zone.size();
-  std::vector<Tag> tags{{"role", "sim"}, {"v", version}};
-  for (const auto& [key, value] : extra) {
-    tags.push_back({key, value});
-    other_bytes += 2 + key.size() + value.size();
-  }
-  const std::string filler(493 - version.size() - other_bytes, 'm');
-  if (options.largest_meta) tags.push_back({"m", filler});
-  if (!zone.empty()) tags.push_back({zone_tag, zone});
-  return encode_with_detect_tag(options, std::move(tags));
+std::string meta_of_tags(const member::Tags& tags) {
+  return member::metadata_of(tags, node::serf_protocol_max).value();
+}
+
+member::Tags node_tags(const WorldOptions& options, NodeId node, std::string_view version,
+                       std::size_t spare_bytes) {
+  member::Tags tags{{"node", name_of(node)}, {"v", std::string(version)}};
+  if (options.zones > 0) tags.emplace(zone_tag, zone_of(options, node));
+  if (!options.detect_tag.empty()) tags.emplace(detect_tag, options.detect_tag);
+  if (!options.largest_meta) return tags;
+  constexpr std::size_t filler_header_bytes = 5;
+  const std::size_t used = meta_of_tags(tags).size() + filler_header_bytes + spare_bytes;
+  tags["m"] = std::string(meta_bytes_max - used, 'm');
+  return tags;
 }
 
 std::string hosted_meta(const WorldOptions& options) {
-  return encode_with_detect_tag(options, {{"role", "guest"}});
+  member::Tags tags{{"role", "guest"}};
+  if (!options.detect_tag.empty()) tags.emplace(detect_tag, options.detect_tag);
+  return meta_of_tags(tags);
+}
+
+AesKey random_key(Random& random) {
+  std::array<std::byte, 16> octets;
+  for (std::byte& octet : octets) octet = static_cast<std::byte>(random.next() & 0xff);
+  return *AesKey::from(octets);
 }
 
 std::uint64_t simulated_wall_us(void* error, Instant now) {

@@ -2,10 +2,10 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <string>
 
 #include "core/api/options.h"
+#include "node/member/mirror/info.h"
 #include "sim/world/links.h"
 
 namespace starling::sim {
@@ -13,6 +13,7 @@ namespace starling::sim {
 struct WorldOptions {
   std::uint64_t seed = 1;
   std::size_t nodes = 5;
+  bool backbones = false;  // node i has the port of node `nodes` + i for a second engine
   SwimOptions swim;
   SerfOptions serf;
   LatencyModel latency;
@@ -29,25 +30,20 @@ struct WorldOptions {
   bool largest_meta = false;  // every node has metadata of the maximum size
   // Share of nodes that act as Serf peers, without digests or extension messages.
   double serf_share = 0;
+  std::size_t starling_nodes = 0;  // the first nodes, which are no Serf peers
   // Share of nodes that have no streams and join by datagrams.
   double streamless = 0;
-  // Starts a restarted node with the incarnation from its previous process's last stats, like an
-  // agent with a snapshot.
-  bool remember_incarnations = false;
-  // A node joins through a contact, which is one of the first `contacts` nodes. It tries them in
-  // sequence until one responds.
-  std::size_t contacts = 3;
-  Duration join_retry_delay = std::chrono::seconds(1);
-  Duration isolated_timeout = std::chrono::seconds(30);
-  Duration partition_check_interval = std::chrono::minutes(5);
+  bool data_directories = false;
+  std::size_t contacts = 3;  // the first nodes, which are every node's `retry_join`
   Duration stats_interval = std::chrono::seconds(2);  // zero: no stats requests
   // The value of every member's `detect` tag, such as "1s". Empty: no such tag. It cannot be
   // combined with `largest_meta`.
   std::string detect_tag;
   // If false, the world skips the checkers and the trace of packets and events, whose cost grows
-  // with the square of `nodes`. A node then joins only once, and the caller may only start, stop,
-  // pause and stall nodes and send commands.
+  // with the square of `nodes`. The caller may then only start, stop, pause and stall nodes, send
+  // commands and use the hosts.
   bool checked = true;
+  bool traced = false;  // keeps the trace of packets and events without the checkers
   // If set, changes the options of a node's engine before each start.
   std::function<void(NodeId node, EngineOptions& options)> adjust_engine;
 };
@@ -67,12 +63,12 @@ inline constexpr Duration simulated_epoch = std::chrono::seconds(1'800'000'000);
 
 // Returns engine limits that fit the cluster and keep each engine small.
 CapacityOptions small_capacity(const WorldOptions& options);
-// Tags that a simulated application sets. Keys and values have at most 31 bytes.
-using ExtraTags = std::map<std::string, std::string>;
-// Returns the metadata of a node: the tags {"role": "sim", "v": version}, and those that `options`
-// add. Different versions yield different metadata.
-std::string node_meta(const WorldOptions& options, std::string_view version,
-                      std::string_view zone = {}, const ExtraTags& extra = {});
+// Returns the tags `node` and `v`, and those that `options` add. With `largest_meta`, they leave
+// `spare_bytes` for further tags.
+member::Tags node_tags(const WorldOptions& options, NodeId node, std::string_view version,
+                       std::size_t spare_bytes = 0);
+std::string meta_of_tags(const member::Tags& tags);
+AesKey random_key(Random& random);
 // Returns the metadata of every hosted member.
 std::string hosted_meta(const WorldOptions& options);
 

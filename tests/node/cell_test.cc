@@ -38,8 +38,8 @@ TEST(Cell, SeedsThatStartTogetherFormOneFleet) {
     cluster.start(number, in_zone(number == 2 ? "west" : "east", {"n000", "n001", "n002"}, true));
   ASSERT_TRUE(cluster.all_ready());
   EXPECT_TRUE(cluster.within(
-      10s, [&] { return cluster.nodes[2]->cell->fleet.view.members().living() == 3; }));
-  EXPECT_EQ(cluster.nodes[0]->mirror.living(), 2U);
+      10s, [&] { return cluster.host(2)->cell->fleet.view.members().living() == 3; }));
+  EXPECT_EQ(cluster.host(0)->mirror.living(), 2U);
 }
 
 TEST(Cell, ReadyNodeKnowsADirectory) {
@@ -94,7 +94,7 @@ TEST(Cell, LastMemberOfAFleetLeavesWithoutAnError) {
   NodeCluster cluster;
   cluster.start(0, in_zone("east", {"n000"}));
   NodeHost& west = cluster.start(1, in_zone("west", {"n000"}));
-  ASSERT_TRUE(cluster.within(15s, [&] { return cluster.sim::NodeCluster::all_ready(); }));
+  ASSERT_TRUE(cluster.within(15s, [&] { return cluster.host(0)->ready() && west.ready(); }));
   EXPECT_EQ(cluster.exit(0).text, "");
   cluster.run_for(5s);
   ASSERT_TRUE(west.store->write({.key = "k"}));
@@ -122,8 +122,8 @@ TEST(Cell, CellThatLeavesDuringAnOutageReportsItsWrites) {
     if (outage) cluster.isolate(0);
     std::size_t errors = 0, exits = 0;
     for (std::size_t machine = 1; machine < 5; ++machine) {
-      ASSERT_TRUE(cluster.nodes[machine]->store->write({.key = std::to_string(machine)}));
-      cluster.begin_exit(machine, NodeCluster::Exit::leave, [&](const Error& error) {
+      ASSERT_TRUE(cluster.host(machine)->store->write({.key = std::to_string(machine)}));
+      cluster.begin_exit(machine, Exit::leave, [&](const Error& error) {
         errors += !error.empty();
         EXPECT_TRUE(outage || error.empty()) << error.text;
         ++exits;
@@ -131,7 +131,46 @@ TEST(Cell, CellThatLeavesDuringAnOutageReportsItsWrites) {
     }
     ASSERT_TRUE(cluster.within(1min, [&] { return exits == 4; }));
     EXPECT_EQ(errors > 0, outage);
-    EXPECT_EQ(keys_of(*cluster.nodes[0]), outage ? 0U : 4U);
+    EXPECT_EQ(keys_of(*cluster.host(0)), outage ? 0U : 4U);
+  }
+}
+
+TEST(Cell, LastMemberOfAFleetIsReadyAfterARestart) {
+  NodeCluster cluster;
+  cluster.start(0, in_zone("east", {"n000"}));
+  cluster.start(1, in_zone("west", {"n000"}));
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.run_for(10s);
+  cluster.exit(1);
+  cluster.run_for(10s);
+  cluster.start(0, in_zone("east", {"n000"}));
+  EXPECT_TRUE(cluster.all_ready());
+}
+
+TEST(Cell, CutOffCellThatLeavesInTurnDeliversOrReportsItsWrites) {
+  for (std::uint64_t seed = 0; seed < 24; ++seed) {
+    NodeCluster cluster(seed);
+    for (std::size_t machine = 0; machine < 6; ++machine) {
+      NodeSetup setup = in_zone(machine == 0 ? "east" : "west", {"n000"});
+      setup.options.detect = "1s";
+      cluster.start(machine, setup);
+    }
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.run_for(20s);
+    cluster.isolate(0);
+    cluster.world.at_instant(cluster.world.now() + 9s, [&] { cluster.world.links().heal_all(); });
+    ASSERT_TRUE(cluster.host(1)->store->write({.key = "k"}));
+    std::size_t errors = 0;
+    for (std::size_t machine = 1; machine < 6; ++machine) {
+      const bool bridge = cluster.host(machine)->cell->fleet.topology.bridge_rank().has_value();
+      cluster.world.at_instant(
+          cluster.world.now() + 1s + (bridge ? 0 : seed) * 100ms, [&, machine] {
+            cluster.begin_exit(machine, Exit::leave,
+                               [&](const Error& error) { errors += !error.empty(); });
+          });
+    }
+    cluster.run_for(40s);
+    EXPECT_TRUE(errors > 0 || keys_of(*cluster.host(0)) == 1) << seed;
   }
 }
 

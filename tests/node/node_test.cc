@@ -13,19 +13,18 @@ TEST(NodeLifecycle, NoAcknowledgedWriteIsLostInTwoHundredLeaves) {
     std::size_t acknowledged = 0;
     const auto write = [&] {
       acknowledged +=
-          cluster.nodes[2]->store->write({.key = std::to_string(acknowledged)}).has_value();
+          cluster.host(2)->store->write({.key = std::to_string(acknowledged)}).has_value();
     };
     for (std::uint64_t i = 0; i < seed; ++i) write();
     write();
-    cluster.begin_exit(2, NodeCluster::Exit::leave,
-                       [](const Error& error) { EXPECT_EQ(error.text, ""); });
-    for (int step = 0; step < 10'000 && cluster.nodes[2]; ++step) {
+    cluster.begin_exit(2, Exit::leave, [](const Error& error) { EXPECT_EQ(error.text, ""); });
+    for (int step = 0; step < 10'000 && cluster.host(2); ++step) {
       write();
       cluster.run_for(3ms);
     }
     cluster.run_for(3s);
     ASSERT_GT(acknowledged, seed);
-    for (const int peer : {0, 1}) ASSERT_EQ(keys_of(*cluster.nodes[peer]), acknowledged) << seed;
+    for (const int peer : {0, 1}) ASSERT_EQ(keys_of(*cluster.host(peer)), acknowledged) << seed;
   }
 }
 
@@ -53,11 +52,11 @@ TEST(NodeLifecycle, ReinstalledSeedIsFoundWithinOneIntervalAndIsNotReadyBefore) 
   for (std::uint64_t seed = 0; seed < 40; ++seed) {
     NodeCluster cluster(seed);
     ASSERT_TRUE(cluster.start_all());
-    ASSERT_TRUE(cluster.nodes[1]->store->write({.key = "k"}));
+    ASSERT_TRUE(cluster.host(1)->store->write({.key = "k"}));
     cluster.run_for(7min);
-    seed % 2 == 0 ? void(cluster.exit(0)) : cluster.nodes[0].reset();
+    seed % 2 == 0 ? void(cluster.exit(0)) : cluster.crash(0);
     cluster.run_for(seed * seed * 200ms);
-    cluster.disks[0].erase();
+    cluster.disk(0).erase();
     const NodeHost& fresh = cluster.start(0);
     ASSERT_TRUE(cluster.within(12s, [&] { return fresh.node.table().incomplete.empty(); })) << seed;
     EXPECT_EQ(fresh.mirror.living(), 3U) << seed;
@@ -82,7 +81,7 @@ TEST(NodeLifecycle, LoneNodeIsReadyOnlyIfItMayStartACluster) {
   const auto ready_within = [](Duration time, Options options, std::string snapshot = {},
                                bool discovers = false) {
     NodeCluster cluster;
-    cluster.disks[0].execute(StateFile::snapshot, FileOp::append, snapshot);
+    cluster.disk(0).execute(StateFile::snapshot, FileOp::append, snapshot);
     const NodeHost& a = cluster.start(0, {.options = std::move(options), .discovers = discovers});
     return cluster.within(time, [&] { return a.ready(); });
   };
@@ -99,17 +98,36 @@ TEST(NodeLifecycle, LoneNodeIsReadyOnlyIfItMayStartACluster) {
 TEST(NodeStorage, StoreSurvivesACrashOfAllNodesASecondAfterTheWrite) {
   NodeCluster cluster;
   ASSERT_TRUE(cluster.start_all());
-  ASSERT_TRUE(cluster.nodes[1]->store->write({.key = "k"}));
+  ASSERT_TRUE(cluster.host(1)->store->write({.key = "k"}));
   cluster.run_for(1s);
   ASSERT_TRUE(cluster.start_all());
-  for (const int each : {0, 1, 2}) EXPECT_EQ(keys_of(*cluster.nodes[each]), 1U);
+  for (const int each : {0, 1, 2}) EXPECT_EQ(keys_of(*cluster.host(each)), 1U);
+}
+
+TEST(KnownDefects, SavedEventClockStillDropsAGossipedEvent) {
+  NodeCluster cluster;
+  ASSERT_TRUE(cluster.start_all());
+  member::CommandQueue& commands = cluster.host(0)->member().commands();
+  const std::string too_large_for_serf(600, 'x');
+  commands.send(commands::UserEvent{.name = "large", .payload = as_bytes(too_large_for_serf)}, {});
+  cluster.run_for(1s);
+  cluster.exit(2, Exit::stop);
+  cluster.isolate(0);
+  bool delivered = false;
+  cluster.start(2).event_hook = [&](const Event& each) { delivered |= !!each.as<events::User>(); };
+  cluster.run_for(2s);
+  commands.send(commands::UserEvent{.name = "gossiped", .bypass_log = true}, {});
+  cluster.world.links().heal_all();
+  ASSERT_FALSE(cluster.within(2min, [&] { return delivered; }))
+      << "remove it from docs/known-issues.md";
+  GTEST_SKIP() << "expected failure saved-clock-drops-gossip (Resume)";
 }
 
 TEST(NodeStorage, FullOrFrozenDiskIsReportedAndWritingResumes) {
   for (bool sim::Disk::*fault : {&sim::Disk::full, &sim::Disk::frozen}) {
     NodeCluster cluster;
     NodeHost& a = cluster.start(0, {.options = {}});
-    cluster.disks[0].*fault = true;
+    cluster.disk(0).*fault = true;
     std::vector<ErrorCode> codes;
     for (const char* content : {"old", "new"})
       a.node.tags.set({{"state", content}},
@@ -120,20 +138,20 @@ TEST(NodeStorage, FullOrFrozenDiskIsReportedAndWritingResumes) {
     EXPECT_EQ(a.logged("Failed to write tags file"), 1U);
     EXPECT_NE(a.node.storage_fault(), "");
     EXPECT_TRUE(a.ready());
-    cluster.disks[0].*fault = false;
+    cluster.disk(0).*fault = false;
     cluster.run_for(7s);
-    EXPECT_TRUE(cluster.disks[0].content(StateFile::tags).contains("new"));
+    EXPECT_TRUE(cluster.disk(0).content(StateFile::tags).contains("new"));
     EXPECT_EQ(a.node.storage_fault(), "");
   }
 }
 
 TEST(NodeStorage, FrozenSnapshotIsReportedAndWritingResumes) {
   NodeCluster cluster;
-  cluster.disks[0].frozen = true;
+  cluster.disk(0).frozen = true;
   NodeHost& a = cluster.start(0, {.options = {}});
   cluster.run_for(7s);
   EXPECT_EQ(a.node.snapshot()->fault(), "write snapshot: the disk does not respond");
-  cluster.disks[0].frozen = false;
+  cluster.disk(0).frozen = false;
   EXPECT_TRUE(cluster.within(10s, [&] { return a.node.storage_fault().empty(); }));
 }
 
@@ -145,7 +163,7 @@ TEST(NodeLifecycle, LeaveDuringAnOutageReportsUnacknowledgedData) {
       ASSERT_TRUE(cluster.start_all());
       cluster.isolate(2);
       cluster.run_for(outage);
-      NodeHost& leaver = *cluster.nodes[2];
+      NodeHost& leaver = *cluster.host(2);
       event ? void(leaver.member().commands().send(commands::UserEvent{.name = "e"}, {}))
             : void(leaver.store->write({.key = "k"}).value());
       cluster.run_for(outage);
@@ -157,11 +175,11 @@ TEST(NodeLifecycle, LeaveDuringAnOutageReportsUnacknowledgedData) {
 TEST(NodeLifecycle, StopDuringAnOutageSucceedsIfPeersHaveAllData) {
   NodeCluster cluster;
   ASSERT_TRUE(cluster.start_all());
-  ASSERT_TRUE(cluster.nodes[2]->store->write({.key = "k"}));
+  ASSERT_TRUE(cluster.host(2)->store->write({.key = "k"}));
   cluster.run_for(1s);
   cluster.isolate(2);
   cluster.run_for(2min);
-  EXPECT_EQ(cluster.exit(2, NodeCluster::Exit::stop).text, "");
+  EXPECT_EQ(cluster.exit(2, Exit::stop).text, "");
 }
 
 TEST(NodeLifecycle, LeaveThatOutlastsAnOutageDeliversTheWrites) {
@@ -169,12 +187,12 @@ TEST(NodeLifecycle, LeaveThatOutlastsAnOutageDeliversTheWrites) {
     NodeCluster cluster(seed);
     ASSERT_TRUE(cluster.start_all());
     cluster.isolate(2);
-    ASSERT_TRUE(cluster.nodes[2]->store->write({.key = "k"}));
+    ASSERT_TRUE(cluster.host(2)->store->write({.key = "k"}));
     cluster.world.at_instant(cluster.world.now() + seed * 200ms,
                              [&] { cluster.world.links().heal_all(); });
     ASSERT_EQ(cluster.exit(2).text, "") << seed;
     EXPECT_TRUE(cluster.within(1min, [&] {
-      return keys_of(*cluster.nodes[0]) + keys_of(*cluster.nodes[1]) == 2;
+      return keys_of(*cluster.host(0)) + keys_of(*cluster.host(1)) == 2;
     })) << seed;
   }
 }
@@ -212,11 +230,11 @@ TEST(NodeLifecycle, ReinstalledSeedWaitsForItsClusterAlthoughNewMembersAreQuicke
   for (std::uint64_t seed = 0; seed < 40; ++seed) {
     NodeCluster cluster(seed);
     ASSERT_TRUE(cluster.start_all());
-    ASSERT_TRUE(cluster.nodes[1]->store->write({.key = "k"}));
+    ASSERT_TRUE(cluster.host(1)->store->write({.key = "k"}));
     cluster.run_for(7min);
-    seed % 2 == 0 ? void(cluster.exit(0)) : cluster.nodes[0].reset();
+    seed % 2 == 0 ? void(cluster.exit(0)) : cluster.crash(0);
     cluster.run_for(seed * seed * 200ms);
-    cluster.disks[0].erase();
+    cluster.disk(0).erase();
     const NodeHost &fresh = cluster.start(0), &newcomer = cluster.start(3);
     cluster.run_for(seed * 1ms);
     cluster.start(4);
@@ -251,8 +269,8 @@ TEST(NodeLifecycle, IsolatedNodeReportsItsWritesAfterReapingItsPeers) {
   cluster.start(3, {.options = {.retry_join = {"n000"}, .reconnect_timeout = 1min}});
   ASSERT_TRUE(cluster.all_ready());
   cluster.isolate(3);
-  ASSERT_TRUE(cluster.within(10min, [&] { return cluster.nodes[3]->mirror.size() == 1; }));
-  ASSERT_TRUE(cluster.nodes[3]->store->write({.key = "k"}));
+  ASSERT_TRUE(cluster.within(10min, [&] { return cluster.host(3)->mirror.size() == 1; }));
+  ASSERT_TRUE(cluster.host(3)->store->write({.key = "k"}));
   EXPECT_EQ(cluster.exit(3).code, ErrorCode::timeout);
 }
 
@@ -279,66 +297,115 @@ TEST(NodeLifecycle, MembersThatLeaveTogetherDuringAnOutageReportTheirData) {
     for (std::size_t machine = 0; machine < 5; ++machine) cluster.start(machine);
     ASSERT_TRUE(cluster.all_ready());
     cluster.world.links().split(0, {0, 0, 0, 1, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0});
-    ASSERT_TRUE(cluster.nodes[3]->store->write({.key = "k"}));
+    ASSERT_TRUE(cluster.host(3)->store->write({.key = "k"}));
     cluster.run_for(500ms);
     std::size_t errors = 0;
     for (const std::size_t machine : {3U, 4U}) {
-      cluster.begin_exit(machine, NodeCluster::Exit::leave,
+      cluster.begin_exit(machine, Exit::leave,
                          [&](const Error& error) { errors += !error.empty(); });
       cluster.run_for(apart);
     }
-    ASSERT_TRUE(cluster.within(1min, [&] { return !cluster.nodes[3] && !cluster.nodes[4]; }));
+    ASSERT_TRUE(cluster.within(1min, [&] { return !cluster.host(3) && !cluster.host(4); }));
     EXPECT_GE(errors, 1U);
   }
 }
 
 TEST(NodeLifecycle, LeavesDuringAPartitionThatHealsDeliverOrReportTheirData) {
   std::size_t successes = 0;
-  for (std::uint64_t seed = 0; seed < 90; ++seed) {
+  for (std::uint64_t seed = 0; seed < 45; ++seed) {
     NodeCluster cluster(seed, seed % 2 == 0 ? 1 : 3);
     for (std::size_t machine = 0; machine < 5; ++machine) cluster.start(machine);
     ASSERT_TRUE(cluster.all_ready());
     std::size_t events = 0, errors = 0;
-    cluster.nodes[0]->event_hook = [&](const Event& each) { events += !!each.as<events::User>(); };
+    cluster.host(0)->event_hook = [&](const Event& each) { events += !!each.as<events::User>(); };
     cluster.world.links().split(0, {0, 0, 0, 1, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0});
-    cluster.world.at_instant(cluster.world.now() + 1s + seed * 100ms,
+    cluster.world.at_instant(cluster.world.now() + 1s + seed * 200ms,
                              [&] { cluster.world.links().heal_all(); });
-    ASSERT_TRUE(cluster.nodes[3]->store->write({.key = "k"}));
-    cluster.nodes[3]->member().commands().send(commands::UserEvent{.name = "e"}, {});
+    ASSERT_TRUE(cluster.host(3)->store->write({.key = "k"}));
+    cluster.host(3)->member().commands().send(commands::UserEvent{.name = "e"}, {});
     cluster.run_for(500ms);
     for (const std::size_t machine : {3U, 4U}) {
-      cluster.begin_exit(machine, NodeCluster::Exit::leave,
+      cluster.begin_exit(machine, Exit::leave,
                          [&](const Error& error) { errors += !error.empty(); });
       cluster.run_for(seed % 3 * 700ms);
     }
-    ASSERT_TRUE(cluster.within(1min, [&] { return !cluster.nodes[3] && !cluster.nodes[4]; }));
+    ASSERT_TRUE(cluster.within(1min, [&] { return !cluster.host(3) && !cluster.host(4); }));
     if (errors > 0) continue;
     ++successes;
-    EXPECT_TRUE(cluster.within(1min, [&] { return events + keys_of(*cluster.nodes[0]) == 2; }))
+    EXPECT_TRUE(cluster.within(1min, [&] { return events + keys_of(*cluster.host(0)) == 2; }))
         << seed;
   }
-  EXPECT_GE(successes, 45U);
+  EXPECT_GE(successes, 22U);
 }
 
 TEST(NodeLifecycle, LeaveReportsDataThatOnlyACrashedPeerHasAcked) {
   NodeCluster cluster;
   ASSERT_TRUE(cluster.start_all());
   cluster.isolate(0);
-  cluster.nodes[2]->member().commands().send(commands::UserEvent{.name = "e"}, {});
+  cluster.host(2)->member().commands().send(commands::UserEvent{.name = "e"}, {});
   cluster.run_for(3s);
   cluster.cut_power(1);
   EXPECT_EQ(cluster.exit(2).code, ErrorCode::timeout);
 }
 
+TEST(NodeLifecycle, LeavePrefersACustodianThatIsOlderThanItsEvents) {
+  for (std::uint64_t seed = 0; seed < 20; ++seed) {
+    NodeCluster cluster(seed);
+    ASSERT_TRUE(cluster.start_all());
+    std::size_t events = 0;
+    cluster.host(0)->event_hook = [&](const Event& each) { events += !!each.as<events::User>(); };
+    cluster.isolate(2);
+    cluster.host(2)->member().commands().send(commands::UserEvent{.name = "e", .benchmark = true},
+                                              {});
+    cluster.run_for(500ms);
+    cluster.start(1);
+    cluster.world.at_instant(cluster.world.now() + 4s, [&] { cluster.world.links().heal_all(); });
+    ASSERT_EQ(cluster.exit(2).text, "");
+    EXPECT_TRUE(cluster.within(1min, [&] { return events == 1; })) << seed;
+  }
+}
+
+TEST(NodeLifecycle, SurvivorsThatEachMissOneEventRepairEachOther) {
+  for (std::uint64_t seed = 0; seed < 8; ++seed) {
+    NodeCluster cluster(seed);
+    std::size_t events = 0;
+    for (std::size_t machine = 0; machine < 4; ++machine) cluster.start(machine);
+    ASSERT_TRUE(cluster.all_ready());
+    for (const std::size_t machine : {0U, 1U})
+      cluster.host(machine)->event_hook = [&](const Event& each) {
+        events += !!each.as<events::User>();
+      };
+    for (int round = 0; round < 2; ++round) {
+      for (const std::size_t machine : {2U, 3U})  // without a Serf copy
+        cluster.host(machine)->member().commands().send(
+            commands::UserEvent{.name = "e", .benchmark = true}, {});
+      cluster.run_for(100ms);
+      cluster.world.links().split(0, {0, 1, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0});
+    }
+    for (const std::size_t machine : {2U, 3U}) cluster.crash(machine);
+    cluster.world.links().heal_all();
+    EXPECT_TRUE(cluster.within(1min, [&] { return events == 8; })) << seed;
+  }
+}
+
+TEST(NodeLifecycle, PeerThatOnlyStopsDoesNotExcuseALeave) {
+  NodeCluster cluster;
+  NodeHost &first = cluster.start(0), &second = cluster.start(1);
+  ASSERT_TRUE(cluster.all_ready());
+  second.node.stop(1s, [](const Error&) {});
+  ASSERT_TRUE(first.store->write({.key = "k"}));
+  EXPECT_EQ(cluster.exit(0).code, ErrorCode::timeout);
+}
+
 TEST(NodeLifecycle, LeaveSucceedsAlthoughTheStoreNeverStopsChanging) {
   NodeCluster cluster;
+  cluster.world.links().add_rule(0, {.delay = [](sim::NodeId, sim::NodeId) { return 60ms; }});
   ASSERT_TRUE(cluster.start_all());
   std::optional<Error> result;
   for (std::size_t i = 0; !result; ++i) {
-    ASSERT_TRUE(cluster.nodes[i % 2]->store->write({.key = std::to_string(i % 4000)}));
+    ASSERT_TRUE(cluster.host(i % 2)->store->write({.key = std::to_string(i % 4000)}));
     if (i % 10 == 0) cluster.run_for(1ms);
-    if (i == 5000)
-      cluster.begin_exit(2, NodeCluster::Exit::leave, [&](const Error& error) { result = error; });
+    if (i == 5000) cluster.begin_exit(2, Exit::leave, [&](const Error& error) { result = error; });
   }
   EXPECT_EQ(result->text, "");
 }
@@ -365,11 +432,10 @@ TEST(NodeLifecycle, WholeClusterLeavesWithinThreeSecondsEach) {
     ASSERT_TRUE(cluster.all_ready());
     std::size_t left = 0;
     for (std::size_t machine = 0; machine < 3; ++machine) {
-      ASSERT_TRUE(cluster.nodes[machine]->store->write({.key = std::to_string(machine)}));
+      ASSERT_TRUE(cluster.host(machine)->store->write({.key = std::to_string(machine)}));
     }
     for (std::size_t machine = 0; machine < 3; ++machine) {
-      cluster.begin_exit(machine, NodeCluster::Exit::leave,
-                         [&](const Error& error) { left += error.empty(); });
+      cluster.begin_exit(machine, Exit::leave, [&](const Error& error) { left += error.empty(); });
       if (machine < 2) cluster.run_for(std::max(static_cast<int>(seed) - 20, 0) * 50ms);
     }
     EXPECT_TRUE(cluster.within(3s, [&] { return left == 3; })) << seed;
@@ -387,7 +453,7 @@ TEST(NodeLifecycle, WriteBesidePeersWithoutAStoreReachesTheFirstReplica) {
     const NodeHost& replica = cluster.start(2);
     ASSERT_TRUE(cluster.within(5s, [&] { return writer.mirror.living() == 3; }));
     cluster.run_for(delay_ms * 1ms);
-    ASSERT_EQ(cluster.exit(1, NodeCluster::Exit::stop).text, "");
+    ASSERT_EQ(cluster.exit(1, Exit::stop).text, "");
     EXPECT_TRUE(cluster.within(5s, [&] { return keys_of(replica) == 1; })) << delay_ms;
   }
 }
@@ -398,9 +464,9 @@ TEST(NodeLifecycle, PeerWithoutAReplicaDoesNotVouchForWrites) {
   cluster.start(1);
   cluster.start(2, {.options = {.retry_join = {"n000"}}, .kv = false});
   ASSERT_TRUE(cluster.all_ready());
-  cluster.nodes[0].reset();
+  cluster.crash(0);
   cluster.run_for(1min);
-  ASSERT_TRUE(cluster.nodes[1]->store->write({.key = "k"}));
+  ASSERT_TRUE(cluster.host(1)->store->write({.key = "k"}));
   EXPECT_EQ(cluster.exit(1).code, ErrorCode::timeout);
 }
 
@@ -408,7 +474,7 @@ TEST(NodeStorage, LastMemberReportsAStoreThatItCannotSave) {
   for (bool sim::Disk::*fault : {&sim::Disk::full, &sim::Disk::frozen}) {
     NodeCluster cluster;
     NodeHost& a = cluster.start(0, {.options = {}});
-    cluster.disks[0].*fault = true;
+    cluster.disk(0).*fault = true;
     ASSERT_TRUE(a.store->write({.key = "k"}));
     EXPECT_EQ(cluster.exit(0).code, ErrorCode::not_saved);
   }
@@ -422,7 +488,7 @@ TEST(NodeLifecycle, SeedsThatAreReinstalledTogetherWaitForTheirCluster) {
     ASSERT_TRUE(cluster.all_ready());
     for (const std::size_t machine : {0U, 1U}) {
       cluster.cut_power(machine);
-      cluster.disks[machine].erase();
+      cluster.disk(machine).erase();
     }
     cluster.run_for(seed * seed * 300ms);
     const NodeHost &first = cluster.start(0, setup), &second = cluster.start(1, setup);

@@ -39,17 +39,17 @@ sim_tests = files(
   'scenarios/sender_logs_test.cc',
   'scenarios/stalls_test.cc',
   'scenarios/streamless_test.cc',
-  'workloads/application_sender_test.cc',
   'workloads/broadcast_checker_test.cc',
   'workloads/broadcast_workload_test.cc',
   'workloads/chaos_test.cc',
   'workloads/faults_test.cc',
+  'workloads/key_rotation_test.cc',
   'workloads/kv_workload_test.cc',
   'workloads/memory_journal_test.cc',
   'workloads/order_checker_test.cc',
   'workloads/order_consumer_test.cc',
   'workloads/order_workload_test.cc',
-  'workloads/ordering_host_test.cc',
+  'workloads/process_timer_test.cc',
   'workloads/query_workload_test.cc',
   'world/api_checker_test.cc',
   'world/bounds_test.cc',
@@ -58,7 +58,6 @@ sim_tests = files(
   'world/due_queue_test.cc',
   'world/forger_test.cc',
   'world/hosted_members_test.cc',
-  'world/key_rotation_test.cc',
   'world/links_test.cc',
   'world/machine_test.cc',
   'world/member_host_test.cc',
@@ -91,6 +90,8 @@ test('lab_program', python, args: [files('lab/cli/program_test.py'), starling_pr
 whole = get_option('b_sanitize') == 'none'
 test('sim_smoke', starling_sim, suite: 'batch', timeout: 300,
   args: ['--first', '1', '--quiet', '--seeds'] + (whole ? ['80', '--demand-all'] : ['30']))
+test('sim_operators', starling_sim, suite: 'batch', timeout: 300,
+  args: ['--first', '1', '--quiet', '--operators', '--seeds', whole ? '80' : '20'])
 # Short runs of the broadcast workload, with 1 to 8 shards per node.
 test('sim_smoke_broadcast', starling_sim, suite: 'batch', timeout: 300,
   args: ['--first', '1', '--quiet', '--broadcast', '--short', '--seeds', whole ? '100' : '30'])

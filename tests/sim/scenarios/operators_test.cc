@@ -1,22 +1,45 @@
-#include "sim/scenarios/operators.h"
-
 #include <gtest/gtest.h>
+
+#include "sim/scenarios/operators/campaign.h"
 
 namespace starling::sim {
 namespace {
 
-TEST(Operators, ClientsSeeNoViolation) {
-  std::uint64_t writes = 0;
-  for (std::uint64_t seed = 1; seed <= 100; ++seed) {
-    const OperatorResult result = run_operators(seed);
-    EXPECT_EQ(result.violation, "") << "seed " << seed;
-    writes += result.writes;
-  }
-  EXPECT_GT(writes, 1000U);
+TEST(Operators, SeedRepeatsItsRunWithAndWithoutATrace) {
+  const Features features = sample_features(7, false);
+  EXPECT_EQ(run_operators(7, features).hash,
+            run_operators(7, features, [](std::string_view) {}).hash);
 }
 
-TEST(Operators, SeedRepeatsItsHistory) {
-  EXPECT_EQ(run_operators(7).history, run_operators(7).history);
+TEST(Operators, DefaultSeedsAvoidEveryKnownDefect) {
+  for (std::uint64_t seed = 0; seed < 1000; ++seed) {
+    for (const KnownDefect& defect : known_defects())
+      ASSERT_FALSE(defect.can_occur(sample_features(seed, false))) << defect.name;
+  }
+}
+
+class KnownDefects : public testing::TestWithParam<std::size_t> {};
+
+TEST_P(KnownDefects, ScenarioStillFails) {
+  const KnownDefect& defect = known_defects()[GetParam()];
+  const Features features = defect.all_of | defect.one_of | defect.helpers;
+  for (std::uint64_t seed = defect.seed; seed < defect.seed + 200; ++seed) {
+    const RunResult result = run_operators(seed, features);
+    if (result.ok() || result.kept.front().rule != defect.rule) continue;
+    GTEST_SKIP() << "expected failure " << defect.name << " (" << guarantee_of(defect.rule)
+                 << "): scripts/sim " << seed << " --operators --features " << features.text();
+  }
+  FAIL() << defect.name
+         << " no longer occurs; remove it from known_defects.cc and docs/known-issues.md";
+}
+INSTANTIATE_TEST_SUITE_P(Operators, KnownDefects,
+                         testing::Range<std::size_t>(0, known_defects().size()));
+
+TEST(Operators, FeatureNamesRoundTrip) {
+  const Features all = Features::between(Feature::cells, Feature::reverted_vm);
+  EXPECT_EQ(all.list().size(), feature_count);
+  EXPECT_EQ(Features::from(all.text()), all);
+  EXPECT_FALSE(Features::from("cells,unknown"));
 }
 
 }  // namespace

@@ -25,8 +25,8 @@ TEST(KvWorkload, ReportsDivergedReplicasInPartition) {
   for (const bool split : {false, true}) {
     World world(probed_world({.nodes = 4}, 1));
     Random random(1);
-    settle(world, random);
     KvWorkload workload(world, random);
+    settle(world, random);
     world.run_until(world.now() + seconds(20));
     if (split) world.links().split(1, std::vector<std::uint8_t>{0, 0, 1, 1});
     workload.schedule_for(seconds(5));
@@ -42,8 +42,8 @@ TEST(KvWorkload, ReportsDivergedReplicasInPartition) {
 TEST(KvWorkload, ReportsEntryThatWasNeverWritten) {
   World world(probed_world({.nodes = 4}, 1));
   Random random(1);
-  settle(world, random);
   KvWorkload workload(world, random);
+  settle(world, random);
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
   kv::begin_kv_message(DirectMessageKind::kv_entries, false, out);

@@ -25,7 +25,7 @@ TEST(OrderWorkload, SeedsPassAndAreReproducible) {
 
 TEST(OrderWorkload, ReportsMemberThatReceivesNoEvents) {
   World world({.nodes = 3});
-  OrderWorkload workload(world, Random(1));
+  OrderWorkload workload(world, Random(1), {});
   for (const NodeId node : world.all_nodes()) world.start(node);
   world.run_until(world.now() + 10s);
   world.pause_logs(NodeId{2}, true);

@@ -28,7 +28,7 @@ class SimHostedMembersTest : public testing::Test {
 TEST_F(SimHostedMembersTest, AppearAsOrdinaryMembers) {
   EXPECT_EQ(name_of(hosted_), "n003");
   EXPECT_EQ(world_.host_of(hosted_), a);
-  EXPECT_EQ(world_.hosted_members().at(a), 1u);
+  EXPECT_EQ(world_.hosted_members().names_at(a).size(), 1u);
   EXPECT_TRUE(settles_within(seconds(10))) << disagreement(world_).value_or("");
   EXPECT_EQ(world_.checkers().serf().row(c, hosted_).status, MemberStatus::alive);
 }

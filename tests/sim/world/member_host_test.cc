@@ -69,7 +69,7 @@ class MemberCluster : public testing::TestWithParam<std::uint32_t> {
 
 TEST_P(MemberCluster, KeyRotationReachesEveryMemberAndFailsNone) {
   const std::string fresh(32, 'k');
-  const std::string_view old = as_text(world_.keys().keyring().keys()[0].bytes());
+  const std::string_view old = as_text(world_.keyring().keys()[0].bytes());
   ASSERT_TRUE(change_keys(member::KeyChange::install, member::base64_encode(fresh)));
   ASSERT_TRUE(change_keys(member::KeyChange::use, member::base64_encode(fresh)));
   ASSERT_TRUE(change_keys(member::KeyChange::remove, member::base64_encode(old)));

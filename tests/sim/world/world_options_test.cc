@@ -6,10 +6,11 @@ namespace starling::sim {
 namespace {
 
 TEST(WorldOptions, DetectTagAppliesToNodesAndHostedMembers) {
-  EXPECT_FALSE(detect_time_of(as_bytes(node_meta({}, "1.0"))));
+  EXPECT_FALSE(detect_time_of(as_bytes(meta_of_tags(node_tags({}, {}, "1.0")))));
   EXPECT_EQ(hosted_meta({}), "\xff\x81\xa4role\xa5guest");
   const WorldOptions tagged{.detect_tag = "2s"};
-  EXPECT_EQ(detect_time_of(as_bytes(node_meta(tagged, "1.0"))).within, std::chrono::seconds(2));
+  EXPECT_EQ(detect_time_of(as_bytes(meta_of_tags(node_tags(tagged, {}, "1.0")))).within,
+            std::chrono::seconds(2));
   EXPECT_EQ(detect_time_of(as_bytes(hosted_meta(tagged))).within, std::chrono::seconds(2));
 }
 

@@ -103,7 +103,7 @@ TEST(World, NoReportIsLostAfterALongPause) {
   expect_no_violations(world);
 }
 
-// Three nodes move and find each other, while the other two keep trying the old addresses.
+// Three nodes move and find each other, and the other two find them by their names.
 TEST(World, GroupsSeparatedByMovesMerge) {
   WorldOptions options = small(9);
   options.nodes = 5;
@@ -118,9 +118,7 @@ TEST(World, GroupsSeparatedByMovesMerge) {
     world.start(node);
   }
   world.run_until(world.now() + seconds(60));
-  EXPECT_EQ(world.checkers().serf().rows(NodeId{0}, MemberStatus::alive), 3U);
-  EXPECT_EQ(world.checkers().serf().rows(NodeId{4}, MemberStatus::alive), 2U);
-  world.run_until(world.now() + options.partition_check_interval);
+  EXPECT_EQ(world.checkers().serf().rows(NodeId{4}, MemberStatus::alive), 5U);
   EXPECT_TRUE(converge(world)) << disagreement(world).value_or("");
   expect_no_violations(world);
 }
@@ -152,7 +150,10 @@ TEST(World, UserEventReachesEveryNodeOnce) {
 std::uint64_t mass_restart(bool remember) {
   WorldOptions options = small(7);
   options.nodes = 8;
-  options.remember_incarnations = remember;
+  options.data_directories = remember;
+  options.adjust_engine = [](NodeId, EngineOptions& engine) {
+    engine.environment = {};
+  };  // no clock
   World world(options);
   const auto all_agree = [&] { return !disagreement(world).has_value(); };
   const Duration timeout = convergence(options.swim, options.serf, options.nodes);

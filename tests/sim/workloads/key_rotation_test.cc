@@ -1,4 +1,4 @@
-#include "sim/world/key_rotation.h"
+#include "sim/workloads/key_rotation.h"
 
 #include <gtest/gtest.h>
 
@@ -23,16 +23,17 @@ WorldOptions cluster(bool encrypted, std::uint32_t shards) {
 TEST(KeyRotation, AllNodesEndWithNewKey) {
   for (const std::uint32_t shards : {1u, 2u}) {
     World world(cluster(true, shards));
+    KeyRotation rotation(world);
     for (const NodeId node : world.all_nodes()) world.start(node);
     world.run_until(world.now() + seconds(3));
-    const AesKey before = world.keys().keyring().primary();
-    world.keys().rotate();
-    world.keys().rotate();  // ignored: a rotation is in progress
-    EXPECT_EQ(world.keys().keyring().keys().size(), 2u);
+    const AesKey before = world.keyring().primary();
+    rotation.rotate();
+    rotation.rotate();  // ignored: a rotation is in progress
+    EXPECT_EQ(world.keyring().keys().size(), 2u);
     world.run_until(world.now() + seconds(10));
     EXPECT_EQ(world.report()[Count::key_rotations], 1u);
-    EXPECT_EQ(world.keys().keyring().keys().size(), 1u);
-    EXPECT_FALSE(world.keys().keyring().contains(before));
+    EXPECT_EQ(world.keyring().keys().size(), 1u);
+    EXPECT_FALSE(world.keyring().contains(before));
     // A process that starts with only the new key can communicate with its peers.
     world.stop(b, false);
     world.start(b);
@@ -44,8 +45,9 @@ TEST(KeyRotation, AllNodesEndWithNewKey) {
 
 TEST(KeyRotation, DoesNothingWithoutEncryption) {
   World world(cluster(false, 1));
-  world.keys().rotate();
-  EXPECT_TRUE(world.keys().keyring().empty());
+  KeyRotation rotation(world);
+  rotation.rotate();
+  EXPECT_TRUE(world.keyring().empty());
 }
 
 }  // namespace

@@ -1,0 +1,148 @@
+#include "sim/scenarios/operators/event_clients.h"
+
+#include "sim/scenarios/read_number.h"
+
+namespace starling::sim {
+namespace {
+
+constexpr Duration event_delay_max = std::chrono::seconds(5);
+constexpr std::string_view unsigned_event = "unsigned";
+
+// The period is a prime, so that a misplaced packet is detected.
+std::string numbered_payload(std::size_t number, std::size_t bytes) {
+  std::string payload(bytes, '\0');
+  for (std::size_t i = 0; i < bytes; ++i) payload[i] = static_cast<char>((number + i) % 251);
+  return payload;
+}
+
+}  // namespace
+
+class EventClients::Sender final : public member::EventSender {
+ public:
+  Sender(EventClients& clients, std::size_t number) : clients_(clients), number_(number) {}
+  void on_done(const Error& error, std::string_view) override {
+    clients_.sent_[number_].acknowledged = error.empty();
+  }
+  void on_space() override {}
+
+ private:
+  EventClients& clients_;
+  const std::size_t number_;
+};
+
+void EventClients::send(NodeId node, std::size_t payload_bytes) {
+  if (is_serf_peer(world_.options(), node)) return;
+  const std::size_t number = sent_.size();
+  sent_.push_back({.sender = world_.process(node),
+                   .bytes = payload_bytes,
+                   .at = world_.now(),
+                   .copies = {node}});
+  world_.trace().note(world_.now(), "send " + describe(number));
+  const std::string name = std::to_string(number);
+  std::string payload = numbered_payload(number, payload_bytes);
+  if (site_.has(Feature::policy))
+    payload = site_.signer(node).sign({member::CommandKind::event, name, {}, payload});
+  NodeHost& host = *world_.host(node);
+  host.node.submit_event({.name = name, .payload = as_bytes(payload), .starling_only = true},
+                         node::Scope::fleet, std::make_shared<Sender>(*this, number));
+  host.member().commands().flush();
+}
+
+void EventClients::send_unsigned(NodeId node) {
+  world_.command(node, commands::UserEvent{.name = unsigned_event});
+}
+
+std::string EventClients::describe(std::size_t number) const {
+  const Sent& sent = sent_[number];
+  return member::format_text("event {} of {} bytes from {} at {} ms", number, sent.bytes,
+                             name_of(sent.sender.node),
+                             (sent.at - world_.start_of_time()) / std::chrono::milliseconds(1));
+}
+
+void EventClients::on_ready(NodeId node) {
+  if (is_serf_peer(world_.options(), node)) return;
+  streams_[node].since = world_.now();
+  if (site_.has(Feature::handlers) && site_.has(Feature::data_dir))
+    handlers_.try_emplace(node, streams_[node]);
+}
+
+void EventClients::on_exit(NodeId node, Exit how) {
+  streams_.erase(node);
+  if (how > Exit::stop) handlers_.erase(node);
+  for (Sent& sent : sent_) {
+    if (sent.copies.erase(node) == 0 || !sent.copies.empty()) continue;
+    sent.lost = how > Exit::stop || (how == Exit::stop && sent.shared);
+  }
+}
+
+void EventClients::on_event(NodeId node, const Event& event) {
+  if (is_serf_peer(world_.options(), node)) return;
+  if (const auto* const user = event.as<events::User>()) on_user_event(node, *user);
+  const auto* const gap = event.as<events::Gap>();
+  if (gap == nullptr) return;
+  streams_[node].gaps[gap->sender] += gap->count;
+  if (handlers_.contains(node)) handlers_[node].gaps[gap->sender] += gap->count;
+  world_.report().add(Count::event_gaps);
+}
+
+void EventClients::on_user_event(NodeId node, const events::User& event) {
+  if (event.name == unsigned_event)
+    return world_.violate(Rule::unsigned_accepted, node, "an event");
+  if (event.name.starts_with(workload_event_prefix)) return;
+  std::size_t number = 0;
+  if (sent_.empty() || !read_number(event.name, 0, sent_.size() - 1, number))
+    return world_.violate(Rule::unexpected_event, node, std::string(event.name));
+  Sent& sent = sent_[number];
+  Consumer& stream = streams_[node];
+  const auto expect = [&](bool holds, Rule rule) {
+    if (!holds) world_.violate(rule, node, describe(number));
+  };
+  world_.report().add(Count::user_events);
+  expect(as_text(event.payload) == numbered_payload(number, sent.bytes), Rule::event_damaged);
+  expect(stream.received.insert(number).second, Rule::event_twice);
+  expect(!handlers_.contains(node) || handlers_[node].received.insert(number).second,
+         Rule::handled_twice);
+  if (sent.at > stream.since)
+    expect(std::exchange(stream.last[sent.sender.node], number) <= number, Rule::out_of_order);
+  if (sent.at < site_.run(node).started) return;  // a replay
+  sent.copies.insert(node);
+  sent.shared |= node != sent.sender.node;
+  sent.lost = false;
+}
+
+void EventClients::check_delays() {
+  for (; timed_ < sent_.size() && world_.now() > sent_[timed_].at + event_delay_max; ++timed_) {
+    if (!sent_[timed_].acknowledged || !site_.settled(sent_[timed_].at)) continue;
+    for (const auto& [node, stream] : streams_) {
+      if (!stream.received.contains(timed_))
+        return world_.violate(Rule::event_late, node, describe(timed_++));
+    }
+  }
+}
+
+std::optional<Violation> EventClients::missing_at(NodeId node, const Consumer& consumer,
+                                                  Rule rule) const {
+  auto gaps = consumer.gaps;
+  for (std::size_t number = 0; number < sent_.size(); ++number) {
+    const Sent& sent = sent_[number];
+    if (!sent.acknowledged || sent.lost || sent.at <= consumer.since ||
+        consumer.received.contains(number))
+      continue;
+    if (gaps[to_number(hash_name(name_of(sent.sender.node)))]-- == 0)
+      return Violation{rule, world_.now(), node, describe(number)};
+  }
+  return std::nullopt;
+}
+
+std::optional<Violation> EventClients::missing() const {
+  for (const auto& [node, stream] : streams_) {
+    if (auto found = missing_at(node, stream, Rule::event_lost)) return found;
+  }
+  for (const auto& [node, handler] : handlers_) {
+    if (!world_.running(node)) continue;
+    if (auto found = missing_at(node, handler, Rule::skipped_by_restart)) return found;
+  }
+  return std::nullopt;
+}
+
+}  // namespace starling::sim

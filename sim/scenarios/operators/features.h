@@ -1,0 +1,117 @@
+// The features from which a seed of the operator campaign is composed, and the combinations that
+// are known to violate a guarantee. Value types and pure functions.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+
+#include "sim/world/random.h"
+#include "sim/world/violation.h"
+
+namespace starling::sim {
+
+enum class Feature : std::uint8_t {
+  // The configuration.
+  cells,
+  serf_peers,
+  data_dir,
+  rejoin,
+  detect,
+  shards,
+  large_packets,
+  policy,
+  simultaneous_starts,  // otherwise, nodes start at least 250 ms apart
+  // Clients.
+  events,
+  large_events,
+  event_stream,   // 300 events of 1 KB per second, for a few seconds
+  handlers,       // consumers of events that continue after a graceful restart
+  subscriptions,  // handlers for the members of other cells
+  lookups,
+  queries,
+  empty_cell_requests,  // otherwise, queries and key changes pause while a cell has no node
+  kv,
+  order,
+  tags,
+  // Lasting properties of the network, under which all guarantees hold.
+  loss,
+  jitter,
+  competing_traffic,
+  small_mtu,
+  // Faults that overlap with the operator's steps.
+  partition,
+  udp_blocked,
+  backbone_blocked,
+  pause,
+  slow_consumer,
+  // The operator's steps.
+  rolling_restart,
+  rack_restart,
+  parallel_restart,
+  power_cut,
+  reinstall_seed,
+  scale,
+  empty_zone,
+  repeated_join,
+  key_rotation,
+  leave_in_outage,
+  disk_fault,
+  crash,
+  rack_loss,
+  crash_loop,  // otherwise, a node that has lost power is spared for two minutes
+  wrong_clock,
+  restored_disk,
+  reverted_vm,
+};
+inline constexpr std::size_t feature_count = static_cast<std::size_t>(Feature::reverted_vm) + 1;
+
+class Features {
+ public:
+  constexpr Features() = default;
+  constexpr Features(std::initializer_list<Feature> features) {
+    for (const Feature feature : features) bits_ |= std::uint64_t{1} << static_cast<int>(feature);
+  }
+  // Both ends are included.
+  static Features between(Feature first, Feature last);
+  // Parses names that are separated by commas.
+  static std::optional<Features> from(std::string_view text);
+
+  bool has(Feature feature) const { return !(*this & Features{feature}).empty(); }
+  bool empty() const { return bits_ == 0; }
+  std::vector<Feature> list() const;
+  // The set must not be empty. The removal of another feature does not change the result.
+  Feature pick(Random& random) const;
+  std::string text() const;
+
+  constexpr Features operator|(Features other) const { return Features(bits_ | other.bits_); }
+  constexpr Features operator&(Features other) const { return Features(bits_ & other.bits_); }
+  constexpr Features operator-(Features other) const { return Features(bits_ & ~other.bits_); }
+  friend bool operator==(Features, Features) = default;
+
+ private:
+  constexpr explicit Features(std::uint64_t bits) : bits_(bits) {}
+  std::uint64_t bits_ = 0;
+};
+
+// An entry of docs/known-issues.md. The checkers know nothing of it.
+struct KnownDefect {
+  std::string_view name;
+  Rule rule;
+  // It can occur in a seed that has all features of the first set, and one of the second.
+  Features all_of, one_of;
+  // Its scenario has both sets and these features, and fails with this seed or soon after it.
+  Features helpers = {};
+  std::uint64_t seed = 1;
+
+  bool can_occur(Features features) const {
+    return (all_of - features).empty() && !(one_of & features).empty();
+  }
+};
+std::span<const KnownDefect> known_defects();
+
+// Enables each feature with its own probability (swarm testing). Unless `with_known_defects`, it
+// then removes random features until no known defect can occur.
+Features sample_features(std::uint64_t seed, bool with_known_defects);
+
+}  // namespace starling::sim

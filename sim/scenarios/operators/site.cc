@@ -1,0 +1,142 @@
+#include "sim/scenarios/operators/site.h"
+
+#include "node/member/base/go_text.h"
+
+namespace starling::sim {
+
+WorldOptions Site::world_options(std::uint64_t seed, Features features) {
+  return {.seed = seed,
+          .nodes = machines_max,
+          .backbones = true,
+          .encrypted = true,
+          .compress = false,
+          .shards = features.has(Feature::shards) ? 2u : 1u,
+          .short_polls = 0,
+          .serf_share = features.has(Feature::serf_peers) ? 0.4 : 0,
+          .starling_nodes = 3,
+          .stats_interval = {},
+          .checked = false,
+          .traced = true};
+}
+
+Site::Site(World& world, Features its_features, Random random)
+    : Client(world), features(its_features), random_(random) {
+  zones = random_.between(2, 3);
+  machines = random_.between(has(Feature::serf_peers) ? 4 : 2, has(Feature::cells) ? 10 : 7);
+  seeds = random_.chance(0.5) ? 1 : std::min<std::size_t>(3, machines);
+  world_.at_instant(world_.now() + check_interval, [this] { check(); });
+}
+
+void Site::configure(NodeId node, NodeSetup& setup) {
+  node::Options& options = setup.options;
+  options.tags = {{"svc.web", "80"}, {"rack", member::format_text("r{}", zone_of(node))}};
+  options.rejoin_after_leave = has(Feature::rejoin);
+  for (std::size_t seed = 0; seed < seeds; ++seed)
+    options.retry_join.push_back(name_of(node_id(seed)));
+  if (has(Feature::detect) && !is_serf_peer(world_.options(), node)) options.detect = "1s";
+  if (has(Feature::large_packets)) options.packet_size = 1400;
+  if (has(Feature::data_dir)) setup.disk = &world_.disk(node);
+  if (has(Feature::policy)) {
+    setup.policy = "key site " + member::base64_encode(as_text(key_.public_key())) +
+                   "\nallow site event *\nallow site query *\nallow site kv *\n"
+                   "allow site sequencer *\nallow unsigned topic *\nallow unsigned keys *\n"
+                   "allow unsigned event load-*\n";
+  }
+  if (!has(Feature::cells)) return;
+  options.zone = member::format_text("z{}", zone_of(node));
+  setup.cell = {.cell = std::string(fleet::unassigned_cell), .directory = is_seed(node)};
+  if (!is_seed(node) && index_of(node) % 3 == 1) setup.cell->subscriptions = {"svc.web"};
+}
+
+bool Site::covers(NodeId observer, NodeId subject) const {
+  return same_cell(observer, subject) || is_seed(observer) || index_of(observer) % 3 == 1;
+}
+
+bool Site::lists_alive(NodeId observer, NodeId subject) const {
+  const auto row = world_.host(observer)->members().find(name_of(subject));
+  return row && row->status == MemberStatus::alive;
+}
+
+bool Site::takes_requests() const {
+  const auto has_running_cell = [this, running = world_.running_nodes()](NodeId node) {
+    return world_.generation(node) == 0 ||
+           std::ranges::any_of(running, std::bind_front(&Site::same_cell, this, node));
+  };
+  return has(Feature::empty_cell_requests) ||
+         std::ranges::all_of(world_.all_nodes(), has_running_cell);
+}
+
+member::CommandSigner Site::signer(NodeId node) {
+  return {.key = key_, .now_us = world_.host(node)->wall_us(), .id = random_.next()};
+}
+
+void Site::on_start(NodeId node, NodeHost&) {
+  runs_[index_of(node)] = {.started = world_.now()};
+  unsettle();
+  await_readiness(world_.process(node));
+}
+
+void Site::await_readiness(ProcessId process) {
+  const Duration uptime = world_.now() - run(process.node).started;
+  const Duration delay = std::min(std::chrono::milliseconds(1) + uptime / 8, check_interval);
+  world_.at_instant(world_.now() + delay, [this, process, node = process.node] {
+    if (!world_.running(node) || world_.process(node) != process) return;
+    if (!world_.host(node)->ready()) return await_readiness(process);
+    runs_[index_of(node)].ready = world_.now();
+    world_.trace().note(world_.now(), name_of(node) + " is ready");
+    readiness.notify(node);
+  });
+}
+
+void Site::on_exit(NodeId node, Exit how) {
+  runs_[index_of(node)].ended = world_.now();
+  runs_[index_of(node)].exit = how;
+  unsettle();
+}
+
+bool Site::is_established(NodeId node) const {
+  return world_.running(node) && !world_.leaving(node) && run(node).started < last_settled_;
+}
+
+void Site::begin_fault(Feature kind) {
+  ++active_faults_;
+  calm_from_[kind] = Instant::max();
+  unsettle();
+}
+
+bool Site::calm(Instant since, Features except) const {
+  return std::ranges::all_of(calm_from_, [&](const auto& fault) {
+    return fault.second <= since || except.has(fault.first);
+  });
+}
+
+std::optional<Violation> Site::disagreement() const {
+  for (const NodeId observer : world_.running_nodes()) {
+    const NodeHost& host = *world_.host(observer);
+    if (!serves(observer) || !host.ready())
+      return Violation{Rule::never_ready, world_.now(), observer, host.node.status().not_ready};
+    for (const NodeId subject : world_.all_nodes()) {
+      if (world_.generation(subject) == 0 || !covers(observer, subject)) continue;
+      const auto row = host.members().find(name_of(subject));
+      const MemberStatus status = row ? row->status : MemberStatus::none;
+      if (world_.running(subject) ? status == MemberStatus::alive : !member::is_live_status(status))
+        continue;
+      return Violation{Rule::not_converged, world_.now(), observer,
+                       name_of(subject) + " has the status " + std::string(to_text(status))};
+    }
+  }
+  return std::nullopt;
+}
+
+void Site::check() {
+  const Instant now = world_.now();
+  world_.at_instant(now + check_interval, [this] { check(); });
+  settled_at_ = has_active_fault() || disagreement() ? Instant::max() : std::min(settled_at_, now);
+  if (settled(now)) {
+    last_settled_ = now;
+    for (auto& [kind, from] : calm_from_) from = std::min(from, now);
+  }
+  checks.notify();
+}
+
+}  // namespace starling::sim
