@@ -2,6 +2,7 @@
 
 #include "core/events/heads.h"
 #include "core/events/messages.h"
+#include "core/events/receive.h"
 #include "core/events/relay.h"
 #include "core/state/cookie.h"
 #include "core/state/send.h"
@@ -61,10 +62,8 @@ void apply_log_offer(LogState& state, Instant now, const Endpoint& from, const L
   // Pairs with the store in offer_logs().
   if (state.shared().departing.load(std::memory_order_relaxed) || offer.end.log == state.own_id)
     return;
+  SenderLog& log = find_or_add_log(state, now, offer.end.log, offer.end.epoch);
   apply_log_head(state, now, offer.end);
-  SenderLog* const found = state.logs.find(offer.end.log);
-  if (found == nullptr) return;  // the table is full of newer logs
-  SenderLog& log = *found;
   update_checksum(state, now, log);
   log.repair.source = from;
   state.peer(from).cookie = offer.cookie;
@@ -80,8 +79,9 @@ void apply_log_receipt(LogState& state, const Endpoint& from, const LogReceipt& 
   if (own) state.own.acked = std::max(state.own.acked, complete);
   CustodySearch& custodian = state.custodian;
   if (receipt.oldest > log->oldest && custodian.partial_peers < partial_custodians_max) {
-    if (custodian.rounds_left > 0 && custodian.at != from) return;
-    custodian.partial_peers += log == custodian.first_offered;
+    if (log != custodian.first_offered || (custodian.rounds_left > 0 && custodian.at != from))
+      return;
+    ++custodian.partial_peers;
     custodian.rounds_left = 0;
     return;
   }

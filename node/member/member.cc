@@ -173,8 +173,10 @@ void Member::leave(CommandQueue::OnDone done) {
 }
 
 void Member::keep_offering() {
+  // The report of another member has no abilities. Passing it on would keep it alive forever.
+  const bool has_reaped = lost_abilities_.value_or(0) != 0;
   if (course_ == Course::leaves)
-    standing_.ask_peers(has_unlisted_peers() ||
+    standing_.ask_peers(has_reaped ||
                         (mirror_.size() <= cut_off_members_max && lists(MemberStatus::failed)));
   context_.commands.send(commands::OfferLogs{}, [this](const events::Done& logs) {
     Handover result = logs.number > 0 ? without_ack() : Handover::acked;
