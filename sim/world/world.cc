@@ -79,6 +79,7 @@ World::World(const WorldOptions& options, TraceSink sink)
 
 World::~World() {
   trace_.close();
+  links_.heal_all();  // the rules may refer to destroyed clients
   for (std::unique_ptr<NodeHost>& each : hosts_) each.reset();
 }
 
