@@ -177,11 +177,12 @@ class Provider:
             else:
                 self.instances[request.split()[1]].signal(2)
 
-    def expect_backend(self, file, names, seconds):
-        """Processes requests until the load balancer's file lists exactly these instances."""
+    def expect_backend(self, file, names, seconds, works=True):
+        """Waits until the load balancer's file lists exactly these instances. Processes requests meanwhile if `works`."""
 
         def follows():
-            self.work()
+            if works:
+                self.work()
             expected = sorted(self.instances[name].address for name in names if name in self.instances)
             seen = [line.split()[1] for line in text_of(file).splitlines() if line.startswith("  server ")]
             return (
@@ -216,7 +217,7 @@ def autoscaling_example_replaces_failed_instance(stage):
 
     provider.instances["web-2"].kill()
     begun = time.monotonic()
-    provider.expect_backend(file, ["web-1", "web-3"], 5)
+    provider.expect_backend(file, ["web-1", "web-3"], 5, works=False)  # a replacement would end this state
     gone = time.monotonic() - begun
     provider.expect_backend(file, ["web-1", "web-3", "web-4"], 20)
 
