@@ -158,7 +158,7 @@ void EventRouter::start_queued_handlers(Duration limit) {
 
 void EventRouter::take(Instant at, const events::User& event) {
   if (event.benchmark) return parts_.bench_tally.take(at, event);
-  record_user_event(event.name, event.time);
+  record_user_event(event.name);
   user_event_.kind = HandlerEvent::Kind::user;
   if (user_event_.name != event.name) user_event_.name = event.name;
   user_event_.time = event.time;
@@ -168,12 +168,11 @@ void EventRouter::take(Instant at, const events::User& event) {
 }
 
 void EventRouter::on_ordered(const HandlerEvent& event) {
-  record_user_event(event.name, event.time);
+  record_user_event(event.name);
   publish(event, false);
 }
 
-void EventRouter::record_user_event(std::string_view name, LamportTime time) {
-  if (parts_.snapshot != nullptr) parts_.snapshot->on_user_event(to_number(time));
+void EventRouter::record_user_event(std::string_view name) {
   if (user_metrics_.add(name)) count_user_events(name, 1);
 }
 
@@ -198,7 +197,6 @@ void EventRouter::take(Instant, const events::Gap& gap) {
 
 void EventRouter::take(Instant, const events::Query& event) {
   count_query(event.name);
-  if (parts_.snapshot != nullptr) parts_.snapshot->on_query(to_number(event.time));
 }
 
 void EventRouter::on_member(const events::Member& event, bool was_failed) {

@@ -1,4 +1,4 @@
-// Routes engine events to the log, the snapshot, the metrics, the event handlers and the clients.
+// Routes engine events to the log, the metrics, the event handlers and the clients.
 //
 // Also runs the handlers and buffers events for coalescing. Owned by the agent; control thread
 // only.
@@ -86,7 +86,7 @@ class EventRouter {
   // Returns the longest time for which coalescing may delay this event. Zero selects Serf's default
   // periods.
   Duration coalesce_delay(const events::Member& event, bool was_failed) const;
-  void record_user_event(std::string_view name, LamportTime time);
+  void record_user_event(std::string_view name);
   void count_user_events(std::string_view name, std::uint64_t count);
   void count_query(std::string_view name);
   EventHandlers::Options handler_options();

@@ -65,6 +65,10 @@ Node::Node(Parts parts)
       keyring_file.save(keyring_text(keyring), std::move(done));
     });
   }
+  if (snapshot_) {
+    member_.on_event_time = [this](LamportTime time) { snapshot_->on_user_event(to_number(time)); };
+    member_.on_query_time = [this](LamportTime time) { snapshot_->on_query(to_number(time)); };
+  }
   member_.join_monitor().on_update([this] { on_join_update(); });
   member_.attach(*this);
 }

@@ -17,16 +17,25 @@ order::OrderOptions order_options(const Options& shared, const EngineOptions& en
   return options;
 }
 
+void save_time_and_deliver(Node& node, const OrderedEvents::Deliver& deliver,
+                           const order::Delivery& delivery) {
+  if (node.snapshot() != nullptr && delivery.kind == order::Delivery::Kind::event &&
+      !delivery.already_delivered)
+    node.snapshot()->on_user_event(to_number(delivery.time));
+  if (deliver) deliver(delivery);
+}
+
 }  // namespace
 
 OrderedEvents::OrderedEvents(Node& node, const EngineOptions& engine, Sequencer sequencer,
                              Deliver deliver, std::uint64_t seed)
     : node_(node),
       key_(Ed25519Key::from_secret(as_bytes(sequencer.signing_key))),
-      service_(node.member(), order_options(node.options(), engine, sequencer, seed),
-               {.deliver = std::move(deliver),
-                .advertise = std::bind_front(&OrderedEvents::advertise, this),
-                .admit = std::bind_front(&Node::admit, &node)}) {}
+      service_(
+          node.member(), order_options(node.options(), engine, sequencer, seed),
+          {.deliver = std::bind_front(save_time_and_deliver, std::ref(node), std::move(deliver)),
+           .advertise = std::bind_front(&OrderedEvents::advertise, this),
+           .admit = std::bind_front(&Node::admit, &node)}) {}
 
 void OrderedEvents::advertise(std::string_view topics, std::uint64_t since) {
   const std::string since_text = topics.empty() || since == 0 ? "" : std::to_string(since);

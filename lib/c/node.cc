@@ -331,7 +331,6 @@ void Node::on_user_event(const events::User& user) {
     return report_batch(user);
   }
   if (user.benchmark || user.auxiliary || user.repeated) return;
-  if (node_->snapshot() != nullptr) node_->snapshot()->on_user_event(to_number(user.time));
   // Like Serf, the engine does not limit the size of a gossiped event, and a small compressed
   // datagram can carry a very large one.
   if (user.sender == 0 && user.name.size() + user.payload.size() > user_event_bytes_sane) {
@@ -377,7 +376,6 @@ void Node::report_batch(const events::User& user) {
 }
 
 void Node::on_query(member::SeenQuery query) {
-  if (node_->snapshot() != nullptr) node_->snapshot()->on_query(to_number(query.time));
   const auto left_ms = (query.deadline - now()) / std::chrono::milliseconds(1);
   OwnedEvent event{
       .fields = {.kind = STARLING_QUERY,

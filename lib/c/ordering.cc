@@ -35,8 +35,6 @@ OwnedEvent event_of(const order::Delivery& delivery, starling_event_kind kind) {
 // The node itself reports the gaps of sender logs.
 void report_as_user_event(Node* node, const order::Delivery& delivery) {
   if (delivery.kind == Kind::event && !delivery.already_delivered) {
-    if (node::Snapshot* const snapshot = node->inner().snapshot())
-      snapshot->on_user_event(to_number(delivery.time));
     node->report(event_of(delivery, STARLING_USER_EVENT));
   } else if (delivery.kind == Kind::gap && delivery.sequenced()) {
     node->report(event_of(delivery, STARLING_USER_EVENT_GAP));

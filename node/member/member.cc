@@ -69,6 +69,15 @@ Instant Member::run_timers() {
   return context_.timers.next();
 }
 
+void Member::deliver(const Event& event) {
+  if (const auto* user = event.as<events::User>(); user != nullptr && on_event_time) {
+    if (!user->benchmark && !user->auxiliary && !user->repeated) on_event_time(user->time);
+  } else if (const auto* query = event.as<events::Query>(); query != nullptr && on_query_time) {
+    on_query_time(query->time);
+  }
+  context_.host.on_event(event);
+}
+
 void Member::route(const Event& event) {
   if (const auto* user = event.as<events::User>()) {
     if (!user->stamp.empty() && !user->benchmark) {
@@ -78,7 +87,7 @@ void Member::route(const Event& event) {
       if (stamp_kind(user->stamp) >= StampKind::fleet) return route_without_fleet(event.at, *user);
     }
     if (context_.gate.enabled()) return route_with_policy(event.at, *user);
-    return context_.host.on_event(event);
+    return deliver(event);
   }
   if (const auto* query = event.as<events::Query>(); query != nullptr && context_.gate.enabled()) {
     // KeyManager applies the policy to key queries. Other internal queries belong to membership.
@@ -93,7 +102,7 @@ void Member::route(const Event& event) {
   } else if (const auto* trace = event.as<events::Trace>()) {
     for (Service* service : services_) service->on_trace(*trace);
   }
-  context_.host.on_event(event);
+  deliver(event);
   if (const auto* query = event.as<events::Query>()) queries_.on_event(*query);
   if (const auto* ack = event.as<events::QueryAck>()) queries_.on_event(*ack);
   if (const auto* response = event.as<events::QueryResponse>()) queries_.on_event(*response);
@@ -130,7 +139,7 @@ void Member::route_with_policy(Instant at, events::User user) {
       context_.gate.admit({CommandKind::event, user.name, {}, as_text(user.payload)});
   if (!payload) return;
   user.payload = as_bytes(*payload);
-  context_.host.on_event({at, user});
+  deliver({at, user});
 }
 
 void Member::route_with_policy(Instant at, events::Query query) {
@@ -139,7 +148,7 @@ void Member::route_with_policy(Instant at, events::Query query) {
       context_.gate.admit({CommandKind::query, query.name, filters, as_text(query.payload)});
   if (!payload) return;
   query.payload = as_bytes(*payload);
-  context_.host.on_event({at, query});
+  deliver({at, query});
   queries_.on_event(query, context_.gate.signer());
 }
 

@@ -128,6 +128,9 @@ class Member {
   // services and the first poll().
   void set_policy(Policy policy);
 
+  // If set, they receive the Lamport time of each user event and query just before the Host does.
+  std::function<void(LamportTime)> on_event_time, on_query_time;
+
   // A service calls these from its constructor and destructor, and not during poll().
   void attach(Service& service) { services_.push_back(&service); }
   void detach(Service& service) { std::erase(services_, &service); }
@@ -153,6 +156,7 @@ class Member {
   bool lists(MemberStatus status, std::uint8_t without = 0) const;
   void on_peer_lists_failed();
   void keep_offering();
+  void deliver(const Event& event);
   void route_without_fleet(Instant at, events::User user);
   void route_with_policy(Instant at, events::User user);
   void route_with_policy(Instant at, events::Query query);

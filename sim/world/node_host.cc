@@ -12,6 +12,9 @@ void NodeHost::read_files(Start& start) {
       node::recover(read_at, {.rejoin_after_leave = start.options.rejoin_after_leave,
                               .seed = start.engine.seed})
           .value();
+  // As SnapshotFile::open() does, drop a torn last line.
+  const std::string& lines = disk.content(snapshot);
+  disk.execute(snapshot, node::FileOp::replace, lines.substr(0, lines.rfind('\n') + 1));
   earlier.fault = disk.execute(snapshot, node::FileOp::append_and_sync,
                                node::reserve_incarnations(earlier, start.engine.clock_incarnation));
   node::restore(earlier, start.engine);
@@ -100,15 +103,12 @@ NodeHost::NodeHost(World& world, NodeId id, Start start)
 
 void NodeHost::on_event(const Event& event) {
   MemberHost::on_event(event);
-  if (const auto* const user = event.as<events::User>()) {
-    if (user->auxiliary || user->repeated) return;
-    if (node.snapshot() != nullptr) node.snapshot()->on_user_event(to_number(user->time));
-  }
+  const auto* const user = event.as<events::User>();
+  if (user != nullptr && (user->auxiliary || user->repeated)) return;
   for (Client* client : world_.clients()) client->on_event(node_, event);
 }
 
 void NodeHost::on_query(member::SeenQuery query) {
-  if (node.snapshot() != nullptr) node.snapshot()->on_query(to_number(query.time));
   for (Client* client : world_.clients()) client->on_query(node_, query);
   MemberHost::on_query(std::move(query));
 }
