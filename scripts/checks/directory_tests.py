@@ -6,6 +6,7 @@
 BUILD is a configured build directory. Its meson introspection data lists the test programs and their sources. If a program
 covers several directories, only the tests whose source is in DIRECTORY are run.
 """
+import functools
 import json
 import os
 import pathlib
@@ -37,12 +38,18 @@ def read_programs(build):
     by_file = {
         os.path.normpath(target["filename"][0]): target for target in targets.values() if target["type"] == "executable"
     }
+
+    @functools.cache
+    def test_sources(identifier):
+        return [name for name in sources_of(targets[identifier]) if name.startswith("tests/")]
+
     programs = []
     for test in json.loads((build / "meson-info/intro-tests.json").read_text()):
         target = by_file.get(os.path.normpath(test["cmd"][0]))
-        own = [name for name in sources_of(target) if name.startswith("tests/")] if target else []
         if target and target["name"] == "fuzz":
             own = [f"tests/fuzz/{test['cmd'][1].removeprefix('--target=')}_fuzz.cc"]
+        else:
+            own = test_sources(target["id"]) if target else []
         if own:
             program = (os.path.relpath(target["filename"][0], build), test["cmd"], own)
             if program not in programs:  # the shards of a program differ only in their environment

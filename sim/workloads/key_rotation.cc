@@ -16,6 +16,7 @@ void KeyRotation::rotate() {
 
 void KeyRotation::begin(KeyChange step) {
   step_ = step;
+  started_.clear();
   Keyring keyring = world_.keyring();
   CHECK(step == KeyChange::install ? keyring.add(fresh_).has_value()
         : step == KeyChange::use   ? keyring.use(fresh_).has_value()
@@ -47,7 +48,10 @@ void KeyRotation::request() {
 bool KeyRotation::has_step(NodeHost& host) const {
   const Keyring& keyring = host.member().keys().keyring();
   const std::string& saved = world_.disk(host.id()).content(node::StateFile::keyring);
-  if (host.node.keyring_file.writing() || (!saved.empty() && saved != node::keyring_text(keyring)))
+  // A process that has started during the step has the keys from its configuration.
+  const bool configured = saved.empty() && started_.contains(host.id());
+  const node::SavedFile& file = host.node.keyring_file;
+  if (file.writing() || (file.enabled() && !configured && saved != node::keyring_text(keyring)))
     return false;
   if (step_ == KeyChange::remove) return !keyring.contains(old_);
   return step_ == KeyChange::use ? keyring.primary() == fresh_ : keyring.contains(fresh_);

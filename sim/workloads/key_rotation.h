@@ -5,6 +5,8 @@
 // stopped nodes. Single-threaded.
 #pragma once
 
+#include <set>
+
 #include "node/error.h"
 #include "node/member/keys/key_change.h"
 #include "sim/world/world.h"
@@ -23,6 +25,7 @@ class KeyRotation final : private Client {
   std::function<void(NodeId, Instant, const std::string&)> on_failure;
 
  private:
+  void on_start(NodeId node, NodeHost&) override { started_.insert(node); }
   void on_exit(NodeId node, Exit) override;
   void begin(member::KeyChange step);
   void request();
@@ -33,6 +36,7 @@ class KeyRotation final : private Client {
   Random random_;
   std::optional<member::KeyChange> step_;
   std::optional<NodeId> requester_;
+  std::set<NodeId> started_;  // during this step
   AesKey fresh_ = random_key(random_), old_ = fresh_;
 };
 

@@ -15,8 +15,6 @@ constexpr Duration kv_convergence_timeout = std::chrono::minutes(3);
 constexpr Duration kv_ttl_max = std::chrono::seconds(20);
 constexpr Duration kv_check_interval = std::chrono::milliseconds(500);
 constexpr Duration kv_saving_time = std::chrono::seconds(1);
-// A replica counts a TTL from its receipt, so the time in transit adds to it.
-constexpr Duration kv_expiry_delay_max = std::chrono::minutes(2);
 }  // namespace
 
 void KvWorkload::configure(NodeId node, NodeSetup& setup) {
@@ -57,7 +55,7 @@ void KvWorkload::on_entry(NodeId node, const kv::MapEntry& entry) {
   if (write == nullptr) return world_.violate(Rule::unexpected_entry, node, std::string(entry.key));
   const std::size_t number = static_cast<std::size_t>(write - written_.data());
   const std::size_t replaced = std::exchange(held_[{world_.process(node), write->key}], number);
-  if (replaced > number && !written_[replaced].wrong_clock && !write->wrong_clock)
+  if (replaced > number && write->is_ordered_with(written_[replaced]))
     world_.violate(Rule::earlier_write_wins, node, write->key);
   for (Written& earlier : written_) {  // the entry also stands for those that it supersedes
     if (earlier.key == write->key && earlier.timestamp < entry.timestamp && !earlier.lost)
@@ -103,9 +101,9 @@ void KvWorkload::schedule_for(Duration length) {
   }
 }
 
-void KvWorkload::write(NodeId node) {
+Error KvWorkload::write(NodeId node) {
   node::Store* const store = world_.host(node)->store.get();
-  if (store == nullptr) return;
+  if (store == nullptr) return {};
   const bool shared = random_.chance(0.5), deletes = shared && random_.chance(0.2);
   const std::string number = std::to_string(written_.size());
   // Some values are so long that two do not fit into one direct message.
@@ -124,9 +122,14 @@ void KvWorkload::write(NodeId node) {
       .key = write.key, .value = write.value, .deletes = deletes, .ttl = write.ttl};
   const std::string value = sign ? sign(node, request) : write.value;
   request.value = value;
-  const kv::Timestamp replaced = read(node, write.key).value_or(kv::MapEntry{}).timestamp;
+  const std::optional<kv::MapEntry> held = read(node, write.key);
+  const kv::Timestamp replaced = held.value_or(kv::MapEntry{}).timestamp;
   const auto entry = store->write(request);
-  if (!entry) return written_.pop_back();
+  if (!entry) {
+    written_.pop_back();
+    return deletes && held.value_or(kv::MapEntry{.deleted = true}).deleted ? Error()
+                                                                           : entry.error();
+  }
   write.timestamp = entry->timestamp;
   if (world_.leaving(node))
     world_.violate(Rule::exit_failed, node, "it has accepted a write during its exit");
@@ -135,6 +138,7 @@ void KvWorkload::write(NodeId node) {
                    write.key + " may lose to the entry that it replaces");
   world_.trace().note(world_.now(), "kv write " + name_of(node) + " " + write.key + "=" + number);
   world_.report().add(Count::kv_store_writes);
+  return {};
 }
 
 std::optional<kv::MapEntry> KvWorkload::read(NodeId node, const std::string& key) {
@@ -150,13 +154,10 @@ std::optional<Violation> KvWorkload::check(NodeId node, const Written& write) {
   };
   const auto entry = read(node, write.key);
   const Written* const held = entry ? origin_of(*entry) : nullptr;
-  if (held == &write && write.ttl != Duration{} && !entry->deleted &&
-      world_.now() > write.at + write.ttl + kv_expiry_delay_max)
-    return violation(Rule::unexpected_entry, "has not expired");
-  if (held != nullptr && held >= &write && !(held->wrong_clock || write.wrong_clock)) return {};
+  if (held != nullptr && held >= &write && write.is_ordered_with(*held)) return {};
   if (held == nullptr || (held < &write && held->timestamp < write.timestamp))
     return violation(Rule::write_lost, "is missing");
-  if (held->wrong_clock || write.wrong_clock) return std::nullopt;
+  if (!write.is_ordered_with(*held)) return std::nullopt;
   return violation(Rule::earlier_write_wins, "has lost to an earlier write");
 }
 
@@ -166,6 +167,26 @@ void KvWorkload::expect_loaded(NodeId node, Instant started) {
     if (write.everywhere_at > started - kv_saving_time) continue;
     if (const auto found = check(node, write); found && found->rule == Rule::write_lost)
       return world_.violate(Rule::ready_without_keys, node, found->text);
+  }
+}
+
+void KvWorkload::expect_expired(NodeId node, const std::function<Duration(Instant)>& delay_max) {
+  if (!world_.host(node)->store) return;
+  for (const Written& write : written_) {
+    if (write.ttl == Duration{} || world_.now() <= write.at + write.ttl + delay_max(write.at))
+      continue;
+    if (const auto entry = read(node, write.key);
+        entry && !entry->deleted && origin_of(*entry) == &write)
+      world_.violate(Rule::unexpected_entry, node, write.key + " has not expired");
+  }
+}
+
+void KvWorkload::expect_spread(Instant at) {
+  for (const Written& write : std::ranges::equal_range(written_, at, {}, &Written::at)) {
+    for (const NodeId node : replicas()) {
+      if (const auto found = check(node, write); found && found->rule == Rule::write_lost)
+        return world_.violate(Rule::change_late, node, found->text);
+    }
   }
 }
 
@@ -195,6 +216,8 @@ std::vector<Violation> KvWorkload::check_all() {
 void KvWorkload::expect_equal() {
   world_.await(kv_convergence_timeout, kv_check_interval, [this] { return check_all().empty(); });
   for (const Violation& each : check_all()) world_.violate(each.rule, each.observer, each.text);
+  for (const NodeId node : replicas())
+    expect_expired(node, [](Instant) { return expiry_delay_max; });
   world_.report().add(Count::kv_replicas_compared, replicas().size());
 }
 

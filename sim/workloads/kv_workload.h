@@ -2,7 +2,7 @@
 //
 //  - A replica holds only entries that were written.
 //  - After the faults, the replicas are equal, and have each acknowledged write or a later one.
-//    Between a write from a wrong clock and another write, the timestamps decide which is later.
+//    The timestamps decide between simultaneous writes, and if a writer has a wrong clock.
 //  - A write may be lost only with its last copy: by a crash within a second of its arrival, or
 //    with a disk. A successful leave never loses a copy, nor does a stop lose the node's own
 //    writes.
@@ -20,14 +20,22 @@ namespace starling::sim {
 
 class KvWorkload final : private Client {
  public:
+  // A replica counts a TTL from its receipt, so the time in transit adds to it.
+  static constexpr Duration expiry_delay_max = std::chrono::minutes(2);
+
   KvWorkload(World& world, Random random) : Client(world), random_(random) {}
 
-  // Sets or deletes a key, sometimes with a TTL, if the node has a store.
-  void write(NodeId node);
+  // Sets or deletes a key, sometimes with a TTL, if the node has a store. Returns any refusal,
+  // except that of deleting an absent key.
+  Error write(NodeId node);
   // Schedules writes at random times within the next `length`.
   void schedule_for(Duration length);
   // Checks a node that has started at `started` and has now become ready.
   void expect_loaded(NodeId node, Instant started);
+  // Checks that no entry of a node outlives its TTL by more than `delay_max` of its write's time.
+  void expect_expired(NodeId node, const std::function<Duration(Instant)>& delay_max);
+  // Checks that every replica has the writes of the instant `at`, or later ones.
+  void expect_spread(Instant at);
   // Runs the world until the replicas are correct, or reports why they are not.
   void expect_equal();
 
@@ -47,6 +55,11 @@ class KvWorkload final : private Client {
     bool shared = false;                     // a second machine has had it
     bool lost = false;                       // with its last copy
     Instant everywhere_at = Instant::max();  // when all running replicas first had it
+
+    // Returns true if real time decides which of the two writes must win.
+    bool is_ordered_with(const Written& other) const {
+      return !wrong_clock && !other.wrong_clock && (at != other.at || writer == other.writer);
+    }
   };
   void configure(NodeId node, NodeSetup& setup) override;
   void on_start(NodeId node, NodeHost& host) override;

@@ -154,6 +154,21 @@ bool OrderChecker::all_passed(const std::string& name) const {
          });
 }
 
+OrderChecker::Problems OrderChecker::behind(order::GroupId group) const {
+  Problems out;
+  for (const Reader& reader : readers_) {
+    const auto next = reader.next.find(group);
+    if (reader.retired || next == reader.next.end()) continue;
+    for (auto at = by_place_.upper_bound({group, std::max(next->second.floor, next->second.from)});
+         at != by_place_.end() && at->first.first == group; ++at) {
+      const Published& call = calls_[at->second];
+      if (call.acknowledged && reader.reads(call.topic))
+        out.push_back(reader.name + " has stopped before " + call.name);
+    }
+  }
+  return out;
+}
+
 OrderChecker::Problems OrderChecker::missing() const {
   Problems out;
   for (const Reader& reader : readers_) {

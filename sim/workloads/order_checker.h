@@ -70,6 +70,8 @@ class OrderChecker {
   void retire(ReaderId id) { reader(id).retired = true; }
   // Returns true if each reader of the event's topic has received it, or a gap that covers it.
   bool all_passed(const std::string& name) const;
+  // Returns the readers of `group` whose position is before an acknowledged event of their topic.
+  Problems behind(order::GroupId group) const;
   // Every reader must receive the events that are published from now on, and no total order gap.
   void on_faults_ended() { first_clean_call_ = calls_.size(); }
 

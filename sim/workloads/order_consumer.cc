@@ -31,7 +31,7 @@ OrderConsumer::OrderConsumer(World& world, OrderChecker& checker, Random random,
       checker_(checker),
       random_(random),
       name_(name),
-      slow_(random_.chance(0.3)),
+      lags_(random_.chance(0.3)),
       commits_(std::make_shared<Commits>()) {
   const bool named = random_.chance(0.3);
   subscription_ = {.topic = std::move(topic),
@@ -44,7 +44,7 @@ OrderConsumer::OrderConsumer(World& world, OrderChecker& checker, Random random,
 }
 
 void OrderConsumer::tick(NodeHost* other, bool faults) {
-  slow_ &= faults;
+  slow_ = lags_ && faults;
   if (host_ != nullptr && random_.chance(0.03) && faults) {
     NodeHost& same = *host_;
     leave(same);

@@ -36,7 +36,8 @@ class OrderConsumer {
   Random random_;
   std::string name_;
   order::Subscription subscription_;
-  bool slow_;
+  const bool lags_;  // during faults
+  bool slow_ = false;
   OrderChecker::ReaderId id_;
   std::shared_ptr<Commits> commits_;
   order::Cursor cursor_;

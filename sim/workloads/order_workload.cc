@@ -1,6 +1,7 @@
 #include "sim/workloads/order_workload.h"
 
 #include <algorithm>
+#include <cmath>
 
 #include "sim/world/bounds.h"
 
@@ -171,15 +172,15 @@ void OrderWorkload::tick() {
   }
   for (OrderConsumer& consumer : consumers_) {
     Member* const other = pick_member();
-    consumer.tick(other != nullptr ? other->host : nullptr, faults_);
+    consumer.tick(other != nullptr ? other->host : nullptr, has_faults());
   }
 }
 
-void OrderWorkload::schedule_for(Duration length) {
+void OrderWorkload::schedule_for(Duration length, double share) {
   if (starlings_.empty()) return;
   const Instant end = world_.now() + length;
   const auto schedule = [&](std::uint64_t times, const std::function<void()>& action) {
-    for (; times > 0; --times)
+    for (auto left = std::lround(static_cast<double>(times) * share); left > 0; --left)
       world_.at_instant(end - random_.between(Duration::zero(), length), action);
   };
   schedule(order_bursts_per_run, [this] { publish_burst(); });
@@ -188,7 +189,7 @@ void OrderWorkload::schedule_for(Duration length) {
     if (Member* const member = pick_member())
       world_.clock_error(member->host->id()) = pick_clock_error();
   });
-  world_.at_instant(end, [this] { faults_ = false; });
+  faults_until_ = std::max(faults_until_, end);
 }
 
 void OrderWorkload::inject_journal_fault(Instant end) {
@@ -275,7 +276,7 @@ void OrderWorkload::on_outcome(std::size_t call, const order::Outcome& outcome) 
   world_.at_instant(world_.now() + random_.between(Duration::zero(), std::chrono::seconds(3)),
                     [this, retry = requests_[call]]() mutable {
                       --retry.retries;
-                      Member* const member = faults_ ? pick_member() : nullptr;
+                      Member* const member = has_faults() ? pick_member() : nullptr;
                       if (member != nullptr) publish(*member, std::move(retry));
                     });
 }
@@ -305,6 +306,21 @@ bool OrderWorkload::expect_leaders() {
   });
 }
 
+// No further event may be needed to deliver the last one.
+bool OrderWorkload::expect_caught_up() {
+  OrderChecker::Problems due;
+  const auto none_due = [&] {
+    due = checker_.missing();
+    for (const Group& group : groups_) {
+      if (due.empty() && !group.history().forked)
+        due = checker_.behind(order::group_of(group.topics));
+    }
+    return due.empty();
+  };
+  if (!wait_until(none_due)) fail(Rule::order_broken, due.front());
+  return due.empty();
+}
+
 // Publishes one event, and waits until every reader has recovered far enough to pass it.
 bool OrderWorkload::expect_sequenced(const std::string& topic) {
   const std::size_t call =
@@ -321,10 +337,10 @@ bool OrderWorkload::expect_sequenced(const std::string& topic) {
 
 void OrderWorkload::expect_all() {
   if (starlings_.empty()) return;
-  faults_ = false;
-  if (expect_leaders() && std::ranges::all_of(order_topics, [&](const char* topic) {
-        return expect_sequenced(topic);
-      })) {
+  world_.run_until(std::max(world_.now(), faults_until_));
+  if (expect_leaders() && expect_caught_up() &&
+      std::ranges::all_of(order_topics,
+                          [&](const char* topic) { return expect_sequenced(topic); })) {
     checker_.on_faults_ended();
     // One small event at a time, which even the smallest retention holds.
     for (const Order order : {Order::total, Order::total, Order::causal}) {

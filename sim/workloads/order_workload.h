@@ -28,10 +28,11 @@ class OrderWorkload final : private Client {
 
   // Describes the seed's choices, such as "shared journal, 2 lists".
   std::string describe() const;
-  // Schedules publications and faults at random times within the next `length`.
-  void schedule_for(Duration length);
-  // Publishes further events, checks the whole run, and stops the workload. Call once, after the
-  // cluster has converged.
+  // Schedules publications and faults at random times within the next `length`. `share` scales
+  // their number.
+  void schedule_for(Duration length, double share = 1);
+  // Waits for the last events, publishes further ones, checks the whole run, and stops the
+  // workload. Call once, after the cluster has converged.
   void expect_all();
 
  private:
@@ -55,6 +56,7 @@ class OrderWorkload final : private Client {
   // Returns a member that can run now, or nullptr if the chosen one cannot.
   Member* pick_member();
   Duration pick_clock_error();
+  bool has_faults() const { return world_.now() < faults_until_; }
   void tick();
   void publish_burst();
   std::size_t publish(Member& member, Request request);
@@ -62,6 +64,7 @@ class OrderWorkload final : private Client {
   void inject_journal_fault(Instant end);
   bool wait_until(const std::function<bool()>& holds);
   bool expect_leaders();
+  bool expect_caught_up();
   bool expect_sequenced(const std::string& topic);
   void fail(Rule rule, const std::string& text);
 
@@ -71,7 +74,8 @@ class OrderWorkload final : private Client {
   std::size_t journal_retention_bytes_ = order::OrderOptions().journal_retention_bytes;
   int retention_bytes_ = node::Options().order_retention;
   bool shared_, restores_;
-  bool faults_ = true, stopped_ = false;
+  Instant faults_until_{};
+  bool stopped_ = false;
   OrderChecker checker_;
   std::vector<Request> requests_;  // by call
   std::shared_ptr<Outcomes> outcomes_;

@@ -72,9 +72,9 @@ void Disk::drop_operations() {
 
 void Disk::lose_power(Random& random) {
   for (File& file : files_) {
-    file.content.resize(random.between(file.synced, file.content.size()));
-    // As the product does when it opens the snapshot, drop a torn last line.
-    if (file.content.size() > file.synced) file.content.resize(file.content.rfind('\n') + 1);
+    const std::size_t size = file.content.size();
+    file.content.resize(random.between(file.synced, size));
+    if (file.content.size() < size && random.chance(0.5)) file.content.resize(size);
     file.synced = file.content.size();
   }
 }

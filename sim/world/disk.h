@@ -37,6 +37,7 @@ class Disk final : public node::Storage {
   bool idle() const;
   // Call when the process ends.
   void drop_operations();
+  // Keeps a random prefix of the unsynced bytes of each file. Zeros may replace the others.
   void lose_power(Random& random);
   using Backup = std::array<std::string, node::state_file_count>;
   Backup backup() const;

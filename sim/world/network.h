@@ -31,7 +31,7 @@ struct NetworkConditions {
   Duration reorder_delay_max = std::chrono::milliseconds(200);
 };
 
-// A link of limited bandwidth with a drop-tail queue, which all datagrams that it carries share.
+// A link of limited bandwidth with a drop-tail queue, which all packets that it carries share.
 struct Bottleneck {
   std::function<bool(NodeId from, NodeId to)> carries;
   std::uint64_t bytes_per_second = 0;  // including IP and UDP headers; must not be 0
@@ -61,9 +61,12 @@ class Network {
           std::size_t in_flight_max = 1u << 20);
 
   NetworkConditions& conditions() { return conditions_; }
-  // Streams are not affected. A datagram passes only the first bottleneck that carries it.
+  // A packet passes only the first bottleneck that carries it.
   void add_bottleneck(Bottleneck bottleneck) { queues_.push_back({std::move(bottleneck)}); }
   void clear_bottlenecks() { queues_.clear(); }
+  // Returns when a packet with `bytes` of payload leaves its bottleneck, or nullopt if it is
+  // dropped.
+  std::optional<Instant> enqueue(Instant now, NodeId from, NodeId to, std::size_t bytes);
 
   SendResult send(Instant now, NodeId from, const Endpoint& to, Bytes bytes);
   // Delivers at the current instant if the link is open, ignoring the network conditions.
@@ -86,8 +89,6 @@ class Network {
     Bottleneck link;
     Instant empty_at{};
   };
-  // Returns when the datagram leaves its bottleneck, or nullopt if the queue is full.
-  std::optional<Instant> enqueue(Instant now, NodeId from, NodeId to, std::size_t bytes);
   SendResult put(Instant arrival, NodeId from, NodeId to, Bytes bytes,
                  std::optional<std::uint64_t> flip_bits);
   static void flip(MutableBytes bytes, std::uint64_t bits);

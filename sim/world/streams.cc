@@ -19,8 +19,9 @@ constexpr std::uint8_t other(std::uint8_t side) {
 }
 }  // namespace
 
-Streams::Streams(Links& links, Random random, Report& report)
+Streams::Streams(Links& links, Network& network, Random random, Report& report)
     : links_(links),
+      network_(network),
       random_(random),
       report_(report),
       running_(links.nodes()),
@@ -33,6 +34,11 @@ void Streams::schedule(Instant at, std::uint64_t connection, std::uint8_t side, 
   std::push_heap(actions_.begin(), actions_.end(), [](const Action& a, const Action& b) {
     return a.at != b.at ? a.at > b.at : a.order > b.order;
   });
+}
+
+Instant Streams::transmit(Instant now, NodeId from, NodeId to, std::size_t bytes) {
+  return network_.enqueue(now, from, to, bytes).value_or(now + resend_after) +
+         links_.latency(from, to, random_);
 }
 
 void Streams::submit(Instant now, NodeId node, std::span<const StreamOp> ops) {
@@ -87,13 +93,13 @@ void Streams::connect(Instant now, NodeId node, const StreamOp& op) {
   connection.sides[0] = {.node = node, .id = op.stream, .live = true};
   by_id_[{node, op.stream}] = {number, 0};
   const std::optional<NodeId> target = links_.current_node_at(op.to);
-  const Duration latency = links_.latency(node, target.value_or(node), random_);
+  const Instant arrival = transmit(now, node, target.value_or(node));
   if (!target) {
-    schedule(now + latency, number, 0, ActionKind::refused, EHOSTUNREACH);
+    schedule(arrival, number, 0, ActionKind::refused, EHOSTUNREACH);
     return;
   }
   connection.sides[1] = {.node = *target};
-  schedule(now + latency, number, 1, ActionKind::syn);
+  schedule(arrival, number, 1, ActionKind::syn);
 }
 
 // Splits as much as the window allows into chunks of random size, which arrive in order.
@@ -105,9 +111,9 @@ void Streams::pump(Instant now, std::uint64_t number, std::uint8_t side) {
     const bool dribble = random_.chance(0.02);
     const std::size_t size =
         std::min<std::size_t>(self.rest.size(), random_.between(1, dribble ? 4 : chunk_bytes_max));
-    Duration travel = latency(self, peer);
-    if (random_.chance(conditions_.loss)) travel += resend_after;
-    Instant arrival = std::max(now + travel, self.last_arrival);
+    Instant arrival = transmit(now, self.node, peer.node, size);
+    if (random_.chance(conditions_.loss)) arrival += resend_after;
+    arrival = std::max(arrival, self.last_arrival);
     if (conditions_.bytes_per_s != 0) {
       report_.add(Count::streams_slowed);
       arrival += Duration(std::chrono::seconds(1)) * static_cast<Duration::rep>(size) /
@@ -132,7 +138,7 @@ void Streams::send_fin(Instant now, std::uint64_t number, std::uint8_t side) {
   if (self.fin_sent) return;
   self.fin_sent = true;
   const Side& peer = connection.sides[other(side)];
-  self.last_arrival = std::max(now + latency(self, peer), self.last_arrival);
+  self.last_arrival = std::max(transmit(now, self.node, peer.node), self.last_arrival);
   schedule(self.last_arrival, number, other(side), ActionKind::fin);
 }
 
@@ -278,7 +284,7 @@ std::optional<StreamDelivery> Streams::apply(Instant now, const Action& action) 
 void Streams::on_syn(Instant now, const Action& action, Connection& connection) {
   Side& dialer = connection.sides[0];
   Side& acceptor = connection.sides[1];
-  const Instant back = now + latency(acceptor, dialer);
+  const Instant back = transmit(now, acceptor.node, dialer.node);
   if (!dialer.live) return;
   if (!running_[index_of(acceptor.node)]) {
     schedule(back, action.connection, 0, ActionKind::refused, ECONNREFUSED);
@@ -303,7 +309,7 @@ std::optional<StreamDelivery> Streams::on_chunk(Instant now, const Action& actio
   if (!self.live) {
     // The receiver has closed the stream, so its kernel sends a reset.
     if (sender.live) {
-      schedule(now + latency(self, sender), action.connection, other(action.side),
+      schedule(transmit(now, self.node, sender.node), action.connection, other(action.side),
                ActionKind::reset, ECONNRESET);
     }
     return std::nullopt;
@@ -327,7 +333,7 @@ void Streams::on_keepalive(Instant now, const Action& action, const Connection& 
   if (link == LinkAction::reject) {
     schedule(now, action.connection, action.side, ActionKind::broken, ECONNRESET);
   } else if (link == LinkAction::pass && !peer.live) {
-    schedule(now + latency(peer, self), action.connection, action.side, ActionKind::reset,
+    schedule(transmit(now, peer.node, self.node), action.connection, action.side, ActionKind::reset,
              ECONNRESET);
   }
 }
@@ -377,7 +383,8 @@ void Streams::set_running(Instant now, NodeId node, bool running) {
     // A powered-off machine sends nothing. Its peers rely on their own deadlines.
     if (peer.live && !links_.dark(node)) {
       if (has_unread(number, side, node)) {
-        schedule(now + latency(self, peer), number, other(side), ActionKind::reset, ECONNRESET);
+        schedule(transmit(now, self.node, peer.node), number, other(side), ActionKind::reset,
+                 ECONNRESET);
       } else {
         send_fin(now, number, side);
       }

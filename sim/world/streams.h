@@ -21,6 +21,7 @@
 #include "core/api/streams.h"
 #include "core/base/time.h"
 #include "sim/world/links.h"
+#include "sim/world/network.h"
 #include "sim/world/node_id.h"
 #include "sim/world/random.h"
 #include "sim/world/report.h"
@@ -41,7 +42,8 @@ class Streams {
  public:
   using WriteHook = std::function<void(NodeId from, NodeId to, std::size_t bytes)>;
 
-  Streams(Links& links, Random random, Report& report);
+  // Segments share the bottlenecks of `network` with its datagrams.
+  Streams(Links& links, Network& network, Random random, Report& report);
 
   StreamConditions& conditions() { return conditions_; }
   // The hook sees every write when it is submitted.
@@ -133,11 +135,12 @@ class Streams {
   void send_fin(Instant now, std::uint64_t number, std::uint8_t side);
   void release(Side& side);
   void erase_if_over(std::uint64_t number);
-  Duration latency(const Side& from, const Side& to) {
-    return links_.latency(from.node, to.node, random_);
-  }
+  // Returns when a segment with `bytes` of data arrives. One that a bottleneck drops takes one
+  // retransmission timeout, also if it exceeds the MTU: the model assumes MTU probing (RFC 4821).
+  Instant transmit(Instant now, NodeId from, NodeId to, std::size_t bytes = 0);
 
   Links& links_;
+  Network& network_;
   Random random_;
   Report& report_;
   StreamConditions conditions_;

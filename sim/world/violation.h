@@ -72,7 +72,10 @@ enum class Rule : std::uint8_t {
   state_lost,        // an acknowledged tag did not survive a restart
   disk_fault,        // a disk fault was not reported or not contained, or writing did not resume
   event_late,
-  handled_twice,  // an event was delivered again after a graceful restart
+  request_refused,  // an event or a KV write, in a settled cluster
+  change_late,      // of tags or of a KV entry
+  join_unreported,  // a member is listed as alive without a member event
+  handled_twice,    // an event was delivered again after a graceful restart
   skipped_by_restart,
   cell_missing,  // a query reports a cell as incomplete
   earlier_write_wins,

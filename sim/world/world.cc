@@ -57,7 +57,7 @@ World::World(const WorldOptions& options, TraceSink sink)
       links_(options.nodes * (options.backbones ? 2 : 1), options.latency,
              Random(options.seed).fork("floors").next()),
       network_(links_, Random(options.seed).fork("network"), options.encrypted, report_),
-      streams_(links_, Random(options.seed).fork("streams"), report_),
+      streams_(links_, network_, Random(options.seed).fork("streams"), report_),
       keyring_(first_keyring(options)),
       clock_errors_(options.nodes),
       hosted_members_(*this, options.nodes, options.hosted_members),
@@ -281,8 +281,11 @@ void World::violate(Rule rule, NodeId observer, std::string text) {
 void World::move(NodeId node) {
   if (running(node)) return;
   links_.move(node);
-  checkers().serf().on_address(node, links_.endpoint(node));
-  checkers().on_claim(node);  // updates with its previous address may still circulate
+  if (options_.backbones) links_.move(node_id(options_.nodes + index_of(node)));
+  if (checkers_) {
+    checkers_->serf().on_address(node, links_.endpoint(node));
+    checkers_->on_claim(node);  // updates with its previous address may still circulate
+  }
   trace_.note(now_, name_of(node) + " moves");
   report_.add(Count::moves);
 }

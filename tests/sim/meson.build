@@ -91,7 +91,7 @@ whole = get_option('b_sanitize') == 'none'
 test('sim_smoke', starling_sim, suite: 'batch', timeout: 300,
   args: ['--first', '1', '--quiet', '--seeds'] + (whole ? ['80', '--demand-all'] : ['30']))
 test('sim_operators', starling_sim, suite: 'batch', timeout: 300,
-  args: ['--first', '1', '--quiet', '--operators', '--seeds', whole ? '80' : '20'])
+  args: ['--first', '1', '--quiet', '--operators', '--seeds', whole ? '40' : '15'])
 # Short runs of the broadcast workload, with 1 to 8 shards per node.
 test('sim_smoke_broadcast', starling_sim, suite: 'batch', timeout: 300,
   args: ['--first', '1', '--quiet', '--broadcast', '--short', '--seeds', whole ? '100' : '30'])

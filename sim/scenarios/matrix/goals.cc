@@ -14,6 +14,7 @@ namespace {
 constexpr double probe_peak_max = 2000;
 constexpr double slowdown_max = 1.25;  // relative to plain SWIM
 constexpr double killed_s_max = 0.020;
+constexpr double degraded_s_max = 45;  // SWIM's longest suspicion timeout in a small cluster
 // Pings and acks that an idle member may send per detection time, in addition to those of SWIM.
 constexpr double heartbeat_datagrams = 24;
 
@@ -64,6 +65,8 @@ struct GoalCheck {
     if (is({"kill-one"})) at_most("known_s_median", totals.known_s_median(), killed_s_max);
     if (is({"kill-67"})) time_at_most(2.5);
     if (is({"next-33"})) time_at_most(1);
+    if (is({"zones"}) && setup.size <= 32)
+      at_most("known_s_max", totals.known_s_max(), degraded_s_max);
     if (!is({"vanish"})) return;
     // In a small cluster, the share of victims differs from the one in the scenario's name.
     const std::size_t size = setup.size;

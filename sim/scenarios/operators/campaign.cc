@@ -13,7 +13,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr int operator_steps = 3;
-constexpr Duration ordered_load_time = 40s;
+constexpr Duration ordered_load_time = 20s;
 // Repairs wait a minute for packets that may exist beyond a partition.
 constexpr Duration repair_time_max = 3min;
 
@@ -35,18 +35,17 @@ class OperatorRun {
 
   RunResult run() {
     operator_.boot();
-    const Instant load_end = world_.now() + ordered_load_time;
     start_clients();
-    for (int step = 0; step < operator_steps; ++step) operator_.take_step();
-    if (!operator_.failed())
-      world_.run_until(std::max(load_end, world_.now() + random_.across(1ms, 30s)));
-    clients_run_ = false;
-    operator_.finish();
-    operator_.expect(repair_time_max, [this] { return members_.outdated_tags(); });
-    operator_.expect(repair_time_max, [this] { return events_.missing(); });
-    operator_.expect(repair_time_max, [this] { return queries_.unfinished(); });
-    if (kv_ && !operator_.failed()) kv_->expect_equal();
+    for (int step = 1; step <= operator_steps && !operator_.failed(); ++step) {
+      clients_run_ = true;
+      operator_.take_step([this] {
+        if (order_) order_->schedule_for(ordered_load_time, 1.0 / operator_steps);
+      });
+      // A later restart would erase the evidence.
+      if (step == operator_steps || random_.chance(0.4)) audit();
+    }
     if (order_ && !operator_.failed()) order_->expect_all();
+    operator_.repeat_failure();
     return result_of(world_, {.cluster = member::format_text("{} machines, {} zones, {} seeds, {}",
                                                              site_.machines, site_.zones,
                                                              site_.seeds, site_.features.text()),
@@ -54,12 +53,33 @@ class OperatorRun {
   }
 
  private:
+  // Pauses the clients, so that no further request can repair an earlier one.
+  void audit() {
+    operator_.wait(random_.across(1ms, 20s));
+    clients_run_ = false;
+    operator_.await_settled();
+    operator_.expect(repair_time_max, [this] { return members_.outdated_tags(); });
+    operator_.expect(repair_time_max, [this] { return events_.missing(); });
+    operator_.expect(repair_time_max, [this] { return queries_.unfinished(); });
+    if (kv_ && !operator_.failed()) kv_->expect_equal();
+  }
+
+  void write(NodeId node) {
+    site_.after_spread([this, node, refusal = kv_->write(node), at = world_.now()] {
+      if (!refusal.empty()) world_.violate(Rule::request_refused, node, refusal.text);
+      kv_->expect_spread(at);
+    });
+  }
+
   void add_kv() {
     kv_.emplace(world_, random_.fork("kv"));
     // A seed that no peer can reach starts a cluster of its own.
     readiness_ = site_.readiness.add([this](NodeId node) {
       const Instant started = site_.run(node).started;
       if (site_.calm(started, {Feature::udp_blocked})) kv_->expect_loaded(node, started);
+      kv_->expect_expired(node, [this](Instant written) {
+        return site_.calm(written) ? Site::spread_time_max : KvWorkload::expiry_delay_max;
+      });
     });
     if (!site_.has(Feature::policy)) return;
     kv_->sign = [this](NodeId node, const kv::LwwMap::Write& write) {
@@ -75,19 +95,20 @@ class OperatorRun {
   void repeat(Random random, Duration interval_max, const Request& request) {
     const Duration delay = random.across(interval_max / 100, interval_max);
     world_.at_instant(world_.now() + delay, [=, this]() mutable {
-      if (!clients_run_) return;
-      if (const auto node = world_.pick_responsive(random); node && site_.serves(*node))
+      if (const auto node = world_.pick_responsive(random);
+          node && clients_run_ && site_.serves(*node))
         request(*node, random);
       repeat(random, interval_max, request);
     });
   }
 
-  void send_stream(ProcessId sender, int left) {
-    if (left == 0 || !clients_run_ || !world_.responsive(sender.node) ||
+  void send_events(ProcessId sender, std::uint64_t count, std::size_t bytes, Duration interval) {
+    if (count == 0 || !clients_run_ || !world_.responsive(sender.node) ||
         world_.process(sender.node) != sender)
       return;
-    events_.send(sender.node, 1'000);
-    world_.at_instant(world_.now() + 3333us, [=, this] { send_stream(sender, left - 1); });
+    events_.send(sender.node, bytes);
+    world_.at_instant(world_.now() + interval,
+                      [=, this] { send_events(sender, count - 1, bytes, interval); });
   }
 
   void start_clients() {
@@ -95,22 +116,30 @@ class OperatorRun {
       if (site_.has(client)) repeat(random_.fork(Features{client}.text()), interval_max, request);
     };
     // With rare events, most of them are the last of their sender for a long time.
-    add(Feature::events, random_.across(1s, 30s),
-        [this](NodeId node, Random& random) { events_.send(node, random.below(800)); });
+    add(Feature::events, random_.across(1s, 30s), [this](NodeId node, Random& random) {
+      const std::uint64_t count = random.chance(0.2) ? 4 : 1, bytes = random.below(800);
+      send_events(world_.process(node), count, bytes, random.across(1ms, 50ms));
+    });
     add(Feature::large_events, 60s,
         [this](NodeId node, Random& random) { events_.send(node, random.below(200'000)); });
     add(Feature::event_stream, 3min,
-        [this](NodeId node, Random&) { send_stream(world_.process(node), 1'200); });
+        [this](NodeId node, Random&) { send_events(world_.process(node), 1'200, 1'000, 3333us); });
     add(Feature::policy, 2min, [this](NodeId node, Random&) { events_.send_unsigned(node); });
     add(Feature::queries, 20s, [this](NodeId node, Random&) { queries_.send(node); });
-    add(Feature::kv, random_.across(1s, 20s), [this](NodeId node, Random&) { kv_->write(node); });
-    add(Feature::tags, 30s, [this](NodeId node, Random&) { members_.change_tag(node); });
-    departures_ = site_.departures.add([this, random = random_.fork("last")](NodeId node) mutable {
-      if (!site_.serves(node) || !world_.responsive(node)) return;
+    add(Feature::queries, 30s, [this](NodeId node, Random&) { queries_.list_keys(node); });
+    add(Feature::kv, random_.across(1s, 20s), [this](NodeId node, Random&) { write(node); });
+    add(Feature::tags, 30s, [this](NodeId node, Random& random) {
+      for (auto changes = random.between(1, 2); changes > 0; --changes)
+        members_.change_tag(node, random.chance(0.7));
+    });
+    // The first and the last request of a process meet the most special cases.
+    const auto use = [this, random = random_.fork("last")](NodeId node) mutable {
+      if (!clients_run_ || !site_.serves(node) || !world_.responsive(node)) return;
       if (random.chance(0.5) && kv_) kv_->write(node);
       if (random.chance(0.5) && site_.has(Feature::events)) events_.send(node, 600);
-    });
-    if (order_) order_->schedule_for(ordered_load_time);
+    };
+    arrivals_ = site_.readiness.add(use);
+    departures_ = site_.departures.add(use);
   }
 
   Random random_;
@@ -122,7 +151,7 @@ class OperatorRun {
   std::optional<KvWorkload> kv_;
   std::optional<OrderWorkload> order_;
   Operator operator_{site_, random_.fork("steps")};
-  member::CallbackHandle readiness_, departures_;
+  member::CallbackHandle readiness_, arrivals_, departures_;
   bool clients_run_ = true;
 };
 

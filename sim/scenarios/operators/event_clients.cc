@@ -5,7 +5,6 @@
 namespace starling::sim {
 namespace {
 
-constexpr Duration event_delay_max = std::chrono::seconds(5);
 constexpr std::string_view unsigned_event = "unsigned";
 
 // The period is a prime, so that a misplaced packet is detected.
@@ -13,6 +12,10 @@ std::string numbered_payload(std::size_t number, std::size_t bytes) {
   std::string payload(bytes, '\0');
   for (std::size_t i = 0; i < bytes; ++i) payload[i] = static_cast<char>((number + i) % 251);
   return payload;
+}
+
+std::uint64_t sender_id(NodeId node) {
+  return to_number(hash_name(name_of(node)));
 }
 
 }  // namespace
@@ -43,9 +46,12 @@ void EventClients::send(NodeId node, std::size_t payload_bytes) {
   if (site_.has(Feature::policy))
     payload = site_.signer(node).sign({member::CommandKind::event, name, {}, payload});
   NodeHost& host = *world_.host(node);
-  host.node.submit_event({.name = name, .payload = as_bytes(payload), .starling_only = true},
-                         node::Scope::fleet, std::make_shared<Sender>(*this, number));
+  const member::EventAdmission admission =
+      host.node.submit_event({.name = name, .payload = as_bytes(payload), .starling_only = true},
+                             node::Scope::fleet, std::make_shared<Sender>(*this, number));
   host.member().commands().flush();
+  if (admission.status == member::EventAdmission::Status::full) return;
+  site_.after_spread([this, number] { expect_everywhere(number); });
 }
 
 void EventClients::send_unsigned(NodeId node) {
@@ -78,11 +84,22 @@ void EventClients::on_exit(NodeId node, Exit how) {
 void EventClients::on_event(NodeId node, const Event& event) {
   if (is_serf_peer(world_.options(), node)) return;
   if (const auto* const user = event.as<events::User>()) on_user_event(node, *user);
-  const auto* const gap = event.as<events::Gap>();
-  if (gap == nullptr) return;
-  streams_[node].gaps[gap->sender] += gap->count;
-  if (handlers_.contains(node)) handlers_[node].gaps[gap->sender] += gap->count;
+  if (const auto* const gap = event.as<events::Gap>()) on_gap(node, *gap);
+}
+
+void EventClients::on_gap(NodeId node, const events::Gap& gap) {
+  Consumer& stream = streams_[node];
+  stream.gaps[gap.sender] += gap.count;
+  if (handlers_.contains(node)) handlers_[node].gaps[gap.sender] += gap.count;
   world_.report().add(Count::event_gaps);
+  std::uint64_t missing = 0;
+  for (std::size_t number = 0; number < sent_.size(); ++number)
+    missing +=
+        sender_id(sent_[number].sender.node) == gap.sender && !stream.received.contains(number);
+  // Ordered and unsigned events share the sender's log.
+  if (stream.gaps[gap.sender] > missing && !site_.has(Feature::order) &&
+      !site_.has(Feature::policy))
+    world_.violate(Rule::gap_miscounted, node, std::string(gap.name));
 }
 
 void EventClients::on_user_event(NodeId node, const events::User& event) {
@@ -110,13 +127,12 @@ void EventClients::on_user_event(NodeId node, const events::User& event) {
   sent.lost = false;
 }
 
-void EventClients::check_delays() {
-  for (; timed_ < sent_.size() && world_.now() > sent_[timed_].at + event_delay_max; ++timed_) {
-    if (!sent_[timed_].acknowledged || !site_.settled(sent_[timed_].at)) continue;
-    for (const auto& [node, stream] : streams_) {
-      if (!stream.received.contains(timed_))
-        return world_.violate(Rule::event_late, node, describe(timed_++));
-    }
+void EventClients::expect_everywhere(std::size_t number) {
+  if (!sent_[number].acknowledged)
+    return world_.violate(Rule::request_refused, sent_[number].sender.node, describe(number));
+  for (const auto& [node, stream] : streams_) {
+    if (!stream.received.contains(number))
+      return world_.violate(Rule::event_late, node, describe(number));
   }
 }
 
@@ -128,7 +144,7 @@ std::optional<Violation> EventClients::missing_at(NodeId node, const Consumer& c
     if (!sent.acknowledged || sent.lost || sent.at <= consumer.since ||
         consumer.received.contains(number))
       continue;
-    if (gaps[to_number(hash_name(name_of(sent.sender.node)))]-- == 0)
+    if (gaps[sender_id(sent.sender.node)]-- == 0)
       return Violation{rule, world_.now(), node, describe(number)};
   }
   return std::nullopt;

@@ -1,5 +1,5 @@
 // Clients that send and consume user events on starling nodes. They check the guarantees Once or a
-// gap, Timely events and Resume. Single-threaded.
+// gap, Timely delivery and Resume. Single-threaded.
 #pragma once
 
 #include "sim/scenarios/operators/site.h"
@@ -40,16 +40,15 @@ class EventClients final : private Client {
   void on_disk_lost(NodeId node) override { handlers_.erase(node); }
   void on_event(NodeId node, const Event& event) override;
   void on_user_event(NodeId node, const events::User& event);
+  void on_gap(NodeId node, const events::Gap& gap);
   std::optional<Violation> missing_at(NodeId node, const Consumer& consumer, Rule rule) const;
   std::string describe(std::size_t number) const;
-  void check_delays();
+  void expect_everywhere(std::size_t number);
 
   Site& site_;
   std::vector<Sent> sent_;
-  std::size_t timed_ = 0;  // the delay of the earlier events is checked
   // A stream ends with its process. A handler continues after a graceful restart.
   std::map<NodeId, Consumer> streams_, handlers_;
-  member::CallbackHandle checks_ = site_.checks.add([this] { check_delays(); });
   member::CallbackHandle readiness_ = site_.readiness.add([this](NodeId node) { on_ready(node); });
 };
 

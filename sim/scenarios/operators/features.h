@@ -21,7 +21,9 @@ enum class Feature : std::uint8_t {
   shards,
   large_packets,
   policy,
+  early_reaping,        // after Site::early_reaping_time instead of a day
   simultaneous_starts,  // otherwise, nodes start at least 250 ms apart
+  steps_in_faults,      // otherwise, a step begins after the site has settled again
   // Clients.
   events,
   large_events,
@@ -52,10 +54,15 @@ enum class Feature : std::uint8_t {
   power_cut,
   reinstall_seed,
   scale,
+  forced_leave,
+  unseeded_start,
   empty_zone,
   repeated_join,
   key_rotation,
   leave_in_outage,
+  split_without_seeds,
+  flapping_link,
+  new_address,
   disk_fault,
   crash,
   rack_loss,

@@ -4,8 +4,8 @@ namespace starling::sim {
 
 std::span<const KnownDefect> known_defects() {
   using enum Feature;
-  constexpr Features outages{partition, udp_blocked,   backbone_blocked,
-                             pause,     slow_consumer, leave_in_outage};
+  constexpr Features outages{partition,     udp_blocked,     backbone_blocked,    pause,
+                             slow_consumer, leave_in_outage, split_without_seeds, flapping_link};
   // clang-format off
   static const std::vector<KnownDefect> defects{
       {"crash-loop-hides-crashes", Rule::crash_unreported,
@@ -13,37 +13,37 @@ std::span<const KnownDefect> known_defects() {
       {"restarted-peers-load-each-other", Rule::ready_without_members,
        {data_dir, lookups}, {simultaneous_starts}, {rack_loss, jitter}, 1},
       {"competing-traffic-starves-events", Rule::event_late,
-       {competing_traffic}, {event_stream, large_events, order}, {}, 1},
+       {competing_traffic}, {event_stream, large_events, order}, {}, 4},
       {"small-mtu-stalls-sender", Rule::event_late,
        {large_packets}, {small_mtu}, {events, large_events}, 2},
       {"restart-repeats-events", Rule::handled_twice,
-       {data_dir}, {handlers}, {events, rejoin, rolling_restart}, 1},
+       {data_dir}, {handlers}, {events, rejoin, rolling_restart}, 13},
       {"restart-skips-events", Rule::skipped_by_restart,
        {data_dir}, {handlers}, {events, rolling_restart}, 2},
       {"reverted-vm-loses-events", Rule::event_lost,
        {}, {reverted_vm}, {events}, 1},
       {"serf-reorders-events", Rule::out_of_order,
-       {serf_peers}, {udp_blocked}, {events, jitter}, 55},
+       {serf_peers}, {udp_blocked}, {events, jitter, steps_in_faults}, 65},
       {"lost-query-replies", Rule::reply_lost,
-       {queries}, {loss, competing_traffic}, {}, 1},
+       {queries}, {loss, competing_traffic}, {}, 4},
       {"empty-replica-ready", Rule::ready_without_keys,
-       {kv}, {udp_blocked}, {rolling_restart}, 3},
+       {kv, steps_in_faults}, {udp_blocked}, {rolling_restart}, 3},
       {"future-timestamp-persists", Rule::earlier_write_wins,
-       {kv, wrong_clock}, outages, {}, 21},
+       {kv, wrong_clock}, outages | Features{loss, jitter, competing_traffic}, {steps_in_faults}, 4},
       {"wrong-clock-drops-signed-events", Rule::event_lost,
        {policy}, {wrong_clock}, {events}, 1},
       {"lost-cell-unreported", Rule::crash_unreported,
-       {cells}, {subscriptions}, {rack_loss}, 1},
+       {cells, subscriptions}, outages | Features{rack_loss, rack_restart, parallel_restart, power_cut, empty_zone}, {}, 47},
       {"blocked-backbone-empties-lookups", Rule::instance_missing,
        {cells, lookups}, {backbone_blocked}, {}, 1},
       {"emptied-cell-blocks-requests", Rule::cell_missing,
        {cells}, {empty_cell_requests}, {queries, empty_zone}, 10},
       {"cells-reorder-events", Rule::out_of_order,
-       {cells, events}, outages, {rolling_restart}, 21},
+       {cells, events, steps_in_faults}, outages, {rolling_restart}, 130},
       {"cut-off-cell-leaves", Rule::event_lost,
-       {cells, events}, {backbone_blocked, leave_in_outage}, {}, 119},
+       {cells, events}, {leave_in_outage}, {backbone_blocked, steps_in_faults}, 149},
       {"cells-do-not-repair-large-events", Rule::event_late,
-       {cells}, {large_events}, {events, rack_loss, rack_restart}, 32},
+       {cells}, {large_events}, {events, rack_loss, rack_restart}, 5},
   };
   // clang-format on
   return defects;

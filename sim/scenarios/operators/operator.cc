@@ -10,6 +10,8 @@ namespace {
 
 // A lone seed of a fleet waits one retry_interval, and then its store settles.
 constexpr Duration ready_time_max = 45s;
+// SWIM's detection time, and one push/pull for a member that gossip has missed.
+constexpr Duration agreement_time_max = 2min;
 // After a partition, Serf's reconnect tries a random failed member every 30 s.
 constexpr Duration recovery_time_max = 10min;
 
@@ -57,11 +59,12 @@ void Operator::await_readiness() {
 }
 
 void Operator::await_settled() {
-  expect(recovery_time_max, [this]() -> std::optional<Violation> {
-    if (site_.settled(world_.now() - Site::check_interval)) return std::nullopt;
-    return site_.disagreement().value_or(
-        Violation{Rule::not_converged, {}, {}, "it keeps changing"});
-  });
+  expect(site_.calm(world_.now()) ? agreement_time_max : recovery_time_max,
+         [this]() -> std::optional<Violation> {
+           if (site_.settled(world_.now() - Site::check_interval)) return std::nullopt;
+           return site_.disagreement().value_or(
+               Violation{Rule::not_converged, {}, {}, "it keeps changing"});
+         });
 }
 
 // Prefers the node of the current fault, because most defects need two causes in one place.
@@ -108,6 +111,7 @@ void Operator::exit(const Nodes& nodes, Exit how) {
   site_.unsettle();
   for (const NodeId node : nodes) {
     if (how >= Exit::crash) {
+      afflicted_ = node;
       world_.stop(node, how == Exit::power_loss);
       continue;
     }
@@ -137,7 +141,7 @@ void Operator::restart(const Nodes& nodes, Exit how, Duration down_max) {
 
 void Operator::shape_network() {
   NetworkConditions& conditions = world_.network().conditions();
-  if (site_.has(Feature::loss)) conditions.loss = 0.01;
+  if (site_.has(Feature::loss)) conditions.loss = world_.streams().conditions().loss = 0.01;
   if (site_.has(Feature::jitter)) {
     conditions.duplicate = 0.01;
     world_.links().add_rule(++link_rules_, {.delay = [this](NodeId from, NodeId to) {
@@ -172,7 +176,9 @@ void Operator::inject(Feature fault, const Nodes& nodes, Duration length) {
     site_.minority = {nodes.begin(), nodes.end()};
     site_.minority_since = world_.now();
   }
-  site_.begin_fault(fault);
+  // A probe over TCP has 500 ms for two round trips, which a full link buffer can exceed.
+  const bool reachable = fault == Feature::udp_blocked && !site_.has(Feature::competing_traffic);
+  site_.begin_fault(fault, reachable ? Nodes{} : nodes);
   const auto inside = [this, nodes](NodeId port) {
     return std::ranges::count(nodes, world_.machine_of(port)) > 0;
   };
@@ -205,7 +211,7 @@ void Operator::boot() {
   await_settled();
 }
 
-void Operator::take_step() {
+void Operator::take_step(const std::function<void()>& before) {
   const Features faults =
       site_.features & Features::between(Feature::partition, Feature::slow_consumer);
   const Features steps =
@@ -213,7 +219,7 @@ void Operator::take_step() {
   random_ = Random(steps_.next());
   const Random step_random = random_.fork("step");
   if (random_.chance(0.7)) await_settled();
-  wait(random_.between(10ms, 12s));
+  wait(random_.between(10ms, 6s));
   if (failed()) return;
   if (!faults.empty() && random_.chance(0.5)) {
     const Feature fault = faults.pick(random_);
@@ -223,15 +229,21 @@ void Operator::take_step() {
         random_.chance(0.5) ? random_.across(1s, 60s) : random_.between(1s, 60s);
     inject(fault, nodes, length);
     wait(random_.between(0s, length));
+    if (!site_.has(Feature::steps_in_faults)) await_settled();
   }
+  before();
+  wait(random_.across(10ms, 6s));
   random_ = step_random;
   if (!steps.empty() && !failed()) take(steps.pick(random_));
   await_readiness();
 }
 
-void Operator::finish() {
-  world_.network().conditions() = {};
-  await_settled();
+void Operator::repeat_failure() {
+  if (!site_.has(Feature::detect) || !world_.running(afflicted_) ||
+      world_.generation(afflicted_) < 2 || random_.chance(0.6))
+    return;
+  exit({afflicted_}, Exit::power_loss);
+  wait(3s);
 }
 
 void Operator::take(Feature step) {
@@ -261,12 +273,23 @@ void Operator::take(Feature step) {
       return reinstall_seeds();
     case scale:
       return add_or_remove_node();
+    case forced_leave:
+      return remove_failed_node();
+    case unseeded_start:
+      start_without_seeds(Exit::leave);
+      return start_without_seeds(Exit::stop);
     case empty_zone:
       return remove_rack();
     case key_rotation:
       return rotate_keys();
     case leave_in_outage:
       return leave_while_cut_off();
+    case split_without_seeds:
+      return split_while_seeds_are_down();
+    case flapping_link:
+      return flap_link();
+    case new_address:
+      return change_address(random_.chance(0.5) ? graceful : abrupt);
     case disk_fault:
       return fail_disk();
     case crash_loop:
@@ -293,15 +316,46 @@ void Operator::reinstall_seeds() {
 void Operator::add_or_remove_node() {
   const NodeId node = node_id(random_.between(site_.seeds, site_.machines + 3));
   if (!world_.running(node)) return start({node}, 2ms);
-  if (random_.chance(0.6)) return exit({node}, Exit::leave);
+  exit({node}, Exit::leave);
+}
+
+// A node rejoins the peers in its data directory, unless it has left them.
+void Operator::start_without_seeds(Exit how) {
+  await_settled();
+  const NodeId node = world_.running_nodes().back();
+  if (site_.is_seed(node) || !site_.has(Feature::data_dir) || site_.has(Feature::cells)) return;
+  exit({node}, how);
+  site_.unseeded = node;
+  start({node}, 3s);
+  wait(5s);
+  const bool rejoins = how == Exit::stop || site_.has(Feature::rejoin);
+  if (!failed() && site_.lists_alive(node, node_id(0)) != rejoins)
+    world_.violate(Rule::state_lost, node, rejoins ? "its peers" : "its leave");
+  site_.unseeded.reset();
+  restart({node}, Exit::stop, 1s);
+}
+
+void Operator::remove_failed_node() {
+  const NodeId node = world_.running_nodes().back();
+  if (site_.is_seed(node)) return;
   exit({node}, Exit::power_loss);
   await_settled();
   if (failed()) return;
-  note("force-leave", {node});
+  const NodeId client = any_node();
   const bool prune = random_.chance(0.5);
+  note(prune ? "force-leave -prune" : "force-leave", {client, node});
   if (prune) site_.pruned.insert(node);
-  world_.host(any_node())->node.force_leave(name_of(node), prune, [](const Error&) {});
+  world_.host(client)->node.force_leave(name_of(node), prune, [](const Error&) {});
   site_.unsettle();
+  const bool vanishes = prune || site_.has(Feature::early_reaping);
+  expect(agreement_time_max, [&]() -> std::optional<Violation> {
+    for (const NodeId observer : world_.running_nodes()) {
+      const auto row = world_.host(observer)->mirror.find(name_of(node));
+      if (row && (vanishes || row->status != MemberStatus::left))
+        return Violation{Rule::not_converged, {}, observer, "it ignores the forced leave"};
+    }
+    return std::nullopt;
+  });
 }
 
 void Operator::remove_rack() {
@@ -336,6 +390,42 @@ void Operator::leave_while_cut_off() {
   exit(nodes, Exit::leave);
   wait(end - world_.now());
   start(nodes, 3s);
+}
+
+// Only the members' memory of each other can heal this partition.
+void Operator::split_while_seeds_are_down() {
+  await_settled();
+  Nodes seeds = world_.running_nodes();
+  if (seeds.size() < site_.seeds + 2) return;
+  seeds.resize(site_.seeds);
+  for (const NodeId seed : seeds) exit({seed}, Exit::leave);
+  await_settled();
+  inject(Feature::partition, any_rack(), random_.between(10s, 2min));
+  await_settled();
+  start(seeds, 3s);
+}
+
+// The cuts last about as long as a suspicion, so that verdicts are in flight when they end.
+void Operator::flap_link() {
+  await_settled();
+  Nodes nodes = world_.running_nodes();
+  random_.shuffle(std::span(nodes));
+  nodes.resize(random_.between(1, (nodes.size() + 1) / 2));
+  for (int cut = 0; cut < 4; ++cut) {
+    const Duration length = random_.across(3s, 30s);
+    inject(Feature::partition, nodes, length);
+    wait(length + random_.between(1s, 8s));
+  }
+  await_settled();
+}
+
+void Operator::change_address(Exit how) {
+  const NodeId node = any_node();
+  if (world_.running_nodes().size() < 2) return;
+  exit({node}, how);
+  await_settled();  // a name is taken while peers list it as alive
+  world_.move(node);
+  start({node}, 10s);
 }
 
 void Operator::fail_disk() {

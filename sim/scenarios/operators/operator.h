@@ -16,9 +16,12 @@ class Operator {
   // Sets up the network, and starts the site's machines.
   void boot();
   // Takes one of the site's steps, perhaps during a fault, and waits until all nodes are ready.
-  void take_step();
-  // Ends the faults and waits until the site is settled.
-  void finish();
+  // Calls `before` shortly before the step.
+  void take_step(const std::function<void()>& before);
+  // Sometimes cuts the power of the last victim again, because its observers must have recovered.
+  void repeat_failure();
+  void wait(Duration time);
+  void await_settled();
   // Waits until `problem` returns nothing, and otherwise reports it.
   void expect(Duration limit, const std::function<std::optional<Violation>()>& problem);
 
@@ -28,9 +31,7 @@ class Operator {
  private:
   using Nodes = std::vector<NodeId>;
   void note(const std::string& text, const Nodes& nodes = {});
-  void wait(Duration time);
   void await_readiness();
-  void await_settled();
   NodeId any_node();
   Nodes any_rack();
   Exit any_exit() { return random_.chance(0.5) ? Exit::leave : Exit::stop; }
@@ -47,6 +48,11 @@ class Operator {
   void remove_rack();
   void rotate_keys();
   void leave_while_cut_off();
+  void remove_failed_node();
+  void start_without_seeds(Exit how);
+  void split_while_seeds_are_down();
+  void flap_link();
+  void change_address(Exit how);
   void fail_disk();
   void loop_crashes();
   void set_wrong_clock();
@@ -60,7 +66,7 @@ class Operator {
   Random jitter_ = random_.fork("jitter");
   KeyRotation rotation_{world_};
   std::map<NodeId, Instant> spared_until_;  // see Feature::crash_loop
-  NodeId afflicted_{};                      // by the latest fault
+  NodeId afflicted_{};                      // by the latest fault or crash
   std::uint32_t link_rules_ = 0;
   std::vector<std::string> history_;
 };

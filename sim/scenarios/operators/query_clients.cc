@@ -7,13 +7,15 @@ void QueryClients::send(NodeId node) {
   const std::string name = member::format_text("query-{}", sent_.size());
   Sent& sent = sent_[name] = {world_.process(node), world_.now()};
   member::QueryParams params{.name = name, .payload = name, .want_acks = true};
+  if (random_.chance(0.3)) params.relay_factor = 2;
   const NodeId other = node_id(random_.below(site_.machines));
   const std::uint64_t filter = random_.below(4);
-  if (filter == 0) params.nodes = {name_of(other)};
+  if (filter == 0) sent.targets = {other, node_id(random_.below(site_.machines))};
+  for (const NodeId each : sent.targets) params.nodes.push_back(name_of(each));
   if (filter == 1)
     params.tags = {{"rack", member::format_text("^([a-r]+|\\d.*)x?{}$", site_.zone_of(other))}};
   for (const NodeId each : world_.all_nodes()) {
-    if (filter > 1 || each == other || (filter == 1 && site_.zone_of(each) == site_.zone_of(other)))
+    if (filter > 1 || (filter == 1 && site_.zone_of(each) == site_.zone_of(other)))
       sent.targets.insert(each);
   }
   if (site_.has(Feature::policy)) member::sign_query(site_.signer(node), params);
@@ -36,6 +38,20 @@ void QueryClients::send(NodeId node) {
        .on_incomplete = on_incomplete},
       [=, this](const Error& error) {
         if (!error.empty()) on_end(name);
+      });
+}
+
+void QueryClients::list_keys(NodeId node) {
+  if (site_.has(Feature::serf_peers) || !site_.takes_requests()) return;
+  world_.trace().note(world_.now(), name_of(node) + " lists the keys");
+  world_.host(node)->node.request_keys(
+      std::nullopt, "", [=, this, began = world_.now()](const auto& outcome, const Error& error) {
+        if ((error.empty() && outcome.num_resp < outcome.num_nodes) ||
+            (site_.settled(began) &&
+             (!error.empty() || outcome.num_resp != world_.running_nodes().size())))
+          world_.violate(
+              Rule::reply_lost, node,
+              member::format_text("{} members list their keys {}", outcome.num_resp, error.text));
       });
 }
 

@@ -10,8 +10,10 @@ class QueryClients final : private Client {
  public:
   QueryClients(Site& site, Random random) : Client(site.world()), site_(site), random_(random) {}
 
-  // Queries all members, one rack or one member.
+  // Queries all members, one rack, or up to two members by name.
   void send(NodeId node);
+  // Lists the keys of all members, which is a query too.
+  void list_keys(NodeId node);
   // Returns a query of a running process that has not ended, if there is one.
   std::optional<Violation> unfinished() const;
 

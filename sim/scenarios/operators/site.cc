@@ -1,5 +1,8 @@
 #include "sim/scenarios/operators/site.h"
 
+#include <ranges>
+
+#include "core/base/endpoint.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::sim {
@@ -24,6 +27,12 @@ Site::Site(World& world, Features its_features, Random random)
   zones = random_.between(2, 3);
   machines = random_.between(has(Feature::serf_peers) ? 4 : 2, has(Feature::cells) ? 10 : 7);
   seeds = random_.chance(0.5) ? 1 : std::min<std::size_t>(3, machines);
+  // Both cells and a directory then survive the steps that concern a single node.
+  if (has(Feature::cells) && has(Feature::subscriptions)) {
+    zones = 2;
+    machines = 8;
+    seeds = 3;
+  }
   world_.at_instant(world_.now() + check_interval, [this] { check(); });
 }
 
@@ -31,10 +40,12 @@ void Site::configure(NodeId node, NodeSetup& setup) {
   node::Options& options = setup.options;
   options.tags = {{"svc.web", "80"}, {"rack", member::format_text("r{}", zone_of(node))}};
   options.rejoin_after_leave = has(Feature::rejoin);
-  for (std::size_t seed = 0; seed < seeds; ++seed)
+  for (std::size_t seed = 0; seed < seeds && node != unseeded; ++seed)
     options.retry_join.push_back(name_of(node_id(seed)));
   if (has(Feature::detect) && !is_serf_peer(world_.options(), node)) options.detect = "1s";
   if (has(Feature::large_packets)) options.packet_size = 1400;
+  if (has(Feature::early_reaping))
+    options.reconnect_timeout = options.tombstone_timeout = early_reaping_time;
   if (has(Feature::data_dir)) setup.disk = &world_.disk(node);
   if (has(Feature::policy)) {
     setup.policy = "key site " + member::base64_encode(as_text(key_.public_key())) +
@@ -49,7 +60,13 @@ void Site::configure(NodeId node, NodeSetup& setup) {
 }
 
 bool Site::covers(NodeId observer, NodeId subject) const {
-  return same_cell(observer, subject) || is_seed(observer) || index_of(observer) % 3 == 1;
+  return same_cell(observer, subject) || is_seed(observer) ||
+         (subscribes(observer) && !withdraws_service(subject));
+}
+
+bool Site::subscribes(NodeId node) const {
+  const auto runs = [this](std::size_t seed) { return world_.running(node_id(seed)); };
+  return index_of(node) % 3 == 1 && std::ranges::any_of(std::views::iota(0uz, seeds), runs);
 }
 
 bool Site::lists_alive(NodeId observer, NodeId subject) const {
@@ -73,7 +90,7 @@ member::CommandSigner Site::signer(NodeId node) {
 void Site::on_start(NodeId node, NodeHost&) {
   runs_[index_of(node)] = {.started = world_.now()};
   unsettle();
-  await_readiness(world_.process(node));
+  if (node != unseeded) await_readiness(world_.process(node));
 }
 
 void Site::await_readiness(ProcessId process) {
@@ -98,15 +115,36 @@ bool Site::is_established(NodeId node) const {
   return world_.running(node) && !world_.leaving(node) && run(node).started < last_settled_;
 }
 
-void Site::begin_fault(Feature kind) {
+void Site::begin_fault(Feature kind, const std::vector<NodeId>& side) {
+  sides_.push_back(side);
   ++active_faults_;
   calm_from_[kind] = Instant::max();
   unsettle();
 }
 
+bool Site::connected(NodeId one, NodeId other) const {
+  if (has(Feature::serf_peers) || !same_cell(one, other)) return sides_.empty();
+  return std::ranges::all_of(sides_, [&](const std::vector<NodeId>& side) {
+    const auto beside = [&](NodeId node) {
+      return std::ranges::count(side, node) == std::ranges::count(side, one);
+    };
+    int margin = 0;
+    for (const NodeId node : world_.running_nodes()) {
+      if (same_cell(node, one)) margin += beside(node) ? 1 : -1;
+    }
+    return beside(other) && margin >= 0;
+  });
+}
+
 bool Site::calm(Instant since, Features except) const {
   return std::ranges::all_of(calm_from_, [&](const auto& fault) {
     return fault.second <= since || except.has(fault.first);
+  });
+}
+
+void Site::after_spread(std::function<void()> check) {
+  world_.at_instant(world_.now() + spread_time_max, [this, check, since = world_.now()] {
+    if (settled(since)) check();
   });
 }
 
@@ -119,7 +157,10 @@ std::optional<Violation> Site::disagreement() const {
       if (world_.generation(subject) == 0 || !covers(observer, subject)) continue;
       const auto row = host.members().find(name_of(subject));
       const MemberStatus status = row ? row->status : MemberStatus::none;
-      if (world_.running(subject) ? status == MemberStatus::alive : !member::is_live_status(status))
+      if (world_.running(subject)
+              ? status == MemberStatus::alive &&
+                    same_endpoint(row->endpoint, world_.links().endpoint(subject))
+              : !member::is_live_status(status))
         continue;
       return Violation{Rule::not_converged, world_.now(), observer,
                        name_of(subject) + " has the status " + std::string(to_text(status))};
@@ -134,6 +175,7 @@ void Site::check() {
   settled_at_ = has_active_fault() || disagreement() ? Instant::max() : std::min(settled_at_, now);
   if (settled(now)) {
     last_settled_ = now;
+    sides_.clear();
     for (auto& [kind, from] : calm_from_) from = std::min(from, now);
   }
   checks.notify();

@@ -70,7 +70,8 @@ class StreamsTest : public testing::Test {
 
   Links links_{3, {}, 5};
   Report report_;
-  Streams streams_{links_, Random(11), report_};
+  Network network_{links_, Random(12), false, report_};
+  Streams streams_{links_, network_, Random(11), report_};
   Instant now_{seconds(1)};
   std::vector<SeenStreamEvent> seen_;
   std::string read_[3];
@@ -287,6 +288,20 @@ TEST_F(StreamsTest, RejectRuleRefusesConnectAndResetsAtNextSegmentOrKeepalive) {
   run(seconds(2));
   ASSERT_NE(first(c, Kind::failed), nullptr);
   EXPECT_EQ(first(c, Kind::failed)->error_number, ECONNRESET);
+}
+
+TEST_F(StreamsTest, SegmentsQueueBehindDatagramsInABottleneck) {
+  connect(a, b);
+  run(milliseconds(50));
+  network_.add_bottleneck({.carries = [](NodeId, NodeId) { return true; },
+                           .bytes_per_second = 1'000,
+                           .queue_bytes = 10'000});
+  network_.send(now_, a, links_.endpoint(c), as_bytes(std::string(1'000, 'd')));
+  write(a, dialed, "x");
+  run(seconds(1));
+  EXPECT_EQ(read_[1], "");
+  run(milliseconds(200));
+  EXPECT_EQ(read_[1], "x");
 }
 
 TEST_F(StreamsTest, FinWaitsForRetransmittedData) {
