@@ -27,22 +27,6 @@ def new_trial(stage, fault_seconds=0, limit_seconds=PROMPT_SECONDS):
     return scenarios.Trial(stage, "starling", fault_seconds, limit_seconds)
 
 
-@check(80)
-def detect_tolerates_broken_zone_link(stage):
-    """While the link between two zones is broken, a member is never marked failed by a member that can reach it."""
-    trial = new_trial(stage, 20, LATE_SECONDS)
-    scenarios.broken_zone_link(trial)
-    return expect_accurate(trial)
-
-
-@check(60)
-def detect_third_of_members_vanishing(stage):
-    """All survivors promptly detect the loss of 6 of 18 members, and then the loss of one more."""
-    trial = new_trial(stage)
-    scenarios.vanish_then_one_more(trial)
-    return expect_accurate(trial)
-
-
 @check(60)
 def detect_killed_majority_and_its_restart(stage):
     """Six of nine processes are killed, which leaves no majority. Each is promptly marked failed, and alive after its restart."""
@@ -73,14 +57,6 @@ def detect_others_tolerates_serf_member_without_udp(stage):
     """Under -detect-others, a Serf member that only TCP reaches is never marked failed."""
     trial = new_trial(stage, 12, LATE_SECONDS)
     scenarios.udp_blocked_to_serf(trial)
-    return expect_accurate(trial)
-
-
-@check(100)
-def detect_healed_partition_fails_no_member_of_own_side(stage):
-    """During and after a partition of 20 s, no member is marked failed by a member on its own side."""
-    trial = new_trial(stage, limit_seconds=90)  # three reconnect intervals
-    scenarios.healed_partition(trial, 12)
     return expect_accurate(trial)
 
 

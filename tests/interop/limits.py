@@ -3,8 +3,8 @@ from harness import check, expect, expect_equal
 from readiness import SERVFAIL, expect_readyz, get, resolve, serving
 
 
-@check(150)
-def full_table_is_reported_until_members_depart(stage):
+@check(60)
+def full_table_is_reported(stage):
     seed = stage.started("starling", "seed", args=["-host-members=old:2"], handle="", profile="local")
     small = serving(stage, "small", "-members-max=4", join=[seed], profile="local")
     expect_readyz(stage, small, "ready")
@@ -13,7 +13,3 @@ def full_table_is_reported_until_members_depart(stage):
     small.expect_logged('policy="New members are refused"; raise members_max')
     expect('{limit="members"} 0' not in get(small, "/metrics")[1], "the refusal was not counted")
     expect_equal(resolve(small, "new.node")[0], SERVFAIL, "the response code for the refused member")
-    for name in ("old-0001", "old-0002"):
-        seed.do("unhost", name)
-    expect_readyz(stage, small, "ready", 90)
-    stage.expect_status([small], "new", "alive", 30)

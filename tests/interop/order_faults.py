@@ -6,7 +6,7 @@ import consumers
 from etcd import Etcd
 from failures import PartitionedNetwork
 from harness import SLACK_SECONDS, check, expect, expect_equal, new_key
-from order import PAUSE_SECONDS, Follower, Members, Record, pipeline, publication, publish, publish_all
+from order import PAUSE_SECONDS, Follower, Members, Record, publication, publish, publish_all
 from order_consumers import Http
 
 
@@ -55,39 +55,6 @@ def order_survives_wrong_clock_and_replaced_journal(stage):
         ["gap", "ordered"],
         "the records after an old cursor",
     )
-
-
-@check(90)
-def partitioned_member_gets_each_event_or_a_gap(stage):
-    """A member misses a sender's last event of each order, and 4,200 topics, among many ordinary events."""
-    partitions, members = PartitionedNetwork(stage), Members(stage)
-    sequencer = members.in_partition(partitions, "a", 1, members.sequencer)
-    sender = members.in_partition(partitions, "a", 2, members.agent)
-    far = members.in_partition(partitions, "b", 1, members.agent)
-    members.start([sequencer, sender, far])
-    members.wait_serving([sequencer])
-    orders = ("fifo", "causal", "time", "total")
-    followers = {order: Follower(far, order, order).wait_started() for order in orders}
-    publish_all(sender, [publication(order, order, "first") for order in orders])
-    for follower in followers.values():
-        follower.expect(["first"])
-
-    partitions.cut()
-    publish_all(sender, [publication(order, order, "last") for order in orders])
-    publish_all(sender, [publication(f"topic-{number}", "total", "") for number in range(4200)])
-    ordinary = [{"Name": "noise", "Payload": str(number), "Coalesce": False} for number in range(600)]
-    expect_equal(
-        {error for error, _ in pipeline(sender, "event", ordinary, response_body=False)}, {""}, "the errors of sending"
-    )
-    stage.expect_status([sequencer, sender], far.name, "failed", 40)
-    partitions.heal()
-    followers["total"].expect(["first", "last"], 40)
-    for order, follower in followers.items():
-        stage.wait(
-            f"the last {order} event or a gap",
-            lambda: ("last" in follower.payloads() or follower.records("gap"), follower.records()),
-            40,
-        )
 
 
 def replace_leader_after_cut(stage, from_etcd):

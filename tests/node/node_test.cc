@@ -259,8 +259,9 @@ TEST(NodeLifecycle, FullTableMakesTheNodeUnreadyUntilItHasSpace) {
   ASSERT_TRUE(cluster.within(10s, [&] { return !small.ready(); }));
   EXPECT_EQ(small.node.table().incomplete, "limit reached: limit=members; raise members_max");
   EXPECT_FALSE(small.node.is_starting());
-  for (const std::size_t number : {4U, 2U}) cluster.exit(number);
+  for (const std::size_t number : {1U, 2U}) cluster.exit(number);
   EXPECT_TRUE(cluster.within(2min, [&] { return small.ready(); }));
+  EXPECT_TRUE(small.mirror.find("n004"));
 }
 
 TEST(NodeLifecycle, IsolatedNodeReportsItsWritesAfterReapingItsPeers) {

@@ -1,0 +1,174 @@
+// Whole nodes with ordered events. Each sequencer has a journal of its own, so none may replace
+// another that might only be cut off: that would fork the order.
+#include "node/ordered_events.h"
+
+#include "sim/workloads/memory_journal.h"
+#include "tests/node/node_cluster.h"
+
+namespace starling::node {
+namespace {
+
+using order::SequencerState;
+
+class OrderedNodes : public testing::Test, protected NodeCluster, private sim::Client {
+ protected:
+  using Payloads = std::vector<std::string>;
+  struct Outcomes final : order::OutcomeListener {
+    void on_outcome(std::uint64_t, const order::Outcome& outcome) override {
+      ++(outcome.error.empty() ? succeeded : failed);
+    }
+    std::size_t succeeded = 0, failed = 0;
+  };
+
+  OrderedNodes() : Client(world) { start(0); }
+  ~OrderedNodes() override {
+    for (std::size_t machine = 0; machine < size; ++machine) crash(machine);
+  }
+
+  void start_sequencer(std::size_t machine, std::vector<std::string> seeds = {"n000"}) {
+    journals_.try_emplace(machine, world, sim::Random(machine), sim::MemoryJournal::Options{});
+    start(machine, {.options = {.retry_join = std::move(seeds)}});
+  }
+  SequencerState state(std::size_t machine) { return host(machine)->ordering().sequencer_state(); }
+  bool comes_to_serve(std::size_t machine) {
+    return within(100s, [&] { return state(machine) == SequencerState::serving; });
+  }
+  bool comes_to_fail(std::size_t machine, std::size_t observer) {
+    return within(1min, [&, name = sim::name_of(sim::node_id(machine))] {
+      return host(observer)->mirror.find(name)->status == MemberStatus::failed;
+    });
+  }
+  // Returns the leader and the standby.
+  std::pair<std::size_t, std::size_t> start_two_sequencers() {
+    start_sequencer(1);
+    start_sequencer(2);
+    EXPECT_TRUE(all_ready());
+    EXPECT_TRUE(publish(0, "before"));
+    const std::size_t leader = state(1) == SequencerState::serving ? 1 : 2, standby = 3 - leader;
+    EXPECT_EQ(state(standby), SequencerState::standby);
+    EXPECT_EQ(journals_.at(standby).size(), 0U);
+    return {leader, standby};
+  }
+
+  void submit(std::size_t machine, const order::Publication& event,
+              std::shared_ptr<Outcomes> outcomes) {
+    EXPECT_TRUE(host(machine)->ordering().publish(host(machine)->order_time(), event,
+                                                  std::move(outcomes), 0));
+  }
+  // Returns true if the event is acknowledged.
+  bool publish(std::size_t machine, std::string_view payload, Order order = Order::total) {
+    const auto outcomes = std::make_shared<Outcomes>();
+    submit(machine,
+           {.order = order,
+            .topic = to_text(order),
+            .name = "e",
+            .payload = as_bytes(payload),
+            .timeout = 20s},
+           outcomes);
+    EXPECT_TRUE(within(1min, [&] { return outcomes->succeeded + outcomes->failed > 0; }));
+    run_for(2s);
+    return outcomes->succeeded > 0;
+  }
+
+  std::array<Payloads, size> delivered;
+
+ private:
+  void configure(sim::NodeId node, NodeSetup& setup) final {
+    const std::size_t machine = index_of(node);
+    setup.ordering = OrderedEvents::Sequencer{};
+    if (journals_.contains(machine))
+      setup.ordering = {.journal = &handles_[machine].emplace(journals_.at(machine), node),
+                        .topics = "all"};
+    setup.on_ordered = [this, machine](const order::Delivery& delivery) {
+      const bool gap = delivery.kind == order::Delivery::Kind::gap;
+      delivered[machine].emplace_back(gap ? "gap" : as_text(delivery.payload));
+    };
+  }
+
+  std::map<std::size_t, sim::MemoryJournal> journals_;
+  std::array<std::optional<sim::MemoryJournal::Handle>, size> handles_;
+};
+
+TEST_F(OrderedNodes, StandbyTakesOverAfterALeaveWithOneGap) {
+  const auto [leader, standby] = start_two_sequencers();
+  EXPECT_EQ(exit(leader).text, "");
+  ASSERT_TRUE(comes_to_serve(standby));
+  EXPECT_TRUE(publish(0, "after"));
+  EXPECT_EQ(delivered[0], (Payloads{"before", "gap", "after"}));
+}
+
+TEST_F(OrderedNodes, StandbyWaitsForTheReturnOfACrashedLeader) {
+  const auto [leader, standby] = start_two_sequencers();
+  crash(leader);
+  ASSERT_TRUE(comes_to_fail(leader, standby));
+  EXPECT_FALSE(comes_to_serve(standby));
+  EXPECT_FALSE(publish(0, "unsequenced"));
+  start_sequencer(leader);
+  EXPECT_TRUE(publish(0, "after"));
+  EXPECT_EQ(delivered[0], (Payloads{"before", "after"}));
+}
+
+TEST_F(OrderedNodes, IsolatedLeaderIsNotReplacedByOneThatHasServedBefore) {
+  start_sequencer(1);
+  ASSERT_TRUE(all_ready() && comes_to_serve(1));
+  start_sequencer(2, {});
+  ASSERT_TRUE(comes_to_serve(2));
+  host(2)->node.join({"n000"}, false, [](auto, const Error&) {});
+  ASSERT_TRUE(within(20s, [&] { return state(2) == SequencerState::standby; }));
+  EXPECT_TRUE(publish(0, "before"));
+
+  isolate(1);
+  ASSERT_TRUE(comes_to_fail(1, 2));
+  EXPECT_FALSE(comes_to_serve(2));
+  EXPECT_FALSE(publish(0, "unsequenced"));
+  EXPECT_TRUE(publish(1, "isolated"));
+  world.links().heal_all();
+  run_for(1min);
+  EXPECT_TRUE(publish(0, "after"));
+  for (const std::size_t machine : {0U, 1U})
+    EXPECT_EQ(delivered[machine], (Payloads{"before", "isolated", "after"}));
+}
+
+TEST_F(OrderedNodes, NewSequencerWaitsForTheForcedLeaveOfAPredecessorThatItNeverSaw) {
+  start_sequencer(1);
+  ASSERT_TRUE(all_ready() && publish(0, "before"));
+  crash(1);
+  ASSERT_TRUE(comes_to_fail(1, 0));
+  start_sequencer(2);
+  EXPECT_FALSE(comes_to_serve(2));
+  EXPECT_GT(host(2)->logged("n001 owns topics all and has failed"), 0U);
+  host(0)->node.force_leave("n001", false, [](const Error&) {});
+  ASSERT_TRUE(comes_to_serve(2));
+  EXPECT_TRUE(publish(0, "after"));
+  EXPECT_EQ(delivered[0], (Payloads{"before", "gap", "after"}));
+}
+
+TEST_F(OrderedNodes, CutOffMemberReceivesTheLastEventOfEachOrderAmongThousandsOfTopics) {
+  constexpr std::array orders{Order::fifo, Order::causal, Order::time, Order::total};
+  constexpr std::size_t topics = 4'200;  // more than OrderStatus lists
+  start_sequencer(1);
+  start(2);
+  ASSERT_TRUE(all_ready());
+  for (const Order order : orders) ASSERT_TRUE(publish(0, "first", order));
+  isolate(2);
+  for (const Order order : orders) ASSERT_TRUE(publish(0, to_text(order), order));
+  const auto outcomes = std::make_shared<Outcomes>();
+  for (std::size_t topic = 0; topic < topics; ++topic)
+    submit(0, {.order = Order::total, .topic = std::to_string(topic), .name = "e"}, outcomes);
+  // These displace the ordered events from Serf's event buffer.
+  for (int i = 0; i < 600; ++i) {
+    ASSERT_TRUE(world.command(sim::node_id(0), commands::UserEvent{.name = "noise"}));
+    run_for(1ms);
+  }
+  ASSERT_TRUE(within(1min, [&] { return outcomes->succeeded == topics; }) && comes_to_fail(2, 0));
+  world.links().heal_all();
+  run_for(40s);
+  const auto count = [&](std::string_view payload) {
+    return std::ranges::count(delivered[2], payload);
+  };
+  EXPECT_EQ(count(""), std::ptrdiff_t{topics});
+  for (const Order order : orders) EXPECT_EQ(count(to_text(order)), 1) << to_text(order);
+}
+
+}  // namespace
+}  // namespace starling::node
