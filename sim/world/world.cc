@@ -79,7 +79,9 @@ World::World(const WorldOptions& options, TraceSink sink)
 
 World::~World() {
   trace_.close();
-  links_.heal_all();  // the rules may refer to destroyed clients
+  // The rules and the bottlenecks may refer to destroyed clients.
+  links_.heal_all();
+  network_.clear_bottlenecks();
   for (std::unique_ptr<NodeHost>& each : hosts_) each.reset();
 }
 
