@@ -426,7 +426,7 @@ void AgentBackend::trace_event(const TraceEventRequest& request, TraceEventDone 
 
 void AgentBackend::kv(const KvRequest& request, KvDone done) {
   const auto answer = parts_.member_services.map().handle(request);
-  done(answer.value_or(KvResponse{}), answer ? "" : answer.error().text);
+  done(answer.value_or(KvResponse{}), answer ? Error() : answer.error());
 }
 
 }  // namespace starling::agent

@@ -1,10 +1,13 @@
 # Built only with -Dbench=true. scripts/bench runs starling_bench; see README.md.
 benchmark_library = dependency('benchmark')
 benchmark_main = meson.get_compiler('cpp').find_library('benchmark_main')
+bench_support = static_library('starling_bench_support',
+  files('../tests/support/lone_node.cc', '../tests/support/sharded_node.cc', '../tests/support/vectors.cc'),
+  dependencies: [core, json], cpp_args: '-DSTARLING_SOURCE_DIR="@0@"'.format(meson.project_source_root()))
 executable('starling_bench',
   files('aead_bench.cc', 'bench_node.cc', 'codec_bench.cc', 'counters.cc', 'shard_bench.cc',
-    'lzw_bench.cc', 'push_pull_bench.cc', 'samples.cc', 'digest_bench.cc', 'sync_bench.cc',
-    '../tests/support/member_bag.cc', '../tests/support/sync_link.cc'),
+    'lzw_bench.cc', 'push_pull_bench.cc', 'samples.cc', 'digest_bench.cc', 'sync_bench.cc'),
+  link_with: bench_support,
   dependencies: [core, io, benchmark_library, benchmark_main],
   # Several sources define the same name, `registered`.
   override_options: ['unity=off'])

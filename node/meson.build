@@ -3,6 +3,7 @@ node_sources = files(
   'kv/kv_messages.cc',
   'kv/kv_replica.cc',
   'kv/lww_map.cc',
+  'kv/map_set.cc',
   'member/base/address_text.cc',
   'member/base/durations.cc',
   'member/base/format.cc',

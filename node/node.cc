@@ -78,7 +78,7 @@ Node::Node(Parts parts)
 void Node::start(member::JoinLoop::Options joins) {
   joins.start_join = options_.start_join;
   joins.retry_join = options_.retry_join;
-  joins.earlier = std::move(earlier_peers_);
+  joins.earlier = earlier_peers_;
   joins.retry_interval = options_.retry_interval;
   joins.replay = options_.replay_on_join;
   joins.auto_rejoin = !options_.disable_auto_rejoin;
@@ -94,6 +94,7 @@ void Node::start(member::JoinLoop::Options joins) {
 
 void Node::advance_search(Search next) {
   search_ = next;
+  if (!expects_peers()) earlier_peers_ = decltype(earlier_peers_)();
   member_.standing().set_established(!expects_peers());
   for (member::Service* service : member_.services()) service->on_search(next);
 }
@@ -103,7 +104,7 @@ void Node::on_join_update() {
   if (monitor.state() == JoinState::joined && snapshot_) snapshot_->on_rejoined();
   if (!expects_peers()) return;
   // In a fleet, the bridges decide whether a cell is whole.
-  if (monitor.has_table() && (search_ == Search::rejoining || fleet_ != nullptr))
+  if (monitor.has_table() && fleet_ != nullptr)
     return advance_search(Search::found);
   if (search_ == Search::dialing && monitor.reached_only_self() && fleet_ != nullptr &&
       fleet_->is_expected())
@@ -128,7 +129,10 @@ void Node::await_cluster() {
 void Node::find_established_peer() {
   const member::JoinMonitor& monitor = member_.join_monitor();
   const auto ends = [this, &monitor, rows = std::size_t{0}]() mutable {
+    // After a restart of the whole cluster, no peer is established.
+    const auto is_listed = [this](const auto& peer) { return member_.mirror().row_of(peer.name).has_value(); };
     return search_ != Search::waiting ||
+           (!earlier_peers_.empty() && std::ranges::all_of(earlier_peers_, is_listed)) ||
            (monitor.has_table() && std::exchange(rows, member_.mirror().size()) != rows &&
             member_.lists_serf_peer());
   };
@@ -203,6 +207,11 @@ ViewStatus Node::table() const {
   return fleet_ != nullptr ? fleet_->view() : ViewStatus{};
 }
 
+bool Node::has_members() const {
+  return !table().loading &&
+         (is_first_member() || member_.mirror().living() > 1 + context_.host.hosted().size());
+}
+
 Status Node::status() const {
   if (phase_ == Phase::starting) return {phase_, "starting"};
   if (phase_ == Phase::stopped) return {phase_, "stopped"};
@@ -218,7 +227,7 @@ Status Node::status() const {
   if (monitor.state() == JoinState::unconfirmed && !is_first_member())
     return {Phase::joining, "waiting for a peer to acknowledge this member"};
   for (const member::Service* service : member_.services()) {
-    if (!service->loading().empty()) return {Phase::loading, std::string(service->loading())};
+    if (!service->loading().empty()) return {Phase::loading, service->loading()};
   }
   return {Phase::serving, address_error_.empty() ? service_fault() : address_error_};
 }

@@ -106,6 +106,8 @@ class Node final : private member::Service {
   Status status() const;
   // Returns whether the member list is complete. `stale` covers only other cells.
   ViewStatus table() const;
+  // Returns true if the member list is loaded, and has a peer or needs none.
+  bool has_members() const;
   // Returns false once the first join attempts, and the loading after them, have ended.
   bool is_starting() const;
   // Whether leave() was called, and whether the leave was broadcast.

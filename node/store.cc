@@ -13,8 +13,9 @@ kv::KvReplica::Options replica_options(Node& node, std::uint64_t seed) {
           .seed = seed};
 }
 
-member::KvService::Callbacks with_file(member::KvService::Callbacks callbacks, SavedFile& file) {
-  callbacks.on_file_discarded = [&file] {
+member::KvService::Callbacks with_node(member::KvService::Callbacks callbacks, Node& node) {
+  callbacks.has_members = [&node] { return node.has_members(); };
+  callbacks.on_file_discarded = [&file = node.kv_file] {
     file.set_aside("kv: Ignoring stale file, because peers have continued its store");
   };
   return callbacks;
@@ -26,7 +27,7 @@ Store::Store(Node& node, member::KvService::Callbacks callbacks, std::optional<k
              std::uint64_t seed)
     : node_(node),
       service_(node.member(), replica_options(node, seed),
-               with_file(std::move(callbacks), node.kv_file), std::move(file)) {
+               with_node(std::move(callbacks), node), std::move(file)) {
   if (!node_.kv_file.enabled()) return;
   timer_.after(save_interval);
   closing_ = node_.closing.add([this] { save(); });

@@ -14,7 +14,7 @@ class Store {
   static constexpr Duration save_interval = std::chrono::milliseconds(250);
 
   // `node` must outlive the store. `file` is the content of StateFile::kv at the start. The store
-  // handles Callbacks::on_file_discarded itself.
+  // handles Callbacks::on_file_discarded and has_members itself.
   Store(Node& node, member::KvService::Callbacks callbacks, std::optional<kv::MapFile> file,
         std::uint64_t seed);
 

@@ -4,12 +4,13 @@ namespace starling {
 
 namespace {
 // Must change whenever the meaning of the digest changes.
-constexpr std::uint8_t digest_summary_version = 2;
+constexpr std::uint8_t digest_summary_version = 3;
+constexpr std::uint8_t summary_loading_bit = 0x80;
 }  // namespace
 
 Bytes write_digest_summary(const DigestSummary& digest_summary, DigestSummaryBuffer& buffer) {
   Writer out(buffer);
-  out.u8(digest_summary_version);
+  out.u8(digest_summary_version | (digest_summary.loading ? summary_loading_bit : 0));
   out.u64(digest_summary.root);
   out.u32(digest_summary.count);
   out.u32(digest_summary.events);
@@ -21,8 +22,9 @@ std::optional<DigestSummary> read_digest_summary(Bytes value) {
   const bool with_cookie = value.size() == digest_summary_bytes + digest_summary_cookie_bytes;
   if (value.size() != digest_summary_bytes && !with_cookie) return std::nullopt;
   Reader in(value, "digest summary");
-  if (in.u8() != digest_summary_version) return std::nullopt;
-  DigestSummary digest_summary;
+  const std::uint8_t head = in.u8();
+  if ((head & ~summary_loading_bit) != digest_summary_version) return std::nullopt;
+  DigestSummary digest_summary{.loading = (head & summary_loading_bit) != 0};
   digest_summary.root = in.u64();
   digest_summary.count = in.u32();
   digest_summary.events = in.u32();

@@ -26,6 +26,7 @@ struct DigestSummary {
   std::uint32_t count = 0;   // rows in the digest
   std::uint32_t events = 0;  // hash of the events that push/pull would replay
   SyncCookie cookie{};       // issued to the recipient; unused in pings
+  bool loading = false;      // the table is known to be incomplete; the top bit of the version byte
   friend bool operator==(const DigestSummary&, const DigestSummary&) = default;
 };
 

@@ -21,11 +21,13 @@ enum class DirectMessageKind : std::uint8_t {
   client_frame = 12,  // a packet of a connection to a sequencer
   server_frame = 13,  // a packet of that connection from the sequencer
   head_notice = 14,   // a member knows a position beyond the sequencer's
-  // The KV store.
-  kv_checksums = 16,  // checksums of the store
-  key_versions = 17,  // the key versions in a part of the store
-  kv_entries = 18,    // key-value entries
-  key_request = 19,   // requests entries
+  // The KV store; see node/kv/kv_messages.h.
+  kv_probe = 16,
+  kv_offer = 17,
+  kv_state = 18,
+  kv_invitation = 19,
+  kv_taken = 20,
+  kv_pull = 21,
   // Path states, for `explain`.
   path_request = 32,  // asks an observer for the state of its path to a member
   path_report = 33,
@@ -43,7 +45,7 @@ enum class DirectMessageKind : std::uint8_t {
   backbone_ack = 68,
 };
 
-// Maximum size of a direct message. One that exceeds a datagram is sent in two fragments.
-inline constexpr std::size_t direct_message_bytes_max = 1'200;
+// Maximum size of a direct message, which holds a page with the largest KV entry. One that exceeds a datagram is sent in two fragments.
+inline constexpr std::size_t direct_message_bytes_max = 1'210;
 
 }  // namespace starling

@@ -5,7 +5,6 @@ namespace starling {
 namespace {
 
 constexpr std::uint8_t data_flag_serf_copies = 1, data_flag_wants_ack = 2, data_flag_repair = 4;
-constexpr unsigned summary_flag_ungrouped = 0x80, summary_service_flags = 0x60;
 
 void put_u48(std::uint64_t value, Writer& out) {
   out.u16(static_cast<std::uint16_t>(value >> 32));
@@ -68,18 +67,13 @@ LogRequest read_log_request(Reader& in) {
 }
 
 LogSummary read_log_summary(Reader& in) {
-  const unsigned stage = in.u8();
-  LogSummary summary{.stage = static_cast<LogSummary::Stage>(
-                         stage & ~(summary_flag_ungrouped | summary_service_flags)),
+  LogSummary summary{.stage = LogSummary::Stage{in.u8()},
                      .member = in.u64(),
-                     .other = in.u64(),
                      .cookie = SyncCookie{in.u32()},
                      .echoed_cookie = SyncCookie{in.u32()},
-                     .checksum = in.u32(),
-                     .ungrouped = (stage & summary_flag_ungrouped) != 0,
-                     .missing_services = static_cast<std::uint8_t>(stage & summary_service_flags)};
+                     .checksum = in.u32()};
   in.set_field("stage");
-  if (summary.stage > LogSummary::Stage::welcome) in.fail(WireFault::unsupported);
+  if (summary.stage > LogSummary::Stage::last_buckets) in.fail(WireFault::unsupported);
   if (summary.has_buckets()) {
     for (std::uint32_t& bucket : summary.buckets) bucket = in.u32();
   }
@@ -183,11 +177,8 @@ struct LogBodyWriter {
     out.u8(report.sampled ? 1 : 0);
   }
   void operator()(const LogSummary& summary) {
-    out.u8(static_cast<std::uint8_t>(static_cast<unsigned>(summary.stage) |
-                                     summary.missing_services |
-                                     (summary.ungrouped ? summary_flag_ungrouped : 0u)));
+    out.u8(static_cast<std::uint8_t>(summary.stage));
     out.u64(summary.member);
-    out.u64(summary.other);
     out.u32(to_number(summary.cookie));
     out.u32(to_number(summary.echoed_cookie));
     out.u32(summary.checksum);

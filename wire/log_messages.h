@@ -13,7 +13,7 @@
 //    3 LogStatus   log id, request u16, cookie u32, oldest u48, start position, head position,
 //                  own u8
 //    4 LogReport   log id, member u64, delivered u48, sampled u8
-//    5 LogSummary  stage u8, member u64, other u64, cookie u32, echoed cookie u32, checksum u32,
+//    5 LogSummary  stage u8, member u64, cookie u32, echoed cookie u32, checksum u32,
 //                  then nothing or 64 bucket checksums u32
 //    6 LogHeads    cookie u32, then for each log: log id, epoch u64, head position, age u32
 //    7 LogOffer    log id, epoch u64, head position, age u32, cookie u32
@@ -125,18 +125,13 @@ struct LogSummary {
     differs = 1,                     // the response is `buckets`
     buckets = 2,                     // the response is LogHeads and `last_buckets`
     last_buckets = 3,                // the response is LogHeads
-    hello = 4,    // asks whether `other` supports logs; the response is `welcome`
-    welcome = 5,  // `member` supports logs; `other` is its node's first member
   };
   Stage stage{};
-  std::uint64_t member = 0;  // name hash of the sending node's first member, except in `welcome`
-  std::uint64_t other = 0;
+  std::uint64_t member = 0;  // name hash of the sending node's first member
   SyncCookie cookie{};  // issued to the recipient
   SyncCookie echoed_cookie{};
   std::uint32_t checksum = 0;
   std::array<std::uint32_t, log_buckets> buckets{};  // on the wire only if has_buckets()
-  bool ungrouped = false;  // the sender has ability_ungrouped; the top bit of the stage byte
-  std::uint8_t missing_services = 0;  // the sender's ability_lacks bits; also in the stage byte
   bool has_buckets() const { return stage == Stage::buckets || stage == Stage::last_buckets; }
 };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "wire/canonical.h"
+#include "wire/meta_trailer.h"
 #include "wire/msgpack.h"
 
 namespace starling {
@@ -380,6 +381,7 @@ Decoded<Alive> decode_any_alive(Bytes body, Scratch& scratch) {
         break;
       case 4:
         message.meta = msgpack::read_bytes(in, scratch);
+message.abilities = remove_trailer(message.meta);
         break;
       default:
         message.versions = msgpack::read_bytes(in, scratch);
@@ -400,6 +402,7 @@ bool read_canonical_alive(Bytes body, Alive& alive) {
                     in.key("Port") && in.u16(alive.port) && in.key("Vsn") &&
                     in.bytes(alive.versions);
   alive.incarnation = Incarnation{incarnation};
+  alive.abilities = remove_trailer(alive.meta);
   return read && in.used() == body.size();
 }
 
@@ -475,7 +478,10 @@ void encode(const Dead& message, Writer& out) {
   encode_accusation(MessageType::dead, message, out);
 }
 
-void encode(const Alive& message, Writer& out) {
+void encode(const Alive& alive, Writer& out) {
+  WireMetaBuffer meta;
+  Alive message = alive;
+  if (alive.abilities != 0) message.meta = add_trailer(alive.meta, alive.abilities, meta);
   constexpr std::size_t keys_bytes = 5 + 12 + 5 + 5 + 5 + 4;
   encode_fast(MessageType::alive, message,
               keys_bytes + message.address.size() + message.meta.size() + message.node.size() +

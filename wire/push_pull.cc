@@ -1,6 +1,7 @@
 #include "wire/push_pull.h"
 
 #include "wire/canonical.h"
+#include "wire/meta_trailer.h"
 
 namespace starling {
 namespace {
@@ -22,6 +23,7 @@ bool read_canonical(Bytes input, NodeState& node, std::size_t& used) {
                     in.bytes(node.versions);
   node.incarnation = Incarnation{incarnation};
   node.state = state;
+  node.abilities = remove_trailer(node.meta);
   used = in.used();
   return read;
 }
@@ -69,6 +71,7 @@ Decoded<NodeState> decode_node_state(Bytes input, Scratch& scratch, std::size_t&
         break;
       case 3:
         node.meta = msgpack::read_bytes(in, scratch);
+node.abilities = remove_trailer(node.meta);
         break;
       case 4:
         node.incarnation = Incarnation{msgpack::read_u32(in)};
@@ -117,7 +120,8 @@ void encode(const NodeState& node, Writer& out) {
   msgpack::write_key(out, "Incarnation");
   msgpack::write_unsigned(out, to_number(node.incarnation));
   msgpack::write_key(out, "Meta");
-  msgpack::write_bytes(out, node.meta);
+  WireMetaBuffer meta;
+  msgpack::write_bytes(out, add_trailer(node.meta, node.abilities, meta));
   msgpack::write_key(out, "Name");
   msgpack::write_text(out, node.name);
   msgpack::write_key(out, "Port");

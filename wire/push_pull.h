@@ -28,6 +28,7 @@ struct NodeState {
   Incarnation incarnation{};
   std::int64_t state = 0;  // 0..3 are MemberState; receivers ignore others
   Bytes versions;
+  std::uint8_t abilities = 0;  // on the wire, part of `meta`; see meta_trailer.h
 };
 
 // Header of a user message on a stream (section 6.10).

@@ -39,7 +39,7 @@ class Backend {
   using CoordinateDone = std::function<void(const std::optional<Coordinate>& known)>;
   using ExplainDone = std::function<void(const ExplainResponse&, const std::string& error)>;
   using TraceEventDone = std::function<void(const EventTrace&, const std::string& error)>;
-  using KvDone = std::function<void(const KvResponse&, const std::string& error)>;
+  using KvDone = std::function<void(const KvResponse&, const Error& error)>;
   using BenchDone = std::function<void(const BenchResponse&, const std::string& error)>;
   using CellsDone = std::function<void(const CellsResponse&, const std::string& error)>;
   // The outcome is valid even when there is an error.

@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <array>
+#include <thread>
 
 #include <fmt/format.h>
 
@@ -11,6 +12,10 @@
 
 namespace starling::agent::cli {
 namespace {
+
+// A write directly after an agent's start waits for 10 s in total while the replica loads.
+constexpr int kv_write_attempts = 200;
+constexpr Duration kv_write_pause = std::chrono::milliseconds(50);
 
 struct KvFlags : RequestFlags {
   Duration ttl{};
@@ -187,8 +192,16 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
   }
   // Errors go to stderr, so that a script reads either the value or nothing.
   if (request.operation == "get") console.strict = true;
-  const auto answer = client->kv(request);
-  if (!answer) return console.fail(fmt::format("Error in {}: {}", operation->name, answer.error()));
+  const bool writes = request.operation == "set" || request.operation == "delete";
+  auto answer = client->kv(request);
+  for (int attempt = 1; writes && attempt < kv_write_attempts && !answer &&
+                        answer.error().code == ErrorCode::not_ready;
+       ++attempt) {
+    std::this_thread::sleep_for(kv_write_pause);
+    answer = client->kv(request);
+  }
+  if (!answer)
+    return console.fail(fmt::format("Error in {}: {}", operation->name, answer.error().text));
   options.format.json() ? print_kv_response_json(request, *answer, console)
                         : print_kv_response(request, *answer, console);
   return 0;

@@ -236,11 +236,11 @@ std::expected<void, std::string> RpcClient::call_plain(std::string_view command,
 
 // Sends a request and decodes the response body. The body is ignored if the header has an error.
 template <class Message, class Request>
-std::expected<Message, std::string> RpcClient::call_decoded(std::string_view command,
-                                                            const Request& request) {
+std::expected<Message, Error> RpcClient::call_decoded(std::string_view command,
+                                                      const Request& request) {
   const auto response = call(command, request, Body::present);
   if (!response) return std::unexpected(response.error());
-  if (!response->error.empty()) return std::unexpected(response->error);
+  if (!response->error.empty()) return std::unexpected(Error{response->code, response->error});
   const auto message = [&] {
     if constexpr (std::is_same_v<Message, Stats>) {
       return decode_stats(as_bytes(response->body));
@@ -365,7 +365,7 @@ std::expected<RpcClient::KeysResponse, std::string> RpcClient::list_keys(
 
 std::expected<CellsResponse, std::string> RpcClient::cells() {
   auto response = call_decoded<CellsResponse>("cells", NoRequest{});
-  if (!response && response.error() == "Unsupported command")
+  if (!response && response.error().text == "Unsupported command")
     return std::unexpected("the agent does not support cells; it runs Serf or an older starling");
   return response;
 }
@@ -407,7 +407,7 @@ std::expected<std::uint64_t, std::string> RpcClient::follow(const FollowRequest&
   return subscribe("follow", request);
 }
 
-std::expected<KvResponse, std::string> RpcClient::kv(const KvRequest& request) {
+std::expected<KvResponse, Error> RpcClient::kv(const KvRequest& request) {
   return call_decoded<KvResponse>("kv", request);
 }
 

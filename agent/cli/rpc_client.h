@@ -66,7 +66,7 @@ class RpcClient {
   std::expected<CellsResponse, std::string> cells();
   std::expected<ExplainResponse, std::string> explain(const ExplainRequest& request);
   std::expected<EventTrace, std::string> trace_event(const TraceEventRequest& request);
-  std::expected<KvResponse, std::string> kv(const KvRequest& request);
+  std::expected<KvResponse, Error> kv(const KvRequest& request);
   std::expected<BenchResponse, std::string> bench(const BenchRequest& request);
   // Returns nullopt if the agent has no coordinate for the member.
   std::expected<std::optional<Coordinate>, std::string> coordinate(
@@ -113,8 +113,7 @@ class RpcClient {
   template <class Request>
   std::expected<void, std::string> call_plain(std::string_view command, const Request& request);
   template <class Message, class Request>
-  std::expected<Message, std::string> call_decoded(std::string_view command,
-                                                   const Request& request);
+  std::expected<Message, Error> call_decoded(std::string_view command, const Request& request);
   template <class Request>
   std::expected<KeysResponse, std::string> call_keys(std::string_view command,
                                                      const Request& request);

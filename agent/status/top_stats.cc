@@ -97,8 +97,7 @@ TopStats top_stats(const Stats& now, const std::optional<Stats>& before, Duratio
   top.probes_failed = own.number("probes_failed");
   top.packets_dropped = own.number("packets_dropped");
   top.syncs_equal = own.number("syncs_equal");
-  top.syncs_converged = own.number("syncs_converged");
-  top.syncs_differing = own.number("syncs_differing");
+  top.syncs_completed = own.number("syncs_completed");
   top.syncs_failed = own.number("syncs_failed");
   top.user_events = own.number("user_events");
   top.user_events_repaired = own.number("user_events_repaired");
@@ -162,8 +161,7 @@ nlohmann::ordered_json top_json(const TopStats& top) {
                                    {"query", top.query_age_ms}}},
                                  {"syncs",
                                   {{"equal", top.syncs_equal},
-                                   {"converged", top.syncs_converged},
-                                   {"differing", top.syncs_differing},
+                                   {"completed", top.syncs_completed},
                                    {"failed", top.syncs_failed}}},
                                  {"events",
                                   {{"delivered", top.user_events},

@@ -55,7 +55,7 @@ struct TopStats {
   std::vector<TopPath> degraded_paths;  // truncated if there are many
   std::uint64_t streams = 0, rpc_clients = 0;
   std::uint64_t refutations = 0, probes_failed = 0, packets_dropped = 0;
-  std::uint64_t syncs_equal = 0, syncs_converged = 0, syncs_differing = 0, syncs_failed = 0;
+  std::uint64_t syncs_equal = 0, syncs_completed = 0, syncs_failed = 0;
   // In order: user events delivered, events repaired after gossip missed them, copies received
   // including duplicates, ids announced to peers, and lists of recent events sent to peers whose
   // events differed.

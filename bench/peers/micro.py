@@ -38,7 +38,7 @@ def memberlist(seconds):
 
 
 def kernels(vector, seconds):
-    rows = benchmarks(f"^(kernel_.*|digest_rebuild.*symbols:65536)/vector:{vector}(/group:8)?$", seconds)
+    rows = benchmarks(f"^kernel_.*/vector:{vector}$", seconds)
     return {name: row["cpu_time"] * NANOSECONDS[row["time_unit"]] for name, row in rows.items()}
 
 
@@ -57,5 +57,5 @@ def measure(recorder, rounds, scale):
         recorder.take("vector", "", kernels, 1, seconds)
         recorder.take("scalar", "", kernels, 0, seconds)
     # These sizes are the same in every round.
-    recorder.take("starling", "", sync_bytes, "^sync_1000000/differing:10/names:1/symbols:65536")
-    recorder.take("memberlist", "", sync_bytes, "^full_push_pull_1000000/names:1")
+    recorder.take("starling", "", sync_bytes, "^sync_1000000/differing:10/")
+    recorder.take("memberlist", "", sync_bytes, "^full_push_pull_1000000")

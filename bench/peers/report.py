@@ -200,11 +200,8 @@ TABLES = {
         {"vector": "vector", "scalar": "scalar"},
         ("scalar", "vector"),
         [
-            Row("sum 256 groups of 8 buckets, ns", "kernel_sum_groups", "ratio ≥ 3"),
-            Row("compare 1,024 bucket sums, ns", "kernel_compare", "ratio ≥ 3"),
-            Row("add 1,024 coded symbols, ns", "kernel_add_coded", "ratio ≥ 3"),
-            Row("encode 65,536 rows, ns", "kernel_encode", "ratio ≥ 3"),
-            Row("rebuild a million rows with 65,536 coded symbols, ns", "digest_rebuild", "ratio ≥ 3"),
+            Row("rebuild 16 range checksums from 4,096 buckets, ns", "kernel_sum_parts", "ratio ≥ 3"),
+            Row("compare 16 range checksums, ns", "kernel_compare", "ratio ≥ 3"),
         ],
     ),
 }

@@ -86,7 +86,7 @@ enum class TraceKind : std::uint8_t {
   push_pull_sent,      // push/pull to `endpoint` finished; `number`: nodes received
   push_pull_served,    // `endpoint` requested a push/pull; `number`: nodes received
   push_pull_refused,   // the remote state was not merged; `text`: reason
-  sync_ended,          // digest exchange with `endpoint` ended; `number`: differing rows
+  sync_ended,          // a pull from `endpoint` ended; `text`: its outcome
   health_changed,      // `number`: the new health score
   queue_warning,       // `text`: queue name; `number`: queue depth
   intent_refuted,      // a join intent refuted a stale leave intent for a hosted member

@@ -404,11 +404,6 @@ void apply_ack(DetectorState& detector, Instant now, const Ack& ack) {
                          {.name = shard.members.name(member->probe.target), .number = trip},
                          shard.counters);
       if (const std::optional<DigestSummary> theirs = read_digest_summary(ack.digest_summary)) {
-        learn_abilities(shard, now, member->probe.target, ability_extensions);
-        const std::uint8_t abilities = shard.members.versions(member->probe.target).abilities;
-        if (abilities == ability_extensions && shard.log_listener != nullptr) {
-          shard.log_listener->on_abilities_unknown(member->probe.target);
-        }
         on_probe_summary(detector.sync, now, member->probe.target, *theirs);
       }
       // Only a direct ack measures the round-trip time to the target.

@@ -4,27 +4,18 @@
 // on any thread. They use plain loads: no other thread may write their arguments during a call.
 #pragma once
 
-#include <cstdint>
 #include <span>
 
-#include "core/digest/rateless.h"
+#include "wire/sync.h"
 
 namespace starling {
 
 struct DigestKernels {
-  // Adds the source symbols of `terms` to `coded`, which starts at index 0 and has 1 to 65536
-  // elements. Stores each word atomically with release, so other threads may read `coded`.
-  void (*encode)(const DigestKey& key, std::span<const DigestTerm> terms,
-                 std::span<CodedSymbol> coded);
-  // Adds the i-th run of `group` elements of `sums` to out[i], modulo 2^64. `group` is a power of
-  // two, and `sums` has group * out.size() elements.
-  void (*sum_groups)(std::span<const std::uint64_t> sums, std::size_t group,
-                     std::span<std::uint64_t> out);
-  // Adds coded[i] to out[i]. The spans have equal sizes.
-  void (*add_coded)(std::span<const CodedSymbol> coded, std::span<CodedSymbol> out);
-  // Sets bit i of the zeroed `bitmap`, most significant bit first, if ours[i] != theirs[i]. Returns
-  // the number of bits set. The inputs have equal sizes.
-  std::uint32_t (*compare)(Bytes ours, Bytes theirs, MutableBytes bitmap);
+  // Splits `sums` into 16 equal runs, and adds each run to its element of `out`, modulo 2^64. The
+  // size of `sums` is a power of 16, at least 16.
+  void (*sum_parts)(std::span<const std::uint64_t> sums, RangeSums& out);
+  // Returns a mask in which bit i is set if ours[i] != theirs[i].
+  std::uint16_t (*compare)(const RangeSums& ours, const RangeSums& theirs);
 };
 
 const DigestKernels& scalar_digest_kernels();

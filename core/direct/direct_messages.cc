@@ -25,10 +25,10 @@ struct ServicePeers {
 ServicePeers service_peers(const ShardState& shard, Bytes content) {
   using enum DirectMessageKind;
   const auto kind = static_cast<DirectMessageKind>(content.empty() ? std::byte{} : content.front());
-  if (kind >= failed_request && kind < kv_checksums) {
+  if (kind >= failed_request && kind < kv_probe) {
     return {ability_lacks_ordering, shard.live_ordering_peers, &ShardView::live_ordering_peers};
   }
-  if (kind >= kv_checksums && kind < path_request) {
+  if (kind >= kv_probe && kind < path_request) {
     return {ability_lacks_kv, shard.live_kv_peers, &ShardView::live_kv_peers};
   }
   return {0, shard.live_starling_peers, &ShardView::live_starling_peers};

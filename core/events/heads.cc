@@ -3,7 +3,6 @@
 #include "core/events/custody.h"
 #include "core/events/messages.h"
 #include "core/events/receive.h"
-#include "core/membership/membership.h"
 #include "core/state/cookie.h"
 #include "core/state/send.h"
 #include "core/swim/versions.h"
@@ -40,26 +39,13 @@ LogSummary summary_for(const LogState& state, const Endpoint& to, SummaryStage s
   LogSummary summary{.stage = stage,
                      .member = state.own_id.sender,
                      .cookie = cookie_for(state.shard, to.address),
-                     .echoed_cookie = echoed_cookie,
-                     .ungrouped = state.shard.options.ungrouped,
-                     .missing_services = missing_services(state.shard.options.versions)};
+                     .echoed_cookie = echoed_cookie};
   for (std::size_t i = 0; i < log_buckets; ++i) {
     // Pairs with the addition in set_checksum().
     summary.buckets[i] = state.shared().buckets[i].load(std::memory_order_relaxed);
     summary.checksum += summary.buckets[i];
   }
   return summary;
-}
-
-// The message may come from another address than the row's, so it is only checked for a live row.
-void learn_log_support(ShardState& shard, Instant now, const LogSummary& summary, bool relays) {
-  const std::optional<Slot> slot = shard.members.find(NameHash{summary.member});
-  if (!slot || shard.is_self(*slot)) return;
-  learn_abilities(
-      shard, now, *slot,
-      ability_extensions | ability_logs | (relays ? ability_log_relay : std::uint8_t{0}));
-  learn_abilities(shard, now, *slot, summary.missing_services);
-  if (summary.ungrouped) learn_abilities(shard, now, *slot, ability_ungrouped);
 }
 
 void send_differing_heads(LogState& state, Instant now, const Endpoint& to, const LogSummary& ours,
@@ -154,25 +140,10 @@ void compare_heads_with(LogState& state, const Endpoint& peer) {
   state.send(peer, summary_for(state, peer, SummaryStage::probe));
 }
 
-void send_log_hello(LogState& state, Slot slot) {
-  const Endpoint& at = state.shard.members.endpoint(slot);
-  LogSummary hello = summary_for(state, at, SummaryStage::hello);
-  hello.other = to_number(state.shard.members.hash(slot));
-  state.send(at, hello);
-}
-
 void apply_log_summary(LogState& state, Instant now, const Endpoint& from,
                        const LogSummary& summary) {
-  const bool welcome = summary.stage == SummaryStage::welcome;
-  learn_log_support(state.shard, now, summary, !welcome || summary.other == summary.member);
   LogSummary ours = summary_for(state, from, SummaryStage::differs, summary.cookie);
-  if (summary.stage == SummaryStage::hello) {
-    if (!state.shard.hosted.has(NameHash{summary.other})) return;
-    ours.stage = SummaryStage::welcome;
-    ours.other = std::exchange(ours.member, summary.other);
-    return state.send(from, ours);
-  }
-  if (welcome || ours.checksum == summary.checksum) return;
+  if (ours.checksum == summary.checksum) return;
   if (summary.stage == SummaryStage::probe) return state.send(from, ours);
   if (summary.echoed_cookie != ours.cookie) return;
   if (summary.stage != SummaryStage::last_buckets) {

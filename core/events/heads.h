@@ -24,9 +24,6 @@ void compare_heads_with(LogState& state, const Endpoint& peer);
 // Timer handler.
 void compare_heads(LogState& state, Instant now);
 
-// Asks the starling peer in `slot` whether it supports sender logs. A push/pull with a Serf peer
-// drops that information.
-void send_log_hello(LogState& state, Slot slot);
 void apply_log_summary(LogState& state, Instant now, const Endpoint& from,
                        const LogSummary& summary);
 

@@ -234,8 +234,4 @@ void SenderLogs::on_peer_event_clock() {
   own.epoch_min = std::max(own.epoch_min, to_number(state_.shard.events.time()));
 }
 
-void SenderLogs::on_abilities_unknown(Slot slot) {
-  send_log_hello(state_, slot);
-}
-
 }  // namespace starling

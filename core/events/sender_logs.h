@@ -66,7 +66,6 @@ class SenderLogs final : private LogListener {
 
  private:
   void on_row_changed(Slot slot) override;
-  void on_abilities_unknown(Slot slot) override;
   void on_serf_copy(Instant now, Bytes position) override;
   void on_peer_event_clock() override;
 

@@ -4,17 +4,11 @@
 
 #include "core/keys/state.h"
 #include "core/state/route.h"
-#include "core/state/row_digest.h"
 #include "core/state/shard_requests.h"
-#include "core/sync/sync.h"
 
 namespace starling {
 
 namespace {
-
-// Rows added to the new digest per poll. Each takes a few hundred nanoseconds.
-constexpr std::uint32_t rekey_rows_per_poll = 4'096;
-constexpr Duration rekey_batch_interval = std::chrono::milliseconds(1);
 
 // Size of a keyring in a shard message, where each key is prefixed by its length.
 constexpr std::size_t keyring_bytes_max = Keyring::keys_max * (1 + AesKey::bytes_max);
@@ -82,27 +76,6 @@ void install_label(KeyState& keys, std::string_view label) {
   keys.shard.policy.label.label = {keys.label.data(), label.size()};
 }
 
-// Publishes to the other shards whether this shard's digest is complete.
-void publish_digest_epoch(KeyState& keys) {
-  ShardState& shard = keys.shard;
-  if (shard.alone()) return;
-  const std::uint32_t under = static_cast<std::uint32_t>(keys.change.number) * 2;
-  shard.view->shard(shard.id).digest_epoch.store(shard.digests->complete() ? under : under + 1,
-                                                 std::memory_order_relaxed);
-}
-
-void begin_new_digest(KeyState& keys, Instant now) {
-  if (!keys.shard.digests) return;
-  DigestState& digests = *keys.shard.digests;
-  digests.digested_end = 0;
-  publish_digest_epoch(keys);
-  digests.digest.rekey(DigestKey(keys.keyring.primary().bytes()));
-  digests.digest.drop_coded_symbols();
-  digests.encoded_end = 0;
-  suspend_exchanges(keys.sync, now);
-  rekey_digest_more(keys, now);
-}
-
 // Sends the current keyring, which on a retry may be newer than the request.
 void send_keys(KeyState& keys, ShardId shard_id, std::uint64_t request) {
   std::array<std::byte, keyring_bytes_max> buffer;
@@ -131,11 +104,8 @@ void change_keys(KeyState& keys, Instant now, std::uint64_t request_id,
   const Keyring& keyring = *changed;
   const auto is_kept = [&](const AesKey& key) { return keyring.contains(key); };
   if (!std::ranges::all_of(keys.keyring.keys(), is_kept)) shard.listener->on_key_removed();
-  const bool another_primary = !(keyring.primary() == keys.keyring.primary());
   ++keys.change.number;
   install_keyring(keys, keyring);
-  if (another_primary) begin_new_digest(keys, now);
-  if (shard.digests) publish_digest_epoch(keys);
   if (shard.alone()) return shard.report.done(now, request_id, CommandResult::ok);
   keys.change.request_id = request_id;
   request_from_shards(
@@ -161,16 +131,13 @@ void set_label(KeyState& keys, Instant now, std::uint64_t request_id,
       });
 }
 
-void install_shard_keys(KeyState& keys, Instant now, ShardId from,
+void install_shard_keys(KeyState& keys, ShardId from,
                         const key_messages::Keys& message) {
   // A keyring may arrive twice, but an older one never follows a newer one.
   if (keys.change.number != message.number) {
     keys.change.number = message.number;
     const Keyring keyring = read_keyring(message.keyring);
-    const bool another_primary = !(keyring.primary() == keys.keyring.primary());
     install_keyring(keys, keyring);
-    if (another_primary) begin_new_digest(keys, now);
-    if (keys.shard.digests) publish_digest_epoch(keys);
   }
   post(keys.shard, from, key_messages::KeysApplied{.request = message.request});
 }
@@ -181,22 +148,6 @@ void on_shard_keys_installed(KeyState& keys, Instant now, ShardId from,
   keys.shard.report.done(now, std::exchange(keys.change.request_id, 0), CommandResult::ok);
 }
 
-void rekey_digest_more(KeyState& keys, Instant now) {
-  ShardState& shard = keys.shard;
-  DigestState& digests = *shard.digests;
-  const auto slots = static_cast<std::uint32_t>(shard.members.slots_end());
-  const std::uint32_t end = std::min(slots, digests.digested_end + rekey_rows_per_poll);
-  for (std::uint32_t i = std::exchange(digests.digested_end, end); i < end; ++i) {
-    const DigestTerm term = term_of_row(shard, Slot{i});
-    if (term != DigestTerm{}) digests.digest.add(term, DigestTable::InCodedSymbols::no);
-  }
-  if (end == slots) {
-    digests.digested_end = UINT32_MAX;
-    return publish_digest_epoch(keys);
-  }
-  shard.wheel.arm(keys.timer(KeyTimer::digest_rekey), now + rekey_batch_interval);
-}
-
 namespace {
 
 struct KeyMessageVisitor {
@@ -205,7 +156,7 @@ struct KeyMessageVisitor {
   ShardId from;
 
   void operator()(const key_messages::Keys& incoming) {
-    install_shard_keys(keys, now, from, incoming);
+    install_shard_keys(keys, from, incoming);
   }
   void operator()(const key_messages::Label& incoming) {
     install_label(keys, incoming.label);
@@ -218,28 +169,14 @@ struct KeyMessageVisitor {
 
 }  // namespace
 
-KeyState::KeyState(const ComponentSetup& setup, SyncState& its_sync)
-    : shard(setup.shard), sync(its_sync), timer{setup.first_timer}, keyring(setup.given.keyring) {}
+KeyState::KeyState(const ComponentSetup& setup) : shard(setup.shard), keyring(setup.given.keyring) {}
 
-ComponentNeeds keys_needs(const EngineOptions&) {
-  return {.timers = ComponentTimers<KeyTimer>::fixed_count};
-}
-
-Component<KeyState> make_keys(const ComponentSetup& setup, SyncState& sync) {
-  return own_component(std::make_unique<KeyState>(setup, sync));
+Component<KeyState> make_keys(const ComponentSetup& setup) {
+  return own_component(std::make_unique<KeyState>(setup));
 }
 
 void on_shard_message(KeyState& keys, Instant now, ShardId from, Bytes record) {
   std::visit(KeyMessageVisitor{keys, now, from}, key_messages::Codec::read(record));
-}
-
-void on_timer(KeyState& keys, Instant now, TimerId id) {
-  switch (keys.timer.kind_of(id)) {
-    case KeyTimer::digest_rekey:
-      return rekey_digest_more(keys, now);
-    case KeyTimer::count:
-      break;
-  }
 }
 
 }  // namespace starling

@@ -6,10 +6,6 @@
 // when it is processed, and a stream frame with those in use when it is complete, so a change loses
 // neither. Key schedules are preallocated.
 //
-// A new primary key also changes the digest (core/digest/symbol.h), which is rebuilt in batches of
-// rows. Until the rebuild ends, the node exchanges full states. It also starts no digest exchange
-// for one push/pull interval, because its peers change their keys at about the same time.
-//
 // This is the only header that other directories use; see state/component.h.
 #pragma once
 
@@ -18,13 +14,10 @@
 
 namespace starling {
 
-struct SyncState;
 struct KeyState;
 
-ComponentNeeds keys_needs(const EngineOptions& options);
-Component<KeyState> make_keys(const ComponentSetup& setup, SyncState& sync);
+Component<KeyState> make_keys(const ComponentSetup& setup);
 void on_shard_message(KeyState& keys, Instant now, ShardId from, Bytes record);
-void on_timer(KeyState& keys, Instant now, TimerId id);
 
 // Executes commands::ChangeKeys on shard 0, one change at a time. Errors use Serf's messages.
 void change_keys(KeyState& keys, Instant now, std::uint64_t request_id,

@@ -3,14 +3,8 @@
 
 #include "core/keys/keys.h"
 #include "core/keys/messages.h"
-#include "core/sync/sync.h"
 
 namespace starling {
-
-enum class KeyTimer : std::uint32_t {
-  digest_rekey,  // adds the next batch of rows to the digest under its new key
-  count,
-};
 
 // A keyring change that is being distributed to the other shards.
 struct KeyChange {
@@ -19,11 +13,9 @@ struct KeyChange {
 };
 
 struct KeyState {
-  KeyState(const ComponentSetup& setup, SyncState& its_sync);
+  explicit KeyState(const ComponentSetup& setup);
 
   ShardState& shard;
-  SyncState& sync;
-  const ComponentTimers<KeyTimer> timer;
 
   Keyring keyring;  // the keys that ShardState::cipher uses
   KeyChange change;
@@ -31,12 +23,10 @@ struct KeyState {
 };
 
 // On the other shards: installs the keyring from shard 0 and acknowledges it.
-void install_shard_keys(KeyState& keys, Instant now, ShardId from,
+void install_shard_keys(KeyState& keys, ShardId from,
                         const key_messages::Keys& message);
 // On shard 0: records that shard `from` uses the new keyring.
 void on_shard_keys_installed(KeyState& keys, Instant now, ShardId from,
                              const key_messages::KeysApplied& message);
-// Adds the next batch of rows to the digest for the new key. Rearms its timer while rows remain.
-void rekey_digest_more(KeyState& keys, Instant now);
 
 }  // namespace starling

@@ -98,10 +98,8 @@ void update_known_alives(ShardState& shard, NameHash hash, const AliveFacts& fac
 
 // Returns the normalized message to gossip: unknown fields and versions are dropped, and a missing
 // port is filled in. The received bytes are nearly always in this form already.
-Bytes message_to_forward(const Alive& alive, const Versions& versions, const Endpoint& at,
-                         const AliveOrigin& origin, MutableBytes buffer) {
-  const std::size_t numbers = versions_bytes + (versions.abilities != 0 ? 1 : 0);
-  if (origin.canonical && alive.port == at.port && alive.versions.size() == numbers) {
+Bytes message_to_forward(const Alive& alive, const Endpoint& at, const AliveOrigin& origin, MutableBytes buffer) {
+  if (origin.canonical && alive.port == at.port && alive.versions.size() == versions_bytes) {
     return origin.message;
   }
   Writer out(buffer);
@@ -110,7 +108,7 @@ Bytes message_to_forward(const Alive& alive, const Versions& versions, const End
                .address = alive.address,
                .port = at.port,
                .meta = alive.meta,
-               .versions = alive.versions.first(numbers)},
+               .versions = alive.versions.first(versions_bytes), .abilities = alive.abilities},
          out);
   CHECK(out.ok());  // the lengths of names and metadata are checked on receipt
   return out.written();
@@ -137,7 +135,7 @@ void carry_out(MembershipState& membership, Instant now, Slot slot, NameHash has
       before == MemberState::dead && (!is_new || shard.serf.status(slot) == MemberStatus::failed);
   std::array<std::byte, 4096> buffer;
   const Bytes forwarded =
-      origin.quiet ? Bytes{} : message_to_forward(alive, versions, at, origin, buffer);
+      origin.quiet ? Bytes{} : message_to_forward(alive, at, origin, buffer);
   if (!origin.quiet) {
     // Only metadata changes and new remote members are announced by id (state/member_announce.h).
     // Refutations are sent in full. So is a hosted member's first alive message, because peers need
@@ -156,9 +154,11 @@ void carry_out(MembershipState& membership, Instant now, Slot slot, NameHash has
     shard.members.state(slot) = MemberState::alive;
   }
   shard.members.incarnation(slot) = alive.incarnation;
-  if (shard.members.endpoint(slot) != at) shard.members.endpoint(slot) = at;
-  if ((versions.abilities & ability_ungrouped) != 0) shard.view->ungrouped.add(at);
-  learn_envelope(shard, at, versions.abilities);
+  if (shard.members.endpoint(slot) != at || versions_changed || before != MemberState::alive) {
+    shard.members.endpoint(slot) = at;
+    if ((versions.abilities & ability_ungrouped) != 0) shard.view->ungrouped.add(at);
+    learn_envelope(shard, at, versions.abilities);
+  }
   if (meta_changed && !shard.members.set_meta(slot, alive.meta) &&
       !set_meta_by_eviction(membership, now, slot, alive.meta)) {
     reject_metadata(membership, now, alive);
@@ -201,13 +201,13 @@ Alive own_alive(const ShardState& shard, const Hosted& member, VersionNumbers& v
   Versions versions = shard.options.versions;
   if (to_number(member.id) != 0)
     versions.abilities &= static_cast<std::uint8_t>(~(ability_heartbeats | ability_log_relay));
-  versions_buffer = write_versions(versions);
+  versions_buffer = encode_versions(versions);
   return {.incarnation = member.incarnation,
           .node = shard.hosted.name(member),
           .address = member.advertise.address.bytes(),
           .port = member.advertise.port,
           .meta = shard.meta(member),
-          .versions = versions_buffer};
+          .versions = versions_buffer, .abilities = versions.abilities};
 }
 
 bool admit_member(ShardState& shard, Instant now, const Applicant& applicant) {
@@ -220,20 +220,6 @@ bool admit_member(ShardState& shard, Instant now, const Applicant& applicant) {
                       .text = "refused by the admission callback"},
                      shard.counters);
   return false;
-}
-
-void learn_abilities(ShardState& shard, Instant now, Slot slot, std::uint8_t abilities) {
-  const std::uint8_t known = shard.members.versions(slot).abilities;
-  if ((known | abilities) == known) return;
-  {
-    const LiveRow live(shard, slot);
-    shard.members.versions(slot).abilities |= abilities;
-  }
-  report_versions(shard, now, slot);
-  if (shard.log_listener != nullptr) shard.log_listener->on_row_changed(slot);
-  if ((abilities & ability_timed_envelope) != 0)
-    learn_envelope(shard, shard.members.endpoint(slot), abilities);
-  if ((abilities & ability_ungrouped) != 0) shard.view->ungrouped.add(shard.members.endpoint(slot));
 }
 
 void refute(ShardState& shard, Instant now, Hosted& member, Incarnation accused) {
@@ -290,7 +276,7 @@ void apply_alive(MembershipState& membership, Instant now, const Alive& alive,
                                                    : nullptr;
   // A member with incompatible versions would make push/pull with all other peers fail. Messages
   // about a hosted member skip this check, because they must always be refuted.
-  const Versions versions = versions_in(alive.versions);
+  const Versions versions = versions_in(alive.versions, alive.abilities);
   if (self == nullptr && !same_protocols(shard.options.versions, versions) &&
       !versions_overlap(shard.options.versions, versions)) {
     return report_ignored(shard, now, alive, "protocol versions are incompatible with this node");
@@ -311,14 +297,11 @@ void apply_alive(MembershipState& membership, Instant now, const Alive& alive,
     facts.reclaim_due = facts.address_differs && reclaim_due(shard, now, *slot, alive.incarnation);
     facts.same_content = facts.is_self && shard.members.endpoint(*slot) == at &&
                          equal(shard.members.meta(*slot), alive.meta) &&
-                         same_protocols(versions, shard.members.versions(*slot));
+                         versions == shard.members.versions(*slot);
   }
   switch (judge_alive(facts)) {
     case AliveVerdict::ignore:
       if (facts.exists && !facts.is_self && !facts.address_differs) {
-        if (alive.incarnation == facts.stored) {
-          learn_abilities(shard, now, *slot, versions.abilities);
-        }
         update_known_alives(shard, hash, facts, origin);
       }
       return;

@@ -45,7 +45,7 @@ bool may_send(const ShardState& shard) {
 
 // Encodes the row as the alive message that its member would send.
 Bytes alive_message(const ShardState& shard, Slot slot, MutableBytes buffer) {
-  const VersionNumbers versions = write_versions(shard.members.versions(slot));
+  const VersionNumbers versions = encode_versions(shard.members.versions(slot));
   const Endpoint& at = shard.members.endpoint(slot);
   Writer out(buffer);
   encode(Alive{.incarnation = shard.members.incarnation(slot),
@@ -53,7 +53,7 @@ Bytes alive_message(const ShardState& shard, Slot slot, MutableBytes buffer) {
                .address = at.address.bytes(),
                .port = at.port,
                .meta = shard.members.meta(slot),
-               .versions = versions},
+               .versions = versions, .abilities = shard.members.versions(slot).abilities},
          out);
   CHECK(out.ok());  // name and metadata sizes are validated on receipt
   return out.written();

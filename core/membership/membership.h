@@ -42,8 +42,6 @@ struct AliveOrigin {
 // Applies an alive message about a member that this shard owns.
 void apply_alive(MembershipState& membership, Instant now, const Alive& alive,
                  const AliveOrigin& origin);
-// Adds the ability bits (supported starling extensions) that a peer reported to the member's row.
-void learn_abilities(ShardState& shard, Instant now, Slot slot, std::uint8_t abilities);
 // Returns the result of MemberlistOptions::admit. Counts and traces a refusal.
 bool admit_member(ShardState& shard, Instant now, const Applicant& applicant);
 

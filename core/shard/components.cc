@@ -7,8 +7,7 @@ TimerLayout::TimerLayout(const EngineOptions& options)
       membership(gossip + gossip_needs(options).timers),
       event_gossip(membership + membership_needs(options).timers),
       sync(event_gossip + event_gossip_needs(options).timers),
-      keys(sync + sync_needs(options).timers),
-      query(keys + keys_needs(options).timers),
+      query(sync + sync_needs(options).timers),
       detector(query + query_needs(options).timers),
       logs(detector + Detector::timer_count(options.capacity)),
       end(logs + SenderLogs::timer_count(options.capacity)) {}
@@ -20,7 +19,7 @@ std::uint32_t Components::timer_count(const EngineOptions& options) {
 std::size_t Components::footprint(const EngineOptions& options) {
   std::size_t bytes = Detector::footprint(options) + SenderLogs::footprint(options);
   for (const auto needs : {coordinates_needs, gossip_needs, membership_needs, event_gossip_needs,
-                           sync_needs, keys_needs, query_needs, stats_needs, messaging_needs}) {
+                           sync_needs, query_needs, stats_needs, messaging_needs}) {
     bytes += needs(options).arena_bytes;
   }
   return bytes;
@@ -34,7 +33,7 @@ Components::Components(Arena& arena, ShardState& shard, const EngineOptions& opt
       membership(make_membership({arena, shard, options, start, timers.membership}, *coordinates)),
       event_gossip(make_event_gossip({arena, shard, options, start, timers.event_gossip})),
       sync(make_sync({arena, shard, options, start, timers.sync}, *membership, *event_gossip)),
-      keys(make_keys({arena, shard, options, start, timers.keys}, *sync)),
+      keys(make_keys({arena, shard, options, start})),
       query(make_query({arena, shard, options, start, timers.query})),
       stats(make_stats({arena, shard, options, start}, *sync)),
       detector(arena, shard, detector_dependencies(), timers.detector),
@@ -49,8 +48,6 @@ void Components::fire(Instant now, TimerId id) {
     detector.on_timer(now, id);
   } else if (number >= timers.query) {
     on_timer(*query, now, id);
-  } else if (number >= timers.keys) {
-    on_timer(*keys, now, id);
   } else if (number >= timers.sync) {
     on_timer(*sync, now, id);
   } else if (number >= timers.event_gossip) {

@@ -18,7 +18,7 @@ namespace starling {
 // The first timer id of each component that has timers, and the id after the last.
 struct TimerLayout {
   explicit TimerLayout(const EngineOptions& options);
-  std::uint32_t gossip, membership, event_gossip, sync, keys, query, detector, logs, end;
+  std::uint32_t gossip, membership, event_gossip, sync, query, detector, logs, end;
 };
 
 struct Components {

@@ -1,13 +1,12 @@
-// BucketMap assigns members to shards by the bucket of their name hash.
+// BucketMap assigns each shard a contiguous range of buckets, and thus of name hashes.
 //
-// Each node shuffles the assignment differently, so that a problem local to one shard does not
-// affect the same members across the cluster. Immutable, and identical in all shards of a node.
+// Each node rotates the shards differently, so that a problem local to one shard does not affect
+// the same members across the cluster. Immutable, and identical in all shards of a node.
 #pragma once
-
-#include <vector>
 
 #include "core/base/bucket.h"
 #include "core/base/rng.h"
+#include "wire/sync.h"
 
 namespace starling {
 
@@ -15,21 +14,24 @@ enum class ShardId : std::uint8_t {};
 
 class BucketMap {
  public:
-  // Distributes the buckets evenly over `shards` shards, in an order shuffled with `rng`.
-  BucketMap(std::uint32_t shards, Rng& rng) : owners_(bucket_count) {
-    for (std::size_t i = 0; i < bucket_count; ++i) {
-      owners_[i] = ShardId{static_cast<std::uint8_t>(i % shards)};
-    }
-    rng.shuffle(std::span(owners_));
-    if (shards == 1) owners_ = std::vector<ShardId>();
+  BucketMap(std::uint32_t shards, Rng& rng) : shards_(shards), rotation_(rng.below(shards)) {}
+
+  ShardId owner(NameHash hash) const {
+    const std::uint32_t shard = (to_number(bucket_of(hash)) * shards_ >> bucket_bits) + rotation_;
+    return ShardId{static_cast<std::uint8_t>(shard < shards_ ? shard : shard - shards_)};
   }
-  ShardId owner(NameHash hash) const { return owner(bucket_of(hash)); }
-  ShardId owner(Bucket bucket) const {
-    return owners_.empty() ? ShardId{} : owners_[to_number(bucket)];
+  KeyRange keys_of(ShardId shard) const {
+    const std::uint64_t index = (static_cast<std::uint32_t>(shard) + shards_ - rotation_) % shards_;
+    return {first_key(index), first_key(index + 1) - 1};
   }
 
  private:
-  std::vector<ShardId> owners_;  // empty with one shard
+  // Wraps to 0 after the last range.
+  std::uint64_t first_key(std::uint64_t index) const {
+    return (index * bucket_count + shards_ - 1) / shards_ << (64 - bucket_bits);
+  }
+
+  std::uint32_t shards_, rotation_;
 };
 
 }  // namespace starling

@@ -88,8 +88,6 @@ class LogListener {
  public:
   // The state, address, metadata or abilities of the member in `slot` may have changed.
   virtual void on_row_changed(Slot slot) = 0;
-  // A probe has shown that the member is a starling peer, but its row lacks its other abilities.
-  virtual void on_abilities_unknown(Slot slot) = 0;
   // A Serf copy has arrived before its event's packet. `position` is its EventPart::log.
   virtual void on_serf_copy(Instant now, Bytes position) = 0;
   // The event clock has witnessed that of a peer.

@@ -56,9 +56,6 @@ struct alignas(cache_line_bytes) ShardView {
   // The digest of the shard's rows, stored in the shard's memory; nullptr if digests are disabled.
   // Set once, before the shards run.
   std::atomic<const DigestTable*> digest{nullptr};
-  // Twice the keyring version if the shard's digest is complete, plus one while it is being
-  // rebuilt.
-  std::atomic<std::uint32_t> digest_epoch{0};
 };
 
 // The values that the sender logs of all shards share (core/events/state.h). Any shard may write.
@@ -91,6 +88,7 @@ class NodeView {
   UngroupedPeers ungrouped;
   std::optional<SerfEndpoints> serf_endpoints;  // set before the shards run
   std::atomic<EnvelopeTime> cluster_time{};     // see ClusterClock
+  std::atomic<bool> table_loading{false};  // JoinEvidence::table_loading of shard 0
 
   ShardView& shard(ShardId id) { return shards_[static_cast<std::size_t>(id)]; }
   std::uint32_t nodes() const { return sum(&ShardView::nodes); }
@@ -122,19 +120,16 @@ class NodeView {
     }
     return sum;
   }
-  // Writes the digests of all shards to `out`, starting with that of shard `own`. `out` must have
-  // shards_max entries.
-  std::span<const DigestTable* const> digests(ShardId own,
-                                              std::span<const DigestTable*> out) const {
-    std::size_t count = 0;
-    for (const ShardView& shard : shards_) {
+  // Returns the checksums over the rows of all shards; see DigestTable::add_parts().
+  RangeSums sums(const SumsRequest& request, ShardId caller) const {
+    RangeSums sums{};
+    for (std::size_t i = 0; i < shards_.size(); ++i) {
       // Pairs with the release store in ShardState's constructor.
-      const DigestTable* const table = shard.digest.load(std::memory_order_acquire);
-      if (table == nullptr) continue;
-      out[count++] = table;
-      if (&shard == &shards_[static_cast<std::size_t>(own)]) std::swap(out[0], out[count - 1]);
+      const DigestTable& table = *shards_[i].digest.load(std::memory_order_acquire);
+      i == static_cast<std::size_t>(caller) ? table.add_parts(request, sums)
+                                            : table.add_shared_parts(request, sums);
     }
-    return out.first(count);
+    return sums;
   }
   // Whether every shard except `own` has had a poll without datagrams since `since`. If so, their
   // earlier messages for other shards are already in the shard queues.
@@ -146,28 +141,6 @@ class NodeView {
       if (last_drained < since.time_since_epoch().count()) return false;
     }
     return true;
-  }
-  // Whether the coded symbols of all shards' digests are ready to read.
-  bool coded_symbols_complete() const {
-    for (const ShardView& shard : shards_) {
-      const DigestTable* const table = shard.digest.load(std::memory_order_acquire);
-      if (table != nullptr && table->coded_symbols_held() == 0) return false;
-    }
-    return true;
-  }
-  // Counts requests to read the coded symbols. Shards drop symbols that are not being read.
-  std::uint32_t coded_symbol_reads() const {
-    return coded_symbol_reads_.load(std::memory_order_relaxed);
-  }
-  void count_coded_symbol_read() { coded_symbol_reads_.fetch_add(1, std::memory_order_relaxed); }
-
-  // Whether the digests of all shards are complete and use the same key.
-  bool digests_agree() const {
-    const std::uint32_t first = shards_.front().digest_epoch.load(std::memory_order_relaxed);
-    for (const ShardView& shard : shards_) {
-      if (shard.digest_epoch.load(std::memory_order_relaxed) != first) return false;
-    }
-    return first % 2 == 0;
   }
 
   // Picks a random shard, weighted by the count `weight`. Returns `fallback` if all counts are
@@ -228,7 +201,6 @@ class NodeView {
 
   std::span<ShardView> shards_;
   std::span<std::atomic<std::int32_t>> scores_;  // by hosted member
-  std::atomic<std::uint32_t> coded_symbol_reads_{0};
 };
 
 }  // namespace starling

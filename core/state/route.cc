@@ -40,6 +40,17 @@ Route route_of_user_message(const ShardState& shard, Bytes message) {
   return route_by_subject(shard, subject);
 }
 
+// See sync/member_pull.h.
+ShardId owner_of_sync(const ShardState& shard, Bytes body) {
+  const auto message = read_message<SyncMessage>(body);
+  if (!message) return shard.id;
+  if (const auto* const sums = std::get_if<SumsRequest>(&message->body))
+    return shard.buckets.owner(NameHash{sums->prefix});
+  if (const auto* const page = std::get_if<PageRequest>(&message->body))
+    return shard.buckets.owner(NameHash{page->range.first});
+  return message->is_response() ? owner_of(shard, SequenceNumber{message->id}) : shard_zero;
+}
+
 // Slow path for messages whose layout differs from Go's encoding: decodes the whole message.
 std::string_view decoded_subject(ShardState& shard, Bytes message) {
   const Bytes body = message.subspan(1);
@@ -66,11 +77,7 @@ ShardId owner_of(const ShardState& shard, SequenceNumber sequence) {
 Route route_of(ShardState& shard, Bytes message) {
   if (message.empty()) return {shard.id};
   const Bytes body = message.subspan(1);
-  // Shard 0 runs the digest exchange that this node starts, so it gets the peer's responses. Any
-  // shard can respond to an exchange that a peer started.
-  if (message.front() == std::byte{sync_message_type}) {
-    return {is_from_responder(message) ? shard_zero : shard.id};
-  }
+  if (message.front() == std::byte{sync_message_type}) return {owner_of_sync(shard, body)};
   if (is_about_members(message)) return {shard.id};
   if (message.front() == std::byte{extension_message_type}) return {shard_zero};
   switch (static_cast<MessageType>(message.front())) {

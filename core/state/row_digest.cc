@@ -1,92 +1,47 @@
 #include "core/state/row_digest.h"
 
-namespace starling {
+#include <bit>
+#include <cstring>
 
+#include "core/swim/rules.h"
+
+namespace starling {
 namespace {
 
-// Minimum number of changes before unread symbols are dropped. One poll can rebuild this many rows.
-constexpr std::uint32_t unread_changes_min = 4'096;
-
-bool counts(const ShardState& shard, Slot slot) {
-  const MemberTable& members = shard.members;
-  if (static_cast<std::uint32_t>(slot) >= shard.digests->digested_end) return false;
-  return members.occupied(slot) && members.listed(slot) && is_digested(members.state(slot));
+constexpr std::uint64_t little_endian(std::uint64_t word) {
+  return std::endian::native == std::endian::little ? word : __builtin_bswap64(word);
 }
 
-DigestTerm term_with(const ShardState& shard, Slot slot, const TextHashes& texts) {
-  return digest_term_of(shard.digests->digest.key(), texts,
-                        {.incarnation = shard.members.incarnation(slot),
-                         .status_time = shard.serf.status_time(slot),
-                         .endpoint = shard.members.endpoint(slot),
-                         .versions = shard.members.versions(slot)});
+// Excludes `abilities`, which change only with the incarnation.
+std::uint64_t version_numbers(const Versions& versions) {
+  return std::uint64_t{versions.protocol_min} | std::uint64_t{versions.protocol_max} << 8 |
+         std::uint64_t{versions.protocol_current} << 16 | std::uint64_t{versions.delegate_min} << 24 |
+         std::uint64_t{versions.delegate_max} << 32 | std::uint64_t{versions.delegate_current} << 40;
 }
 
 }  // namespace
 
-[[gnu::flatten]] RowDigest::RowDigest(ShardState& shard, Slot slot, NameHash hash)
-    : shard_(shard),
-      slot_(slot),
-      hash_(hash),
-      outermost_(shard.digests && shard.digests->guarded_row != slot),
-      outer_(outermost_ ? std::exchange(shard.digests->guarded_row, slot) : no_slot),
-      before_(outermost_ ? current_term() : DigestTerm{}) {}
-
-DigestTerm RowDigest::current_term() {
-  if (!counts(shard_, slot_)) return {};
-  const std::uint32_t as_of = shard_.members.text_changes();
-  if (!texts_ || texts_as_of_ != as_of) {
-    texts_.emplace(shard_.digests->digest.key(), hash_, shard_.members.name(slot_),
-                   shard_.members.meta(slot_));
-  }
-  texts_as_of_ = as_of;
-  return term_with(shard_, slot_, *texts_);
-}
-
-[[gnu::flatten]] RowDigest::~RowDigest() {
-  if (!outermost_) return;
-  shard_.digests->guarded_row = outer_;
-  const DigestTerm after = current_term();
-  if (before_ == after) return;
-  DigestTable& digest = shard_.digests->digest;
-  const auto coded_symbols =
-      DigestTable::InCodedSymbols{to_number(slot_) < shard_.digests->encoded_end};
-  if (before_ == DigestTerm{}) {
-    digest.add(after, coded_symbols);
-  } else if (after == DigestTerm{}) {
-    digest.remove(before_, coded_symbols);
-  } else {
-    digest.replace(before_, after, coded_symbols);
-  }
-  count_digest_change(shard_);
-}
-
-DigestTerm term_of_row(const ShardState& shard, Slot slot) {
-  if (!counts(shard, slot)) return {};
-  return digest_term_of(shard.digests->digest.key(), record_of(shard, slot));
-}
-
-MemberRecord record_of(const ShardState& shard, Slot slot) {
+bool is_digested(const ShardState& shard, Slot slot) {
   const MemberTable& members = shard.members;
-  return {.name = members.name(slot),
-          .hash = members.hash(slot),
-          .incarnation = members.incarnation(slot),
-          .endpoint = members.endpoint(slot),
-          .versions = members.versions(slot),
-          .meta = members.meta(slot),
-          .status_time = shard.serf.status_time(slot),
-          .state = members.state(slot)};
+  return members.occupied(slot) && members.listed(slot) && is_exposed(members.state(slot));
 }
 
-void count_digest_change(ShardState& shard) {
-  DigestState& digests = *shard.digests;
-  if (digests.encoded_end == 0) return;
-  if (++digests.changes_since_read <= std::max(unread_changes_min, digests.digest.count() / 4))
-    return;
-  digests.changes_since_read = 0;
-  const std::uint32_t reads = shard.view->coded_symbol_reads();
-  if (std::exchange(digests.coded_symbol_reads, reads) != reads) return;
-  digests.encoded_end = 0;
-  digests.digest.drop_coded_symbols();
+// The input consists of whole words, so that the CPU forwards each store to the hash's load.
+[[gnu::flatten]] std::uint64_t term_of_row(const ShardState& shard, Slot slot, NameHash hash) {
+  if (!is_digested(shard, slot)) return 0;
+  const MemberTable& members = shard.members;
+  const Endpoint& at = members.endpoint(slot);
+  const Bytes meta = members.meta(slot);
+  std::array<std::uint64_t, 7> words{
+      little_endian(to_number(hash)), little_endian(XXH3_64bits(meta.data(), meta.size())),
+      little_endian(to_number(shard.serf.status_time(slot))),
+      little_endian(to_number(members.incarnation(slot)) | std::uint64_t{at.port} << 32 |
+                    std::uint64_t{at.address.bytes().size()} << 48),
+      little_endian(version_numbers(members.versions(slot)))};
+  // An IpAddress begins with its bytes, which are padded with zeros.
+  static_assert(sizeof(IpAddress) == 17 && std::is_trivially_copyable_v<IpAddress>);
+  std::memcpy(&words[5], &at.address, 16);
+  return term_from_hash(XXH3_64bits(words.data(), sizeof words));
 }
 
 }  // namespace starling

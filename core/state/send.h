@@ -14,7 +14,7 @@ namespace starling {
 
 // Sends `message` without gossip, for example a ping+suspect compound or a direct user message.
 void send_datagram(ShardState& shard, const Endpoint& to, Bytes message, bool with_crc);
-// Sends `message` without gossip or compression. Digests, coded symbols and bare acks do not
+// Sends `message` without gossip or compression. Digests and bare acks do not
 // compress.
 void send_uncompressed(ShardState& shard, const Endpoint& to, Bytes message, bool with_crc = false);
 // Like send_uncompressed(), with EngineOptions::fleet_label.

@@ -28,6 +28,7 @@ enum class Purpose : std::uint8_t {
   leave,
   push_pull_peer,
   repair_peer,
+  pull,
   count
 };
 

@@ -75,7 +75,6 @@ Slot MemberTable::insert(NameHash hash, std::string_view name) {
   const SlabRef stored_name = names_.put(as_bytes(name));
   if (stored_name == SlabRef::none) return no_slot;
 
-  ++text_changes_;
   taken_.insert(slot);
   index_.insert(hash, name, {.slot = slot, .name = stored_name});
   buckets_.insert(bucket_of(hash), slot);
@@ -120,7 +119,6 @@ std::optional<Slot> MemberTable::find(NameHash hash) const {
 
 void MemberTable::erase(Slot slot) {
   CHECK(occupied(slot));
-  ++text_changes_;
   const std::size_t row = index_of(slot);
   const NameHash hash = this->hash(slot);
   index_.erase(hash, name(slot), slot);
@@ -133,7 +131,6 @@ void MemberTable::erase(Slot slot) {
 }
 
 bool MemberTable::set_meta(Slot slot, Bytes meta) {
-  ++text_changes_;
   SlabRef& stored = meta_[at(slot)];
   SlabRef fresh = SlabRef::none;
   if (!meta.empty()) {

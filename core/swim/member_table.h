@@ -92,8 +92,6 @@ class MemberTable {
   }
   // Returns false, and keeps the old metadata, if the metadata storage is full.
   bool set_meta(Slot slot, Bytes meta);
-  // A counter that changes whenever the name or metadata of any row changes.
-  std::uint32_t text_changes() const { return text_changes_; }
 
   MemberState& state(Slot slot) { return state_[at(slot)]; }
   MemberState state(Slot slot) const { return state_[at(slot)]; }
@@ -146,7 +144,6 @@ class MemberTable {
   std::span<SlabRef> meta_;
   std::uint32_t size_ = 0;
   std::uint32_t slots_end_ = 0;
-  std::uint32_t text_changes_ = 0;
   bool expanded_ = false;  // see compact_table_rows
 };
 

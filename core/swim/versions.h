@@ -17,9 +17,7 @@ namespace starling {
 
 constexpr std::size_t versions_bytes = 6;
 
-// The bits of Versions::abilities, a seventh byte after memberlist's six version numbers.
-// memberlist ignores this byte and forwards it in gossip, but drops it in a push/pull. A member
-// without it is treated as a Serf peer until its abilities are learned.
+// The bits of Versions::abilities. A member without any is a Serf peer.
 inline constexpr std::uint8_t ability_extensions = 1;  // supports wire/extension.h
 // Sends heartbeats to its ring successors, see detector/successors.h.
 inline constexpr std::uint8_t ability_heartbeats = 2;
@@ -29,16 +27,12 @@ inline constexpr std::uint8_t ability_logs = 4;
 inline constexpr std::uint8_t ability_log_relay = 8;
 // Must receive each datagram in a send of its own; see EngineOptions::ungrouped.
 inline constexpr std::uint8_t ability_ungrouped = 16;
-// The member's node does not run an optional service (ServiceOptions). These bits are inverted,
-// because an agent that predates them runs both services.
+// The member's node does not run an optional service (ServiceOptions).
 inline constexpr std::uint8_t ability_lacks_kv = 32, ability_lacks_ordering = 64;
 // Accepts the timed envelope; see protocol/envelope.
 inline constexpr std::uint8_t ability_timed_envelope = 128;
 constexpr bool speaks_extensions(const Versions& versions) {
   return (versions.abilities & ability_extensions) != 0;
-}
-constexpr std::uint8_t missing_services(const Versions& versions) {
-  return versions.abilities & (ability_lacks_kv | ability_lacks_ordering);
 }
 // Returns whether the member is a starling peer with none of the ability_lacks bits in `lacks`.
 constexpr bool has_service(const Versions& versions, std::uint8_t lacks) {
@@ -49,28 +43,17 @@ inline bool same_protocols(const Versions& one, const Versions& other) {
   return std::memcmp(&one, &other, versions_bytes) == 0;
 }
 
-// Decodes the version numbers. `wire` must have at least six bytes; any after the seventh are
+// Decodes the version numbers. `wire` must have at least six bytes; any further ones are
 // ignored.
-inline Versions versions_in(Bytes wire) {
+inline Versions versions_in(Bytes wire, std::uint8_t abilities = 0) {
   static_assert(offsetof(Versions, abilities) == versions_bytes);
-  Versions versions;
+  Versions versions{.abilities = abilities};
   std::memcpy(static_cast<void*>(&versions), wire.data(), versions_bytes);
-  if (wire.size() > versions_bytes)
-    versions.abilities = std::to_integer<std::uint8_t>(wire[versions_bytes]);
   return versions;
 }
 
-struct VersionNumbers {
-  std::array<std::byte, versions_bytes + 1> all{};
-  std::size_t count = 0;
-  operator Bytes() const { return Bytes(all).first(count); }  // NOLINT: implicit by design
-};
-inline VersionNumbers write_versions(const Versions& versions) {
-  VersionNumbers numbers{.count = versions_bytes + (versions.abilities != 0 ? 1 : 0)};
-  std::ranges::copy(encode_versions(versions), numbers.all.begin());
-  numbers.all.back() = std::byte{versions.abilities};
-  return numbers;
-}
+// The result of encode_versions().
+using VersionNumbers = std::array<std::byte, versions_bytes>;
 
 // Section 7.1: returns true if an alive message with this Vsn may be processed. A Vsn of fewer than
 // three bytes passes.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "core/digest/responder.h"
 #include "core/event_gossip/event_gossip.h"
 #include "core/membership/membership.h"
 #include "core/state/cookie.h"
@@ -11,29 +10,23 @@
 #include "core/state/send.h"
 #include "core/swim/scaling.h"
 #include "core/sync/clock_sync.h"
-#include "core/sync/coded_symbols.h"
-#include "core/sync/digest_shards.h"
 #include "core/sync/join_evidence.h"
-#include "core/sync/left_sync.h"
+#include "core/sync/member_pull.h"
 #include "core/sync/local_state.h"
 #include "core/sync/peer_choice.h"
-#include "core/sync/shard_records.h"
 #include "core/sync/stream_sessions.h"
 
 namespace starling {
 
 namespace {
 
-// Up to this many members, a failed exchange falls back to a full push/pull.
+using SummaryCause = DigestSyncState::SummaryRequest::Cause;
+
+// Up to this many members, a failed pull falls back to a full push/pull.
 constexpr std::uint32_t push_pull_fallback_max = 65'536;
 
 // Retries for each request of a join without streams.
 constexpr std::uint8_t join_retries = 3;
-
-// Maximum time that an exchange waits for the coded symbols of all shards. Encoding a million rows
-// takes one or two seconds.
-constexpr Duration coded_symbols_timeout = std::chrono::seconds(10);
-constexpr Duration coded_symbols_check_interval = std::chrono::milliseconds(5);
 
 // Starts a full push/pull, at most as often as memberlist would. The interval is measured from when
 // the digest summary was requested, not from when it arrived. Otherwise, if the next tick's summary
@@ -54,50 +47,15 @@ void end_join(SyncState& sync, Instant now, CommandResult result) {
   sync.shard.report.done(now, join->request_id, result);
 }
 
-// Call after every call into the exchange. Updates its timer and reports its outcome once it ends.
-void after_exchange_step(SyncState& sync, Instant now) {
-  ShardState& shard = sync.shard;
-  DigestSyncState& digest_sync = *sync.digest_sync;
-  const std::optional<Instant> due = digest_sync.exchange.next_due();
-  if (due) {
-    shard.wheel.arm(sync.timer(SyncTimer::sync), std::max(*due, now));
-  } else {
-    shard.wheel.cancel(sync.timer(SyncTimer::sync));
-  }
-  if (digest_sync.exchange.running() || digest_sync.reported) return;
-  digest_sync.reported = true;
-  const ExchangeOutcome& outcome = digest_sync.exchange.outcome();
-  const bool responded =
-      outcome.end == ExchangeEnd::converged || outcome.end == ExchangeEnd::differing;
-  if (responded) note_tables_reconciled(sync, now);
-  end_join(sync, now, responded ? CommandResult::ok : CommandResult::timed_out);
-  switch (outcome.end) {
-    case ExchangeEnd::running:
-      return;
-    case ExchangeEnd::converged:
-      ++shard.counters.syncs_converged;
-      break;
-    case ExchangeEnd::differing:
-      ++shard.counters.syncs_differing;
-      break;
-    case ExchangeEnd::silent:
-    case ExchangeEnd::aborted:
-      // Datagrams may be blocked where a stream still works.
-      ++shard.counters.syncs_failed;
-      if (shard.nodes() <= push_pull_fallback_max) {
-        full_push_pull(sync, now, now, digest_sync.exchange.peer());
-      }
-      // The node is not ready without the table, so it does not wait for the next tick.
-      if (shard.join_evidence.table_loading || outcome.rows_added >= range_rows) {
-        continue_with_digests(sync, now, digest_sync.exchange.peer());
-      }
-      break;
-  }
-  shard.report.trace(now, TraceKind::sync_ended,
-                     {.endpoint = digest_sync.exchange.peer(),
-                      .number = outcome.differences,
-                      .text = outcome.converged() ? "tables are equal" : "tables still differ"},
-                     shard.counters);
+// A node is not ready without the table, so it does not wait for the next tick.
+void continue_loading(SyncState& sync, Instant now) {
+  if (!sync.shard.join_evidence.table_loading) return;
+  if (const std::optional<Slot> peer = random_peer(sync.shard))
+    continue_with_digests(sync, now, sync.shard.members.endpoint(*peer));
+}
+
+bool has_root(const ShardState& shard, const DigestSummary& summary) {
+  return shard.view->root() == Root{summary.root, summary.count};
 }
 
 // Reconciles the recent events. Calls alternate between two methods. An id list repairs events that
@@ -117,51 +75,34 @@ void exchange_events(SyncState& sync, Instant now, const Endpoint& peer, std::ui
   dial_push_pull(sync, now, peer, {.events_only = true});
 }
 
-void begin_exchange(SyncState& sync, Instant now, const Endpoint& peer, SyncCookie cookie) {
-  ShardState& shard = sync.shard;
-  DigestSyncState& digest_sync = *sync.digest_sync;
-  if (digest_sync.exchange.running()) return;
-  if (!digests_complete(shard) || now < digest_sync.quiet_until) {
-    digest_sync.waiting.reset();  // the key changed in the meantime
-    return end_join(sync, now, CommandResult::no_capacity);
+// Pulls the peer's table, unless it is equal or another pull is running.
+void reconcile_tables(SyncState& sync, Instant now, const PullSource& source) {
+  if (sync.digest_sync->running) return;
+  if (!has_root(sync.shard, source.summary)) {
+    ++sync.shard.counters.syncs_started;
+    return begin_pull(sync, now, source);
   }
-  if (!coded_symbols_ready(sync, now)) {
-    const Instant until =
-        digest_sync.waiting ? digest_sync.waiting->until : now + coded_symbols_timeout;
-    if (now >= until) {
-      digest_sync.waiting.reset();
-      return end_join(sync, now, CommandResult::timed_out);
-    }
-    digest_sync.waiting = {peer, cookie, until};
-    const TimerId id = sync.timer(SyncTimer::coded_symbols);
-    if (!shard.wheel.armed(id)) shard.wheel.arm(id, now + coded_symbols_check_interval);
-    return;
-  }
-  digest_sync.waiting.reset();
-  ++shard.counters.syncs_started;
-  digest_sync.reported = false;
-  ShardRecords records(sync, now);
-  digest_sync.exchange.begin(now, new_exchange_id(shard), peer, cookie, records);
-  after_exchange_step(sync, now);
+  ++sync.shard.counters.syncs_equal;
+  note_table_pulled(sync, source.summary);
+  end_join(sync, now, CommandResult::ok);
+  continue_loading(sync, now);
 }
 
-void on_digest_summary(SyncState& sync, Instant now, Instant requested_at, const Endpoint& peer,
-                       const DigestSummary& theirs) {
+// Reconciles what the digest of the table omits.
+void reconcile_rest(SyncState& sync, Instant now, Instant requested_at, const Endpoint& peer,
+                    const DigestSummary& theirs) {
   ShardState& shard = sync.shard;
-  if (!digests_complete(shard)) return full_push_pull(sync, now, requested_at, peer);
-  const Root ours = shard.view->root();
-  if (ours == Root{theirs.root, theirs.count}) {
-    ++shard.counters.syncs_equal;
-  } else {
-    begin_exchange(sync, now, peer, theirs.cookie);
-  }
+  if (!shard.options.swim.streams) request_clocks(shard, peer);
   // In a full cell, periodic push/pulls would add about half to the idle traffic.
   const bool full_states = shard.nodes() <= small_cluster_max && shard.options.fleet_label.empty();
   if (full_states && now >= sync.digest_sync->full_due) {
     return full_push_pull(sync, now, requested_at, peer);  // also syncs events and left members
   }
   const bool covered_by_push_pull = full_states && shard.options.swim.streams;
-  if (!covered_by_push_pull) request_left_members(sync, now, peer, theirs.cookie);
+  if (!covered_by_push_pull) {
+    post_all(shard, sync_messages::AskLeft{peer, theirs.cookie});
+    request_left_members(sync, {peer, theirs.cookie});
+  }
   if (theirs.events != shard.events.digest()) exchange_events(sync, now, peer, theirs.events);
 }
 
@@ -182,7 +123,7 @@ DigestSyncState::SummaryRequest* add_summary_request(SyncState& sync,
 // Registers a digest summary request and sends its ping. Returns false if the ping cannot be sent
 // or too many requests are pending. If `name` is empty, any member at the address responds. The
 // ping names no source address, so the peer acks to, and issues its cookie for, the address that it
-// sees on the packet. The exchange's packets will come from that same address.
+// sees on the packet. The pull's packets will come from that same address.
 bool request_summary(SyncState& sync, Instant now, std::string_view name,
                      const DigestSyncState::SummaryRequest& request) {
   ShardState& shard = sync.shard;
@@ -195,7 +136,7 @@ bool request_summary(SyncState& sync, Instant now, std::string_view name,
   // that gossip, a Serf peer would add this member, and mark it failed after the join gives up.
   // Handling the peer's ack can still make this member known to it; the application must then
   // leave.
-  const bool omit_gossip = !open->periodic && !shard.options.swim.streams;
+  const bool omit_gossip = open->cause == SummaryCause::join && !shard.options.swim.streams;
   DigestSummaryBuffer buffer;
   const Ping ping{.sequence = open->sequence,
                   .node = name,
@@ -251,12 +192,8 @@ void join_by_digests(SyncState& sync, Instant now, const DigestSyncState::Summar
   if (!request.dial.ignore_old && theirs.events != shard.events.digest()) {
     send_event_list(sync.event_gossip, now, request.peer);
   }
-  if (Root{theirs.root, theirs.count} == shard.view->root()) {
-    if (request.dial.announce) announce_joins(sync.membership, now);
-    return shard.report.done(now, request.dial.request_id, CommandResult::ok);
-  }
   sync.digest_sync->joins = request.dial;
-  begin_exchange(sync, now, request.peer, theirs.cookie);
+  reconcile_tables(sync, now, {request.peer, theirs, now - (request.due - shard.options.swim.probe_timeout)});
 }
 
 // Completes a request. `theirs` is empty after a timeout or an ack without a digest summary.
@@ -264,27 +201,27 @@ void finish_summary_request(SyncState& sync, Instant now, DigestSyncState::Summa
                             const std::optional<DigestSummary>& theirs) {
   ShardState& shard = sync.shard;
   request.used = false;
-  if (theirs) note_summary(sync, now, request.peer, *theirs);
-  if (request.tables_only) {
-    if (!theirs || shard.view->root() == Root{theirs->root, theirs->count}) return;
-    if (!sync.digest_sync->waiting) begin_exchange(sync, now, request.peer, theirs->cookie);
+  const Instant requested_at = request.due - shard.options.swim.probe_timeout;
+  const SummaryCause cause = request.cause;
+  if (theirs && cause != SummaryCause::join) {
+    // These calls may reuse `request`.
+    const PullSource source{request.peer, *theirs, now - requested_at, cause == SummaryCause::invited};
+    reconcile_tables(sync, now, source);
+    if (cause == SummaryCause::periodic) reconcile_rest(sync, now, requested_at, source.peer, *theirs);
     return;
   }
-  const bool streams = shard.options.swim.streams;
-  if (!request.periodic && !streams) return join_without_streams(sync, now, request, theirs);
+  if (cause == SummaryCause::join && !shard.options.swim.streams) return join_without_streams(sync, now, request, theirs);
   if (!theirs && request.tries_left > 0) {
     --request.tries_left;
     request_summary(sync, now, {}, DigestSyncState::SummaryRequest(request));
     return;
   }
-  if (!request.periodic) {
+  if (cause == SummaryCause::join) {
     request.dial.partial = theirs.has_value();
     return dial_push_pull(sync, now, request.peer, request.dial);
   }
-  if (theirs && !streams) request_clocks(shard, request.peer);
-  const Instant requested_at = request.due - shard.options.swim.probe_timeout;
-  if (theirs) return on_digest_summary(sync, now, requested_at, request.peer, *theirs);
-  if (!shard.join_evidence.table_loading || sync.digest_sync->exchange.running())
+  if (cause != SummaryCause::periodic) return;
+  if (!shard.join_evidence.table_loading || sync.digest_sync->running)
     return full_push_pull(sync, now, requested_at, request.peer);
   // The peer may be a Serf member, or reachable only by TCP.
   dial_push_pull(sync, now, request.peer, {.partial = true, .without_digests = true});
@@ -293,33 +230,34 @@ void finish_summary_request(SyncState& sync, Instant now, DigestSyncState::Summa
   if (std::ranges::any_of(sync.digest_sync->summary_requests,
                           &DigestSyncState::SummaryRequest::used))
     return;
-  if (const std::optional<Slot> other = pick_sync_peer(shard, now, PeerUse::push_pull))
-    continue_with_digests(sync, now, shard.members.endpoint(*other));
-}
-
-// Returns whether responding to this initiator message requires the coded symbols.
-bool needs_coded_symbols(const SyncMessage& message, const Root& ours) {
-  if (std::holds_alternative<SyncCodedSymbolsRequest>(message.body)) return true;
-  const auto* digest = std::get_if<SyncDigest>(&message.body);
-  return digest != nullptr && digest->coded_symbols.size() > 0 &&
-         Root{digest->root, digest->count} != ours;
+  continue_loading(sync, now);
 }
 
 }  // namespace
 
-ExchangeId new_exchange_id(ShardState& shard) {
-  return ExchangeId{static_cast<std::uint32_t>(shard.rng.next() >> 32)};
+void on_pull_ended(SyncState& sync, Instant now, const DigestSyncState::Running& pull) {
+  ShardState& shard = sync.shard;
+  const PullSource& source = pull.source;
+  ++(pull.completed ? shard.counters.syncs_completed : shard.counters.syncs_failed);
+  shard.report.trace(now, TraceKind::sync_ended,
+                     {.endpoint = source.peer, .text = pull.completed ? "completed" : "failed"},
+                     shard.counters);
+  if (pull.completed) note_table_pulled(sync, source.summary);
+  end_join(sync, now, pull.completed ? CommandResult::ok : CommandResult::timed_out);
+  if (!source.invited && !has_root(shard, source.summary))
+    send_sync(shard, source.peer, {.cookie = source.summary.cookie, .body = PullInvitation{}});
+  // Datagrams may be blocked where a stream still works.
+  if (!pull.completed && shard.nodes() <= push_pull_fallback_max) full_push_pull(sync, now, now, source.peer);
+  if (!pull.completed && shard.join_evidence.table_loading) continue_with_digests(sync, now, source.peer);
+  continue_loading(sync, now);
 }
 
-bool digests_complete(const ShardState& shard) {
-  if (!shard.digests || !shard.digests->complete()) return false;
-  return shard.alone() || shard.view->digests_agree();
-}
-
-void suspend_exchanges(SyncState& sync, Instant now) {
-  sync.digest_sync->quiet_until = now + sync.shard.options.swim.push_pull_interval;
-  sync.digest_sync->exchange.abandon();
-  after_exchange_step(sync, now);
+void on_pull_invitation(SyncState& sync, Instant now, const Endpoint& peer) {
+  const auto is_open = [](const DigestSyncState::SummaryRequest& request) {
+    return request.used && request.cause == SummaryCause::invited;
+  };
+  if (sync.digest_sync->running || std::ranges::any_of(sync.digest_sync->summary_requests, is_open)) return;
+  request_summary(sync, now, {}, {.cause = SummaryCause::invited, .tries_left = 2, .peer = peer});
 }
 
 void sync_tick(SyncState& sync, Instant now) {
@@ -330,12 +268,12 @@ void sync_tick(SyncState& sync, Instant now) {
 }
 
 void compare_with(SyncState& sync, Instant now, std::string_view name, const Endpoint& peer) {
-  request_summary(sync, now, name, {.periodic = true, .peer = peer});
+  request_summary(sync, now, name, {.cause = SummaryCause::periodic, .peer = peer});
 }
 
 void on_probe_summary(SyncState& sync, Instant now, Slot target, const DigestSummary& theirs) {
   ShardState& shard = sync.shard;
-  if (!digests_complete(shard) || now < sync.digest_sync->quiet_until || shard.is_overloaded())
+  if (!shard.digests || shard.is_overloaded())
     return;
   if (!sync.digest_sync->trigger.on_ack(
           now, {.ours = shard.view->root(), .theirs = {theirs.root, theirs.count}})) {
@@ -349,8 +287,8 @@ void on_probe_summary(SyncState& sync, Instant now, Slot target, const DigestSum
 
 void compare_tables_with(SyncState& sync, Instant now, std::string_view name,
                          const Endpoint& peer) {
-  if (sync.digest_sync->exchange.running() || sync.digest_sync->waiting) return;
-  request_summary(sync, now, name, {.periodic = true, .tables_only = true, .peer = peer});
+  if (sync.digest_sync->running) return;
+  request_summary(sync, now, name, {.cause = SummaryCause::differing, .peer = peer});
 }
 
 void dial_join(SyncState& sync, Instant now, const Endpoint& peer, const DialOptions& options) {
@@ -380,58 +318,6 @@ void sync_request_due(SyncState& sync, Instant now) {
   if (next != Instant::max()) sync.shard.wheel.arm(sync.timer(SyncTimer::sync_request), next);
 }
 
-void sync_due(SyncState& sync, Instant now) {
-  ShardRecords records(sync, now);
-  sync.digest_sync->exchange.on_time(now, records);
-  after_exchange_step(sync, now);
-}
-
-void apply_sync(SyncState& sync, Instant now, Bytes message, const Endpoint& from) {
-  ShardState& shard = sync.shard;
-  const Decoded<SyncMessage> decoded = decode_sync(message.subspan(1));
-  if (!decoded || !digests_complete(shard)) {
-    ++shard.counters.messages_dropped;
-    if (decoded) return;
-    shard.report.trace(now, TraceKind::message_dropped,
-                       {.endpoint = from, .error = decoded.error()}, shard.counters);
-    return;
-  }
-  const SyncHeader& header = decoded->header;
-  if (!header.from_responder && header.cookie != cookie_for(shard, from.address)) {
-    ++shard.counters.syncs_refused;
-    return;
-  }
-  shard.counters.sync_bytes_in += message.size();
-  if (!shard.alone() && pass_on(sync, now, from, message, *decoded)) return;
-  handle_sync_message(sync, now, from, *decoded, message.size());
-}
-
-void handle_sync_message(SyncState& sync, Instant now, const Endpoint& from,
-                         const SyncMessage& message, std::size_t bytes) {
-  ShardState& shard = sync.shard;
-  ShardRecords records(sync, now);
-  if (!message.header.from_responder) {
-    // Drop the request while the coded symbols are being built. The peer retries shortly.
-    if (needs_coded_symbols(message, records.digest().root()) && !coded_symbols_ready(sync, now))
-      return;
-    return respond(from, message, DigestSyncState::space(shard.options), records);
-  }
-  if (is_left_response(sync, message)) {
-    return respond_part(from, message, DigestSyncState::space(shard.options), records);
-  }
-  shard.view->count_coded_symbol_read();
-  sync.digest_sync->exchange.on_message(now, message, bytes, records);
-  after_exchange_step(sync, now);
-}
-
-void coded_symbols_due(SyncState& sync, Instant now) {
-  build_coded_symbols(sync, now);
-  if (!sync.digest_sync->waiting || sync.shard.wheel.armed(sync.timer(SyncTimer::coded_symbols)))
-    return;
-  const DigestSyncState::Waiting waiting = *sync.digest_sync->waiting;
-  begin_exchange(sync, now, waiting.peer, waiting.cookie);
-}
-
 bool apply_sync_ack(SyncState& sync, Instant now, const Ack& ack) {
   if (!sync.shard.digests) return false;
   const auto request = std::ranges::find_if(sync.digest_sync->summary_requests,
@@ -455,8 +341,8 @@ bool apply_join_clocks(SyncState& sync, Instant now, SyncCookie cookie, const Cl
   // The event clock is now known for all pending joins. Later events count as new.
   for (DigestSyncState::SummaryRequest& each : digest_sync.summary_requests)
     each.dial.ignore_old = false;
-  if (digest_sync.exchange.running() || digest_sync.waiting) {
-    // Only one exchange runs at a time, so this join restarts after a timeout.
+  if (digest_sync.running) {
+    // Only one pull runs at a time, so this join restarts after a timeout.
     request->digest_summary.reset();
     request->tries_left = join_retries;
     keep_request_pending(sync, now, *request);
@@ -469,25 +355,30 @@ bool apply_join_clocks(SyncState& sync, Instant now, SyncCookie cookie, const Cl
 
 void continue_with_digests(SyncState& sync, Instant now, const Endpoint& peer) {
   ShardState& shard = sync.shard;
-  if (!shard.digests || sync.digest_sync->exchange.running()) return;
-  if (!digests_complete(shard) || now < sync.digest_sync->quiet_until) return;
+  if (!shard.digests || sync.digest_sync->running) return;
   // No tx buffers are available while stream events are handled. The timer sends the ping, as if it
   // were retrying a lost one. A seed that is busy with joins may respond late for many seconds.
   const std::uint8_t tries = shard.join_evidence.table_loading ? 60 : 4;
-  if (add_summary_request(sync, {.periodic = true, .tries_left = tries, .peer = peer}, now) !=
+  const auto is_open = [&](const DigestSyncState::SummaryRequest& request) {
+    return request.used && request.tries_left > 0 && request.cause == SummaryCause::periodic && request.peer == peer;
+  };
+  if (std::ranges::any_of(sync.digest_sync->summary_requests, is_open)) return;
+  if (add_summary_request(sync, {.cause = SummaryCause::periodic, .tries_left = tries, .peer = peer}, now) !=
       nullptr) {
     shard.wheel.arm(sync.timer(SyncTimer::sync_request), now);
   }
 }
 
 Bytes own_digest_summary(ShardState& shard, DigestSummaryBuffer& buffer, const Endpoint* to) {
-  if (!digests_complete(shard)) return {};
+  if (!shard.digests) return {};
   const Root root = shard.alone() ? shard.digests->digest.root() : shard.view->root();
   return write_digest_summary(
       {.root = root.sum,
        .count = root.count,
        .events = recent_events_sum(shard),
-       .cookie = to == nullptr ? SyncCookie{} : cookie_for(shard, to->address)},
+       .cookie = to == nullptr ? SyncCookie{} : cookie_for(shard, to->address),
+ // Pairs with the store in join_evidence.cc.
+ .loading = shard.view->table_loading.load(std::memory_order_relaxed)},
       buffer);
 }
 

@@ -2,11 +2,11 @@
 // that differ.
 //
 // Every push/pull interval, this node pings a random member. A starling peer includes its digest
-// summary in the ack. If the roots are equal, nothing more is needed. Otherwise an exchange
-// (core/digest/exchange.h) reconciles the tables over datagrams. A peer that sends no summary is
+// summary in the ack. If the roots are equal, nothing more is needed. Otherwise this node pulls
+// the table (member_pull.h), and invites the peer to do likewise if they still differ. A peer that sends no summary is
 // treated as a Serf peer and gets a full push/pull at memberlist's interval. In a small cluster
 // starling peers get one too, because digests omit left and failed members. Shard 0 runs the
-// comparison; digest_shards.h describes the role of the other shards.
+// comparison.
 //
 // The acks of regular probes carry the summary too. A difference there can start a comparison
 // early; core/sync/sync_trigger.h decides.
@@ -24,33 +24,23 @@ inline constexpr std::uint32_t small_cluster_max = 1'024;
 void sync_tick(SyncState& sync, Instant now);
 // Requests a member's digest summary and reconciles if it differs.
 void compare_with(SyncState& sync, Instant now, std::string_view name, const Endpoint& peer);
-// Like compare_with(), but reconciles only the member tables, and only if no exchange is running.
+// Like compare_with(), but reconciles only the member tables, and only if no pull is running.
 void compare_tables_with(SyncState& sync, Instant now, std::string_view name, const Endpoint& peer);
 // Starts a join. A node with a large table first checks whether the peer is a starling peer, to
 // avoid sending the whole table to a peer that reconciles by digest.
 void dial_join(SyncState& sync, Instant now, const Endpoint& peer, const DialOptions& options);
 // Timer handler for digest summary requests that have timed out.
 void sync_request_due(SyncState& sync, Instant now);
-// Timer handler of the running exchange.
-void sync_due(SyncState& sync, Instant now);
-// Timer handler. Continues building the coded symbols, and starts the exchange that is waiting for
-// them, if any.
-void coded_symbols_due(SyncState& sync, Instant now);
+// Called when all shards have ended a pull.
+void on_pull_ended(SyncState& sync, Instant now, const DigestSyncState::Running& pull);
+// Handles a PullInvitation with a valid cookie.
+void on_pull_invitation(SyncState& sync, Instant now, const Endpoint& peer);
 
-// Handles a decoded message after it has been forwarded to the other shards. `bytes` is its size.
-void handle_sync_message(SyncState& sync, Instant now, const Endpoint& from,
-                         const SyncMessage& message, std::size_t bytes);
 // Passes a peer's clocks to the join without streams that requested them. Returns false if there is
 // none. The response is matched by its cookie, not by its source address.
 bool apply_join_clocks(SyncState& sync, Instant now, SyncCookie cookie, const ClockSync& clocks);
 // Continues after a push/pull with a starling peer, which transfers only part of a large table.
-// Requests the peer's digest summary and fetches the rest with an exchange.
+// Requests the peer's digest summary and fetches the rest with a pull.
 void continue_with_digests(SyncState& sync, Instant now, const Endpoint& peer);
-
-// Returns a new exchange id. It is random because responses are not matched by source address.
-ExchangeId new_exchange_id(ShardState& shard);
-
-// Returns false if digests are disabled, or while any shard rebuilds its digest for a new key.
-bool digests_complete(const ShardState& shard);
 
 }  // namespace starling

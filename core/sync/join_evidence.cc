@@ -8,8 +8,15 @@ namespace starling {
 
 namespace {
 
-// After this time TableLoad::rows is ignored, because the cluster may have shrunk.
-constexpr Duration table_size_lifetime = std::chrono::minutes(5);
+// No member may be loaded, for example if two gateways join each other. The table then counts as
+// loaded after pulls from this many random members in a row, none of which has added a row.
+constexpr std::uint32_t loading_peers_max = 32;
+
+void set_table_loading(ShardState& shard, bool loading) {
+  shard.join_evidence.table_loading = loading;
+  // Pairs with the load in own_digest_summary().
+  shard.view->table_loading.store(loading, std::memory_order_relaxed);
+}
 
 bool is_same_socket(const Endpoint& one, const Endpoint& other) {
   return one.port == other.port && unmapped(one.address) == unmapped(other.address);
@@ -17,7 +24,7 @@ bool is_same_socket(const Endpoint& one, const Endpoint& other) {
 
 }  // namespace
 
-void note_state_header(SyncState& sync, Instant now, Session& session) {
+void note_state_header(SyncState& sync, Session& session) {
   ShardState& shard = sync.shard;
   session.evidence = {};
   const PushPullHeader& header = session.header;
@@ -26,8 +33,10 @@ void note_state_header(SyncState& sync, Instant now, Session& session) {
   // Established members receive samples too, for example when they reconnect to a failed peer.
   const bool first_join = session.dial.enter_time && !sync.table_load.completed;
   if (!first_join && header.nodes / 2 < shard.nodes()) return;
-  shard.join_evidence.table_loading = true;
-  sync.table_load = {.source = session.peer, .started = now};
+  set_table_loading(shard, true);
+  // A running pull is from a peer that may know nothing of the larger cluster.
+  if (sync.digest_sync->running) sync.digest_sync->running->source.summary.loading = true;
+  sync.table_load = {.source = session.peer};
 }
 
 void note_state_row(ShardState& shard, Session& session, const NodeState& row) {
@@ -51,7 +60,7 @@ void note_state_end(ShardState& shard, const Session& session) {
   shard.join_evidence.table_received |= session.evidence.has_peer;
   if (session.dial.without_digests && !session.header.digests &&
       session.header.nodes >= shard.nodes() - shard.nodes() / 100) {
-    shard.join_evidence.table_loading = false;
+    set_table_loading(shard, false);
   }
   // A node that dials one of its own addresses receives its own table, which proves nothing.
   shard.join_evidence.listed |= session.evidence.has_self && session.evidence.has_responder;
@@ -65,20 +74,15 @@ bool load_from_requester(SyncState& sync, const Session& session) {
   return true;
 }
 
-void note_summary(SyncState& sync, Instant now, const Endpoint& peer, const DigestSummary& theirs) {
-  if (peer == sync.table_load.source) sync.table_load.rows = theirs.count;
-  if (sync.shard.view->root() == Root{theirs.root, theirs.count}) note_tables_reconciled(sync, now);
-}
-
-void note_tables_reconciled(SyncState& sync, Instant now) {
+void note_table_pulled(SyncState& sync, const DigestSummary& theirs) {
   ShardState& shard = sync.shard;
   TableLoad& load = sync.table_load;
   const std::uint32_t rows = shard.view->root().count;
-  // The peer of this exchange may still be loading its own table. One percent allows for churn.
-  const bool too_few = rows < load.rows - load.rows / 100;
-  if (too_few && now - load.started < table_size_lifetime) return;
+  load.loading_peers = std::exchange(load.rows, rows) < rows ? 0 : load.loading_peers + 1;
+  // A peer with a much smaller table has restarted, or has yet to learn of this cluster.
+  if ((theirs.loading || theirs.count < rows / 2) && load.loading_peers < loading_peers_max) return;
   shard.join_evidence.table_received |= rows > shard.hosted.size();
-  shard.join_evidence.table_loading = false;
+  set_table_loading(shard, false);
   load.completed = rows >= partial_nodes_max;
 }
 

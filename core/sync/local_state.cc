@@ -44,7 +44,7 @@ StateShare share_of(const ShardState& shard) {
 }
 
 void write_node(const ShardState& shard, Slot slot, Writer& out) {
-  const VersionNumbers versions = write_versions(shard.members.versions(slot));
+  const VersionNumbers versions = encode_versions(shard.members.versions(slot));
   const Endpoint& at = shard.members.endpoint(slot);
   encode(NodeState{.name = shard.members.name(slot),
                    .address = at.address.bytes(),
@@ -52,7 +52,7 @@ void write_node(const ShardState& shard, Slot slot, Writer& out) {
                    .meta = shard.members.meta(slot),
                    .incarnation = shard.members.incarnation(slot),
                    .state = static_cast<std::int64_t>(shard.members.state(slot)),
-                   .versions = versions},
+                   .versions = versions, .abilities = shard.members.versions(slot).abilities},
          out);
 }
 

@@ -12,7 +12,7 @@ namespace starling {
 bool MergeSink::on_push_pull_header(const PushPullHeader& header) {
   session_.message = Session::Message::push_pull;
   session_.header = header;
-  note_state_header(sync_, now_, session_);
+  note_state_header(sync_, session_);
   if (shard_.options.plain_memberlist()) {
     session_.payload_bytes = static_cast<std::size_t>(header.user_state_bytes);
   }
@@ -68,7 +68,7 @@ bool MergeSink::on_node(const NodeState& state) {
                    .address = state.address,
                    .port = state.port,
                    .meta = state.meta,
-                   .versions = state.versions},
+                   .versions = state.versions, .abilities = state.abilities},
                   {.subject = hash});
       if (session_.nodes_merged == 1)
         session_.evidence.first = shard_.members.find(hash, state.name).value_or(no_slot);
@@ -100,7 +100,7 @@ void MergeSink::pass_on(const NodeState& state) {
                    .address = state.address,
                    .port = state.port,
                    .meta = state.meta,
-                   .versions = state.versions},
+                   .versions = state.versions, .abilities = state.abilities},
              out);
       break;
     case MergeAction::suspect:

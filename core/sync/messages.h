@@ -1,7 +1,6 @@
 // The messages of core/sync between the shards of a node.
 #pragma once
 
-#include "core/base/bucket.h"
 #include "core/state/shard_queues.h"
 #include "wire/sync.h"
 
@@ -11,6 +10,14 @@ struct LocalStatePart;
 
 // The purpose for which a shard requests a random member.
 enum class PeerUse : std::uint8_t { push_pull, event_repair };
+
+// The peer of a pull, as its ack has shown it.
+struct PullSource {
+  Endpoint peer;
+  DigestSummary summary;
+  Duration round_trip{};
+  bool invited = false;  // the peer has already pulled from this node
+};
 
 namespace sync_messages {
 
@@ -77,51 +84,36 @@ struct LocalState {
   const LocalStatePart* part = nullptr;
 };
 
-// A message from wire/sync.h. The receiving shard handles the part that concerns its rows.
-struct SyncPart {
-  Endpoint from;
-  Bytes message;
-  static constexpr auto views = std::tuple(&SyncPart::message);
-  static constexpr bool low_priority = true;
+// Shard 0 repeats this request until the receiving shard has pulled its rows; see member_pull.h.
+struct PullStart {
+  std::uint64_t request = 0;
+  PullSource source;
 };
 
-// Asks the receiving shard to send the peer at `to` the rows that the peer lacks: those in the
-// given buckets whose names match none of the fingerprints.
-struct SyncUnseen {
-  SyncHeader exchange;
-  Bucket first{};
-  std::uint32_t buckets = 0;
-  Endpoint to;
-  Bytes fingerprints;  // four bytes each
-  static constexpr auto views = std::tuple(&SyncUnseen::fingerprints);
-  static constexpr bool low_priority = true;
+struct PullEnd {
+  std::uint64_t request = 0;
+  bool completed = false;
 };
 
-// Makes the receiving shard ask `peer` whether the shard's failed members have in fact left.
-struct SyncFailed {
-  SyncHeader request;
+// Makes the receiving shard send a LeftRequest to `peer`, which has issued `cookie`.
+struct AskLeft {
   Endpoint peer;
+  SyncCookie cookie{};
   static constexpr bool low_priority = true;
 };
 
-// A barrier. The receiving shard responds with SyncBarrierAck once it has processed all earlier
-// messages.
-struct SyncBarrier {
-  std::uint64_t number = 0;
-};
-
-struct SyncBarrierAck {
-  std::uint64_t number = 0;
-};
-
-// An exchange needs the coded symbols of the receiving shard's digest.
-struct CodedSymbolsRequest {
+// A LeftRequest from `peer`.
+struct ServeLeft {
+  Endpoint peer;
+  SyncCookie cookie{};
+  std::uint32_t id = 0;
+  Bytes keys;
+  static constexpr auto views = std::tuple(&ServeLeft::keys);
   static constexpr bool low_priority = true;
 };
 
 using Any = std::variant<Merged, LeftListed, StatusListed, PeerRequest, Peer, DigestDiffers, Dial,
-                         LocalStateRequest, LocalState, SyncPart, SyncUnseen, SyncFailed,
-                         SyncBarrier, SyncBarrierAck, CodedSymbolsRequest>;
+                         LocalStateRequest, LocalState, PullStart, PullEnd, AskLeft, ServeLeft>;
 using Codec = ChannelRecords<Channel::sync, Any>;
 Codec records_of(const auto& message);
 

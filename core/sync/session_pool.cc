@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "wire/tags.h"
+#include "wire/meta_trailer.h"
 
 namespace starling {
 
@@ -35,7 +35,7 @@ std::size_t buffer_bytes(const InboundLimits& limits) {
 std::size_t Sessions::local_state_bytes_max(const EngineOptions& options) {
   // Per member: a node state (under 100 bytes of keys and numbers, plus address, versions, name and
   // metadata), the name again with its status time, and possibly again in the left list.
-  const std::size_t member = 160 + meta_bytes_max + 3 * (options.capacity.name_bytes_max + 16);
+  const std::size_t member = 160 + wire_meta_bytes_max + 3 * (options.capacity.name_bytes_max + 16);
   const std::size_t all = options.capacity.members_max * member;
   // Larger states are truncated; see local_state.h.
   return 4096 + std::min(all, options.state_limits.bytes_max) +

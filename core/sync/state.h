@@ -13,10 +13,9 @@ namespace starling {
 
 enum class SyncTimer : std::uint32_t {
   push_pull,
-  sync,
+  pull,
   sync_request,
   reconnect,
-  coded_symbols,  // builds the digest's coded symbols, or resumes an exchange that needs them
   count,
 };
 
@@ -45,9 +44,9 @@ struct LocalStateGather {
 
 // The transfer of a table that is too large for one push/pull; see join_evidence.h.
 struct TableLoad {
-  Endpoint source;         // the peer that sent the sample
-  std::uint32_t rows = 0;  // the size of its table; 0 if unknown
-  Instant started{};
+  Endpoint source;  // the peer that sent the sample
+  std::uint32_t rows = 0;  // in the table after the last comparison
+  std::uint32_t loading_peers = 0;  // consecutive comparisons that have added no row
   bool completed = false;  // this node has had a complete large table
 };
 

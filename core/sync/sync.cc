@@ -1,10 +1,8 @@
 #include "core/sync/sync.h"
 
 #include "core/state/route.h"
-#include "core/sync/coded_symbols.h"
-#include "core/sync/digest_shards.h"
 #include "core/sync/digest_sync.h"
-#include "core/sync/left_sync.h"
+#include "core/sync/member_pull.h"
 #include "core/sync/local_state_gather.h"
 #include "core/sync/merge.h"
 #include "core/sync/peer_choice.h"
@@ -76,26 +74,10 @@ struct SyncMessageVisitor {
   void operator()(const sync_messages::LocalState& incoming) {
     if (receive_local_state_part(sync, from, incoming)) state_gathered(sync, now);
   }
-  void operator()(const sync_messages::SyncPart& incoming) {
-    handle_sync_part(sync, now, incoming);
-  }
-  void operator()(const sync_messages::SyncUnseen& incoming) {
-    if (sync.shard.digests) send_unseen(sync, now, incoming);
-  }
-  void operator()(const sync_messages::SyncFailed& incoming) {
-    if (sync.shard.digests)
-      request_left_members_of_shard(sync, now, incoming.request, incoming.peer);
-  }
-  void operator()(const sync_messages::SyncBarrier& incoming) {
-    post(sync.shard, from, sync_messages::SyncBarrierAck{.number = incoming.number});
-  }
-  void operator()(const sync_messages::SyncBarrierAck& incoming) {
-    on_sync_barrier_ack(sync, now, from, incoming.number);
-  }
-  void operator()(const sync_messages::CodedSymbolsRequest&) {
-    if (sync.shard.digests && !sync.shard.wheel.armed(sync.timer(SyncTimer::coded_symbols)))
-      build_coded_symbols(sync, now);
-  }
+  void operator()(const sync_messages::PullStart& incoming) { on_pull_start(sync, now, incoming); }
+  void operator()(const sync_messages::PullEnd& incoming) { on_pull_end(sync, now, from, incoming); }
+  void operator()(const sync_messages::AskLeft& incoming) { request_left_members(sync, incoming); }
+  void operator()(const sync_messages::ServeLeft& incoming) { serve_left_members(sync, now, incoming); }
 };
 
 }  // namespace
@@ -113,7 +95,7 @@ SyncState::SyncState(const ComponentSetup& setup, MembershipState& its_membershi
     local_state_gather.part_buffer =
         setup.arena.bytes(Sessions::local_state_bytes_max(shard.options));
   }
-  if (shard.digests) digest_sync.emplace(setup.arena, setup.given, setup.start);
+  if (shard.digests) digest_sync.emplace(setup.given, setup.start);
 }
 
 ComponentNeeds sync_needs(const EngineOptions& options) {
@@ -122,7 +104,6 @@ ComponentNeeds sync_needs(const EngineOptions& options) {
   need.add(LeftListed::footprint());
   need.make<std::uint32_t>(options.capacity.members_max);
   if (options.shards > 1) need.bytes(Sessions::local_state_bytes_max(options));
-  if (DigestState::possible(options)) need.add(DigestSyncState::footprint(options));
   return {.timers = ComponentTimers<SyncTimer>::fixed_count + options.capacity.streams_max,
           .arena_bytes = need.total()};
 }
@@ -140,14 +121,12 @@ void on_timer(SyncState& sync, Instant now, TimerId id) {
   switch (sync.timer.kind_of(id)) {
     case SyncTimer::push_pull:
       return sync.shard.digests ? sync_tick(sync, now) : push_pull_tick(sync, now);
-    case SyncTimer::sync:
-      return sync_due(sync, now);
+    case SyncTimer::pull:
+      return continue_pull(sync, now);
     case SyncTimer::sync_request:
       return sync_request_due(sync, now);
     case SyncTimer::reconnect:
       return reconnect_tick(sync, now);
-    case SyncTimer::coded_symbols:
-      return coded_symbols_due(sync, now);
     case SyncTimer::count:
       break;
   }

@@ -3,8 +3,8 @@
 //
 // A push/pull sends the local state (local_state.h) over a stream (stream_sessions.h), and merges
 // the peer's state (merge.h). Starling peers compare digests instead, and send only the rows that
-// differ (digest_sync.h); left_sync.h and clock_sync.h cover the data that digests omit. Each
-// method falls back to the other. Shard 0 handles all streams and starts all exchanges.
+// differ (digest_sync.h); clock_sync.h covers the Lamport clocks. Each
+// method falls back to the other. Shard 0 handles all streams and starts all pulls.
 #pragma once
 
 #include "core/api/commands.h"
@@ -84,21 +84,20 @@ std::size_t sessions_footprint(const EngineOptions& options);
 void apply_clock_sync(SyncState& sync, Instant now, const Endpoint& from, SyncCookie cookie,
                       const ClockSync& message);
 
+// ---- member_pull.cc -----------------------------------------------------------------------------
+
+// Handles a message of wire/sync.h, including its type byte, on the shard that route_of() selects.
+void apply_sync(SyncState& sync, Instant now, Bytes message, const Endpoint& from);
+
 // ---- digest_sync.cc -----------------------------------------------------------------------------
 
 // Handles the digest summary in the ack of this node's probe of `target`. Any shard. Summaries in
 // pings start nothing, because their source can be spoofed.
 void on_probe_summary(SyncState& sync, Instant now, Slot target, const DigestSummary& theirs);
-// Handles a message of wire/sync.h, including its type byte. Any shard handles requests; only shard
-// 0 handles responses to this node's exchange.
-void apply_sync(SyncState& sync, Instant now, Bytes message, const Endpoint& from);
 // Returns true if the ack matches a pending digest summary request.
 bool apply_sync_ack(SyncState& sync, Instant now, const Ack& ack);
-// Aborts the running exchange, if any, and starts none for one push/pull interval. Call when the
-// digest is rebuilt.
-void suspend_exchanges(SyncState& sync, Instant now);
 // Writes the digest summary of all shards to `buffer` and returns it. Returns nothing if digests
-// are disabled or being rebuilt. If `to` is given, the summary includes the cookie that this
+// are disabled. If `to` is given, the summary includes the cookie that this
 // address needs for the requests of wire/sync.h.
 Bytes own_digest_summary(ShardState& shard, DigestSummaryBuffer& buffer,
                          const Endpoint* to = nullptr);

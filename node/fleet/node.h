@@ -42,6 +42,7 @@ class Node final : member::FleetLink {
   bool has_remote_peers() override {
     return topology.backbone() != nullptr && topology.backbone()->mirror().living() > 1;
   }
+  std::optional<std::vector<Endpoint>> remote_peers() override { return topology.backbone_peers(); }
   bool has_staying_remote_peer() override {
     return topology.backbone() != nullptr &&
            topology.backbone()->without_ack() == member::Handover::unacked;

@@ -36,7 +36,7 @@ Roster::Roster(Topology& topology, Channels& channels)
 }
 
 // A cell that cannot reach the backbone still serves its own members.
-std::string_view Roster::loading() const {
+std::string Roster::loading() const {
   return loaded_ || topology_.has_waited_for_fleet() ? "" : "loading the list of directories";
 }
 

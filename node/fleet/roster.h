@@ -31,7 +31,7 @@ class Roster final : member::Service {
 
   void on_member(const events::Member&) override {}
   bool take(const events::User& event) override;
-  std::string_view loading() const override;
+  std::string loading() const override;
   void on_backbone_member(const events::Member& event);
   void publish();
   void fetch();

@@ -137,7 +137,6 @@ void Topology::on_keyring(const Keyring& keyring) {
   });
 }
 
-// Agents agree on tags, but not on abilities, which a Serf member does not pass on.
 bool Topology::can_bridge(const member::MemberView& row) const {
   return find_tag(row.tags, cell_tag) == options_.cell;
 }
@@ -502,6 +501,19 @@ std::optional<Contact> Topology::random_contact() {
   const auto row = backbone_ != nullptr ? random_backbone_row() : std::nullopt;
   if (!row || row->status != MemberStatus::alive || row->name == cell_.name()) return std::nullopt;
   return contact_of(*row);
+}
+
+std::optional<std::vector<Endpoint>> Topology::backbone_peers() {
+  const bool joins = (backbone_ != nullptr || bridge_rank()) && !(connected() && has_cell_table());
+  if (!has_cell() || (joins && !has_waited_for_fleet())) return std::nullopt;
+  std::vector<Endpoint> peers;
+  if (backbone_ == nullptr) return peers;
+  member::MembersMirror::Walk walk;
+  backbone_->mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
+    const std::optional<Contact> contact = contact_of(row);
+    if (contact && row.status == MemberStatus::alive && row.name != cell_.name()) peers.push_back(contact->gossip);
+  });
+  return peers;
 }
 
 std::vector<Contact> Topology::current_contacts() {

@@ -98,6 +98,8 @@ class Topology final : member::Service {
   std::vector<CellInfo> cells();
   // Returns a random live member of the backbone, unless the sample was a departed one.
   std::optional<Contact> random_contact();
+  // See member::FleetLink::remote_peers().
+  std::optional<std::vector<Endpoint>> backbone_peers();
   // Returns a few members of the backbone. On an ordinary agent, some may have failed since.
   std::vector<Contact> current_contacts();
 

@@ -32,7 +32,7 @@ std::string write_map_file(const LwwMap& map, const MapFile::Header& header) {
     out.u64(static_cast<std::uint64_t>(header.history));
     out.u64(to_number(header.confirmed));
   });
-  map.visit(all_keys, [&append](const KeyVersion&, const MapEntry& entry) {
+  map.for_each([&append](const MapEntry& entry) {
     append([&entry](Writer& out) { put_map_entry(entry, out); });
   });
   append([crc = crc32_ieee(as_bytes(content))](Writer& out) { out.u32(crc); });

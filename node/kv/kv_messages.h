@@ -1,103 +1,98 @@
-// The direct messages (wire/direct_message.h) that synchronize KV replicas.
-//
-// Two replicas, A and B, reconcile in the steps below, each of one or a few messages. The exchange
-// is stateless, so it tolerates the loss of any message. A part is one of 64 ranges of key hashes:
-//
-//   sums      A requests B's total checksum
-//   sums      B responds; if the totals are equal, the exchange ends
-//   sums      A sends the checksums of its 64 parts
-//   versions  B lists its key versions in the differing parts (entries, where A's part is empty)
-//   entries   A sends the entries that B lacks, and
-//   request   requests those that A lacks
-//   entries   B sends them
-//
-// If A departs, B also sends its parts before its versions, or neither if it departs too.
-//
-// After the kind and a flags byte, with big-endian integers:
-//
-//   sums      u64 total, u64 history, optionally 64 × u64 parts to request versions.
-//             Flag 1: respond with sums. Flag 2: the sender is ready. Flag 4: it departs.
-//   versions  ranges: u64 from, u64 to, u8 n, n × (u64 key hash, u64 timestamp, u32 fingerprint).
-//             Flag 1: the sender's store is full and accepts no new keys.
-//   request   n × u64 key hash
-//   entries   n × (u8, key, u8, writer, u64 timestamp, u16 length or 65,535 for a tombstone,
-//   value).
-//             If bit 14 of the length is inverted, a u64 lifetime in microseconds follows the
-//             value.
-//
-// The payload of a broadcast event with the stamp StampKind::kv is an entries message of any size.
-//
-// Other flags are reserved. Decoding validates the whole message and returns views, without
-// allocating.
+// The direct messages (wire/direct_message.h) that synchronize KV replicas, and the encoding of
+// entries. docs/protocol/starling.md specifies them. Decoding returns views and does not allocate.
 #pragma once
 
-#include <optional>
-#include <variant>
-
 #include "node/kv/lww_map.h"
-#include "wire/base/bytes.h"
 #include "wire/direct_message.h"
+#include "wire/sync.h"
 
 namespace starling::kv {
 
-// The complete list of a replica's key versions in a range of key hashes.
-struct MapRange {
-  KeyRange keys;
-  Bytes versions;  // sorted by key hash
-  std::size_t size() const;
-  KeyVersion operator[](std::size_t index) const;
-};
-
-// Each fails `in` on invalid input. KV files use the same entry encoding.
-MapRange take_map_range(Reader& in);
+// Fails `in` on invalid input.
 MapEntry take_map_entry(Reader& in);
+void put_map_entry(const MapEntry& entry, Writer& out);
 
-// Identifies an uninterrupted life of the store in the memory of its replicas. It is the wall clock
-// time at which that life began, so the older of two histories has the lower id.
-enum class HistoryId : std::uint64_t { none = 0 };
-
-struct MapSums {
-  bool is_request = false;
-  bool is_ready = false;
-  bool departs = false;
-  std::uint64_t total = 0;
-  HistoryId history = HistoryId::none;
-  std::optional<MapParts> parts;
-};
-struct KeyVersions {
-  bool full = false;
-  Bytes ranges;  // disjoint and ascending
-  template <class Visit>
-  void for_each(Visit visit) const {
-    for (Reader in(ranges); in.ok() && in.left() > 0;) visit(take_map_range(in));
-  }
-};
-struct KeyRequestMessage {
-  Bytes numbers;
-  std::size_t size() const;
-  KeyNumber operator[](std::size_t index) const;
-};
+// The entries of a page, of a file, or of an event with the stamp StampKind::kv.
 struct MapEntries {
+  // Validates all entries.
+  static Decoded<MapEntries> read(Bytes entries);
+
   Bytes entries;
   template <class Visit>
   void for_each(Visit visit) const {
     for (Reader in(entries); in.ok() && in.left() > 0;) visit(take_map_entry(in));
   }
 };
-using KvMessage = std::variant<MapSums, KeyVersions, KeyRequestMessage, MapEntries>;
 
-// Decodes one complete KV message.
-Decoded<KvMessage> decode_kv_message(Bytes message);
+// Identifies an uninterrupted life of the store in the memory of its replicas. It is the wall clock
+// time at which that life began, so the older of two histories has the lower id.
+enum class HistoryId : std::uint64_t { none = 0 };
 
-void put_map_sums(const MapSums& sums, Writer& out);
-// Writes the header of any other kind; the functions below append to it. Check out.ok().
-void begin_kv_message(DirectMessageKind kind, bool flag, Writer& out);
-void put_map_range(KeyRange keys, std::span<const KeyVersion> versions, Writer& out);
-void put_key_request(KeyNumber number, Writer& out);
-void put_map_entry(const MapEntry& entry, Writer& out);
+// The furthest source from which a replica has yet to load. Append only.
+enum class Awaits : std::uint8_t {
+  nothing = 0,  // it is loaded
+  peers = 1,    // the replicas of its cell or cluster
+  file = 2,     // a stale file
+  cells = 3,    // other cells
+  members = 4,  // it does not yet know its sources
+};
 
-// How many key versions fit in a range of `space` bytes, or nullopt if not even an empty range
-// fits.
-std::optional<std::size_t> key_versions_in(std::size_t space);
+struct MapSummary {
+  Awaits awaits{};
+  std::uint64_t total = 0;  // the checksum of all entries
+  HistoryId history = HistoryId::none;
+  std::uint32_t token = 0;  // responses repeat it
+
+  static void fields(auto& self, auto&& field) {
+    field("awaits", self.awaits, field::Number{.max = std::to_underlying(Awaits::members)});
+    field("total", self.total, field::Number{});
+    field("history", self.history, field::Number{});
+    field("token", self.token, field::Trailing{});
+  }
+};
+// Requests a MapState, which has the same size and may therefore go to an unverified address.
+struct MapProbe : MapSummary {
+  static constexpr const char* name = "probe";
+};
+// The probe of a replica that departs. Only one that stays responds.
+struct MapOffer : MapSummary {
+  static constexpr const char* name = "offer";
+};
+struct MapState : MapSummary {
+  static constexpr const char* name = "state";
+};
+// Asks the recipient to pull from the sender, and to report MapTaken if there is a token.
+struct MapInvitation : MapSummary {
+  static constexpr const char* name = "invitation";
+};
+
+// The sender stays, and has each entry of the invitation's sender or a later one.
+struct MapTaken {
+  std::uint32_t token = 0;
+
+  static constexpr const char* name = "taken";
+  static void fields(auto& self, auto&& field) { field("token", self.token, field::Number{}); }
+};
+
+struct MapPull {
+  static constexpr std::size_t page_header_bytes = 14;  // of a KvMessage, before the entries
+  std::uint32_t id = 0;
+  std::variant<SumsRequest, SumsResponse, PageRequest, PageResponse> body;
+
+  static constexpr const char* name = "pull";
+  static void fields(auto& self, auto&& field) {
+    field("id", self.id, field::Number{});
+    field("step", self.body, field::OneOf{});
+  }
+};
+
+struct KvMessage {
+  std::variant<MapProbe, MapOffer, MapState, MapInvitation, MapTaken, MapPull> body;
+
+  static constexpr const char* name = "kv";
+  static void fields(auto& self, auto&& field) {
+    field("kind", self.body, field::OneOf{.first = std::to_underlying(DirectMessageKind::kv_probe)});
+  }
+};
 
 }  // namespace starling::kv

@@ -1,23 +1,22 @@
 // KvReplica: one member's replica of the KV store, with all of its protocol logic.
 //
 // A write is broadcast as an auxiliary event in the member's sender log. The store outlives the
-// logs, so about once a second the replica also compares checksums with a random peer and exchanges
-// the differences (anti-entropy, Demers et al. 1987; node/kv/kv_messages.h). That repairs losses
-// and fills new members. Empty replicas compare about twice a minute. An unverified address never
-// receives more bytes than it sent, and responses are rate limited.
+// logs, so about once a second the replica also compares checksums with a random peer. If they differ,
+// it pulls (core/digest/pull.h), and then invites the peer to pull. Empty replicas compare about twice
+// a minute. An unverified address never receives more bytes than it sent, and responses are rate
+// limited.
 //
-// Readiness. A replica refuses reads until it is equal to a ready peer, or until it has had peers
-// for `settle_time` without receiving an entry that is older than its own start. A replica that is
-// not expected to join is ready at once. A ready replica stays ready.
+// Readiness. A replica refuses reads and writes until it is loaded, and then stays loaded. It is
+// loaded when it has pulled from a loaded peer, or is equal to one. At a cold start no peer is loaded,
+// so it must pull from every live replica. A peer that awaits a further source than this replica
+// (kv::Awaits) does not count, because it will load first. Elapsed time never loads a replica.
 //
 // Files. A file younger than the tombstone lifetime is merged at once. An older file is stale: it
 // may hold keys whose tombstones the peers have dropped. The replica is not ready until it has
 // decided on a stale file. It discards the file only if a peer reports the file's HistoryId, and
-// otherwise merges it after `settle_time`. A replica takes over a peer's id only when both are
-// equal, and never takes it from a file, so the id proves that the peer has continued that store.
+// otherwise merges it after it has pulled from every replica. A replica takes over a peer's id only with all of its entries, and never takes it from a file, so the id proves that the peer has continued that store.
 //
-// Custody. A replica that departs compares with staying peers until one has shown, for each key,
-// the same version or a newer one. That peer does likewise when it departs.
+// Custody. A replica that departs invites staying peers until one has pulled all of its entries. That peer does likewise when it departs.
 //
 // Sans-I/O; used by the application's thread. After any call, next_deadline() may be earlier.
 #pragma once
@@ -31,15 +30,20 @@
 #include "core/base/token_bucket.h"
 #include "node/kv/kv_file_format.h"
 #include "node/kv/kv_messages.h"
-#include "node/kv/lww_map.h"
+#include "node/kv/map_set.h"
 
 namespace starling::kv {
 
 class KvReplica {
  public:
-  static constexpr Duration settle_time = std::chrono::seconds(5);
   // While the sender log accepts no events, writes fail once this many keys await their broadcast.
   static constexpr std::size_t unsent_keys_max = 4096;
+
+  // The other live replicas.
+  struct Holders {
+    std::vector<Endpoint> local = {};   // of the cell or cluster
+    std::vector<Endpoint> remote = {};  // on the backbone, if this member is too
+  };
 
   // The application. Its functions may read the replica, but must not call a non-const function.
   class Delegate {
@@ -50,6 +54,8 @@ class KvReplica {
     virtual void broadcast(const commands::UserEvent& event) = 0;
     // A key was set, was deleted or has expired.
     virtual void on_change(const MapEntry& entry) = 0;
+    // Returns nullopt while the member list may be incomplete. Called only until the replica is loaded.
+    virtual std::optional<Holders> holders() = 0;
     // Called at most once, and not if the replica is ready after construction.
     virtual void on_ready() {}
     // The next snapshot() lacks entries of the stale file.
@@ -79,11 +85,8 @@ class KvReplica {
   // Sets the number of live members, including this one. The first peer triggers a comparison.
   // `has_replica` is false if no peer is known to have a store.
   void set_members(std::size_t members, Instant now, bool has_replica = true);
-  // Reports that the member starts a new cluster. The replica then becomes ready without a peer.
-  void on_founded(Instant now);
-  // While `awaits` is true, all peers are new too, so their stores prove nothing and the replica
-  // does not become ready.
-  void await_cluster(bool awaits, Instant now);
+  // Reports that Delegate::holders() may have become known.
+  void on_holders(Instant now) { if (!ready()) ask_at_ = now; }
   // Handles a direct message of one of the KV kinds.
   void take(const ReplyTo& from, Bytes message, Time time);
   // Handles the payload of an event with the stamp StampKind::kv.
@@ -93,14 +96,14 @@ class KvReplica {
   Instant poll(Time time);
   Instant next_deadline() const;
 
-  // Writes locally; `write.writer` is ignored unless the write is signed. A replica that is not
-  // ready accepts no delete, and no write at all while it holds a stale file, because it could not
-  // save the write.
+  // Writes locally; `write.writer` is ignored unless the write is signed. Fails until the replica is ready.
   std::expected<MapEntry, Error> write(LwwMap::Write write, Time time);
   // Expires keys, and returns an error if the replica is not ready. Call it before reading map().
   std::expected<void, Error> prepare_read(Instant now);
   const LwwMap& map() const { return map_; }
-  bool ready() const { return ready_; }
+  bool ready() const { return !loading_; }
+  // Returns what the replica waits for, or "" if it is ready.
+  std::string waits_for() const;
   // Returns true if the broadcasts of all writes have completed.
   bool drained() const { return unsent_.empty() && broadcasts_ == 0; }
   // Returns true if the sender log lacks a write, because no peer had a store or its broadcast has
@@ -108,7 +111,7 @@ class KvReplica {
   bool has_unshared_writes() const { return unshared_from_ || !drained() || broadcast_failed_; }
   // Returns true if there was a local write since the replica was last equal to a peer.
   bool has_unconfirmed_writes() const { return has_unconfirmed_; }
-  // Compares once with a peer, unless staying peers have all keys that the replica held at the
+  // Compares once with a peer, unless a staying peer has all entries that the replica held at the
   // first call. Returns true in that case. No write may follow the first call.
   bool offer(Instant now);
 
@@ -131,10 +134,18 @@ class KvReplica {
   const Counters& counters() const { return counters_; }
 
  private:
-  class ResponseWriter;
+  // A peer whose entries this replica pulls, or already has.
+  struct Source {
+    ReplyTo peer;
+    MapSummary summary;
+    bool invited = false;
+    Instant heard_at{};
+    std::uint64_t rejected_before = 0;  // rejected_ at the start
+  };
 
   void advance(Instant now);
   bool merge(MapEntry entry, Timestamp clock);
+  bool merge_all(Bytes entries, Timestamp clock);
   void changed(const MapEntry& entry);
   void merge_file(Timestamp clock, bool only_unconfirmed);
   void become_ready(Timestamp clock);
@@ -142,24 +153,26 @@ class KvReplica {
   bool can_broadcast() const;
   void broadcast_writes();
 
-  void send_requests(Instant now);
-  void request_sums(std::size_t random_peers, const ReplyTo* known_peer = nullptr);
+  void compare(Time time);
+  void continue_loading(Timestamp clock);
   Duration pause_after_request();
-  MapSums own_sums() const;
-  bool respond(const ReplyTo& to, Bytes message, Instant now);
-  void send_sums(const ReplyTo& to, const MapSums& sums, Instant now);
-  void apply(const ReplyTo& from, const MapSums& sums, Time time);
-  void apply(const ReplyTo& from, const KeyVersions& message, Time time);
-  void apply(const ReplyTo& from, const KeyRequestMessage& requested, Time time);
-  void apply(const ReplyTo& from, const MapEntries& entries, Time time);
-  void end_custody(KeyRange range, std::span<const KeyNumber> except = {});
-  void on_equal(const MapSums& peer, Timestamp clock);
-  void show_difference(const ReplyTo& to, const MapParts& theirs, Instant now);
+  MapSummary summary(std::uint32_t token = 0) const;
+  // Without `to`, the recipient is a random peer.
+  void send(const std::optional<ReplyTo>& to, const KvMessage& message);
+  void apply(const ReplyTo& from, const MapProbe& probe, Time time);
+  void apply(const ReplyTo& from, const MapOffer& offer, Time time);
+  void apply(const ReplyTo& from, const MapState& state, Time time);
+  void apply(const ReplyTo& from, const MapInvitation& invitation, Time time);
+  void apply(const ReplyTo& from, const MapTaken& taken, Time time);
+  void apply(const ReplyTo& from, const MapPull& step, Time time);
+  Duration stall_time() const;
+  void pull_from(Source source, Time time);
+  void continue_pull(Time time);
+  void on_pulled(const Source& source, Time time);
 
   const Options options_;
   DirectSender& sender_;
   Delegate* delegate_ = nullptr;  // null during construction
-  const Timestamp started_;
   LwwMap map_;
   Rng rng_;
   TokenBucket budget_;
@@ -167,9 +180,16 @@ class KvReplica {
   bool has_replica_ = false;  // among the peers
   Counters counters_;
 
-  bool ready_ = false;
-  bool expects_join_, awaits_cluster_ = false;
-  Instant settle_at_ = Instant::max();
+  struct Loading {
+    Awaits awaits = Awaits::members;
+    std::set<std::uint32_t> pulled;  // the tokens of the holders that count
+    std::vector<ReplyTo> missing;    // the other holders, in the last round
+  };
+  std::optional<Loading> loading_;
+
+  Pull pull_;
+  Source source_;               // of pull_
+  std::uint64_t rejected_ = 0;  // entries that a limit or the policy has kept out
 
   std::optional<MapFile> file_;  // a stale file that awaits the decision
   HistoryId history_ = HistoryId::none;
@@ -184,16 +204,16 @@ class KvReplica {
   std::size_t broadcasts_ = 0;                 // not yet completed
 
   struct Departure {
-    std::set<KeyNumber> keys;    // that no staying peer has shown
-    std::set<Endpoint> staying;  // peers that have responded since; at most one more per comparison
-    std::optional<ReplyTo> peer;  // the one that has done so since the last offer
+    std::uint32_t token = 0;
+    bool taken = false;
+    Instant invited_until{};  // the peers would share the rate limit, so one pulls at a time
   };
   std::optional<Departure> departure_;
 
-  Instant ask_at_;
-  std::size_t fanout_ = 1;  // peers per comparison
+  Instant ask_at_, asked_at_{};
+  Duration round_trip_{};  // to the last peer that has responded
   // The outcome of the last comparison.
-  std::size_t responses_ = 1;
+  bool answered_ = true;
   bool differs_ = false;
   bool learnt_ = false;
   std::uint32_t failed_requests_ = 0;  // consecutive

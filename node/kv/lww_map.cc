@@ -8,13 +8,6 @@ namespace starling::kv {
 
 namespace {
 
-constexpr int part_bits = 6;
-static_assert(std::size_t{1} << part_bits == map_parts);
-
-std::size_t part_of(KeyNumber number) {
-  return static_cast<std::size_t>(to_number(number) >> (64 - part_bits));
-}
-
 std::size_t text_bytes(const MapEntry& entry) {
   return entry.key.size() + entry.value.size() + entry.writer.size();
 }
@@ -24,7 +17,7 @@ std::uint64_t print_of(const MapEntry& entry) {
   const std::uint64_t timestamp = to_number(entry.timestamp) << 1 | (entry.deleted ? 1 : 0);
   const std::uint64_t names =
       hash_bytes(as_bytes(entry.writer), hash_bytes(as_bytes(entry.key), timestamp));
-  return hash_bytes(as_bytes(entry.value), names);
+  return term_from_hash(hash_bytes(as_bytes(entry.value), names));
 }
 
 std::size_t live_bytes(const MapEntry& entry) {
@@ -70,13 +63,8 @@ bool wins(const MapEntry& a, const MapEntry& b) {
          std::tie(b.timestamp, b.writer, b.deleted, b.value);
 }
 
-KeyNumber number_of(std::string_view key) {
-  return KeyNumber{hash_bytes(as_bytes(key), 0)};
-}
-
-KeyRange range_of_part(std::size_t part) {
-  const std::uint64_t from = static_cast<std::uint64_t>(part) << (64 - part_bits);
-  return {KeyNumber{from}, KeyNumber{from + (~std::uint64_t{0} >> part_bits)}};
+std::uint64_t number_of(std::string_view key) {
+  return hash_bytes(as_bytes(key), 0);
 }
 
 std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock) {
@@ -191,7 +179,7 @@ void LwwMap::advance(Instant now, const std::function<void(const MapEntry&)>& on
 
 void LwwMap::erase(std::string_view key) {
   const auto stored = entries_.find(key);
-  const KeyNumber number = number_of(key);
+  const std::uint64_t number = number_of(key);
   count_out(number, *stored);
   auto indexed = by_number_.lower_bound(number);
   while (indexed->second != stored) ++indexed;
@@ -200,7 +188,7 @@ void LwwMap::erase(std::string_view key) {
 }
 
 MapEntry LwwMap::put(Entries::iterator old, const MapEntry& entry) {
-  const KeyNumber number = number_of(entry.key);
+  const std::uint64_t number = number_of(entry.key);
   if (old == entries_.end()) {
     old = entries_.emplace(entry.key, Stored{}).first;
     by_number_.emplace(number, old);
@@ -223,18 +211,18 @@ MapEntry LwwMap::put(Entries::iterator old, const MapEntry& entry) {
   return view(*old);
 }
 
-void LwwMap::count_in(KeyNumber number, const Entries::value_type& stored) {
+void LwwMap::count_in(std::uint64_t number, const Entries::value_type& stored) {
   const auto& [key, entry] = stored;
-  parts_[part_of(number)] += entry.print;
+  parts_[part_of_map(number)] += entry.print;
   total_ += entry.print;
   bytes_ += live_bytes(view(stored));
   if (entry.deleted) tombstones_.emplace(entry.timestamp, key);
   if (entry.deadline != Instant::max()) by_deadline_.emplace(entry.deadline, key);
 }
 
-void LwwMap::count_out(KeyNumber number, const Entries::value_type& stored) {
+void LwwMap::count_out(std::uint64_t number, const Entries::value_type& stored) {
   const auto& [key, entry] = stored;
-  parts_[part_of(number)] -= entry.print;
+  parts_[part_of_map(number)] -= entry.print;
   total_ -= entry.print;
   bytes_ -= live_bytes(view(stored));
   tombstones_.erase({entry.timestamp, key});

@@ -25,7 +25,7 @@
 #include "core/base/hash.h"
 #include "core/base/time.h"
 #include "node/error.h"
-#include "wire/base/types.h"
+#include "wire/sync.h"
 
 namespace starling::kv {
 
@@ -71,32 +71,15 @@ struct MapEntry {
 // member that lost its map and had its clock set back can reuse a timestamp for another value.
 bool wins(const MapEntry& a, const MapEntry& b);
 
-// The hash that orders keys for anti-entropy. On a collision (about 1 in 10^18), anti-entropy may
-// miss one of the keys; broadcast writes are unaffected.
-enum class KeyNumber : std::uint64_t {};
-constexpr std::uint64_t to_number(KeyNumber number) {
-  return static_cast<std::uint64_t>(number);
-}
-KeyNumber number_of(std::string_view key);
+// The hash that orders keys for anti-entropy.
+std::uint64_t number_of(std::string_view key);
 
-// The summary of an entry.
-struct KeyVersion {
-  KeyNumber number{};
-  Timestamp timestamp{};
-  std::uint32_t print = 0;  // fingerprint of the whole entry
-  friend bool operator==(const KeyVersion&, const KeyVersion&) = default;
-};
-
-// Anti-entropy splits the entries into parts by the top bits of the key hash. Each part has a
-// checksum.
-inline constexpr std::size_t map_parts = 64;
+// The map keeps a checksum (wire/sync.h) for each value of the first byte of that hash.
+inline constexpr std::size_t map_parts = 256;
 using MapParts = std::array<std::uint64_t, map_parts>;
-struct KeyRange {
-  KeyNumber from{};
-  KeyNumber to{};  // inclusive
-};
-inline constexpr KeyRange all_keys{KeyNumber{0}, KeyNumber{~std::uint64_t{0}}};
-KeyRange range_of_part(std::size_t part);
+constexpr std::size_t part_of_map(std::uint64_t number) {
+  return static_cast<std::size_t>(number >> 56);
+}
 
 class LwwMap {
  public:
@@ -104,8 +87,7 @@ class LwwMap {
     std::size_t keys_max = 4096;                   // live keys
     std::size_t bytes_max = std::size_t{1} << 20;  // live keys, their values and writer names
     Duration tombstone_lifetime = std::chrono::hours(24);
-    // At this many tombstones, a new one evicts the one with the lowest timestamp. The default
-    // keeps the key versions of one part within the burst size of anti-entropy.
+    // At this many tombstones, a new one evicts the one with the lowest timestamp.
     std::size_t tombstones_max = 16'384;
   };
   explicit LwwMap(Limits limits) : limits_(limits) {}
@@ -168,21 +150,22 @@ class LwwMap {
   std::size_t bytes() const { return bytes_; }                         // see Limits::bytes_max
   std::size_t tombstones() const { return tombstones_.size(); }
   std::uint64_t tombstones_evicted() const { return tombstones_evicted_; }
-  // Whether a maximum-size remote entry for a new key would be accepted.
-  bool has_space() const {
-    return keys() < 2 * limits_.keys_max && bytes_ + map_entry_bytes_max <= 2 * limits_.bytes_max;
-  }
 
   const MapParts& parts() const { return parts_; }
   // The sum of all parts; zero if the map is empty.
   std::uint64_t total() const { return total_; }
-  // Visits all entries in the hash range, including tombstones, in hash order.
+  // Calls visit(hash, term, entry) for the entries and tombstones in a range of hashes, in that
+  // order, until it returns false.
   template <class Visit>
-  void visit(KeyRange range, Visit visit) const {
-    for (auto at = by_number_.lower_bound(range.from);
-         at != by_number_.end() && at->first <= range.to; ++at) {
-      visit(short_of(at->first, at->second->second), view(*at->second));
+  void scan(KeyRange range, Visit visit) const {
+    for (auto at = by_number_.lower_bound(range.first); at != by_number_.end() && at->first <= range.last; ++at) {
+      if (!visit(at->first, at->second->second.print, view(*at->second))) return;
     }
+  }
+  // Visits all entries and tombstones.
+  template <class Visit>
+  void for_each(Visit visit) const {
+    for (const Entries::value_type& stored : entries_) visit(view(stored));
   }
 
  private:
@@ -205,21 +188,18 @@ class LwwMap {
             .deleted = stored.second.deleted,
             .lifetime = deadline == Instant::max() ? Duration{} : deadline - now_};
   }
-  static KeyVersion short_of(KeyNumber number, const Stored& stored) {
-    return {number, stored.timestamp, static_cast<std::uint32_t>(stored.print)};
-  }
   // Returns why `entry` cannot replace `old` within `factor` times the limits, or "".
   std::string space_error(Entries::const_iterator old, const MapEntry& entry,
                           std::size_t factor) const;
   Timestamp tombstone_floor(Timestamp clock) const;
   void erase(std::string_view key);
   MapEntry put(Entries::iterator old, const MapEntry& entry);
-  void count_in(KeyNumber number, const Entries::value_type& stored);
-  void count_out(KeyNumber number, const Entries::value_type& stored);
+  void count_in(std::uint64_t number, const Entries::value_type& stored);
+  void count_out(std::uint64_t number, const Entries::value_type& stored);
 
   Limits limits_;
   Entries entries_;
-  std::multimap<KeyNumber, Entries::const_iterator> by_number_;
+  std::multimap<std::uint64_t, Entries::const_iterator> by_number_;
   // The views refer to the keys of entries_.
   std::set<std::pair<Instant, std::string_view>> by_deadline_;
   std::set<std::pair<Timestamp, std::string_view>> tombstones_;

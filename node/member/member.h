@@ -26,8 +26,8 @@ namespace starling::member {
 
 // How far a member is in the search for its cluster. It only advances.
 //
-// `rejoining` ends in `found` with the first table. So do `dialing` and `discovering` if a peer is
-// established, and otherwise they pass through `waiting`. That ends in `found` as well, but after a
+// `rejoining`, `dialing` and `discovering` end in `found` with the first table if a peer is
+// established or all former peers are listed, and otherwise they pass through `waiting`. That ends in `found` as well, but after a
 // time in `founded` if the member has no peers and may start a cluster.
 enum class ClusterSearch : std::uint8_t {
   rejoining,    // it had peers in its previous run, and never starts a cluster
@@ -64,8 +64,8 @@ class Service {
   virtual void on_trace(const events::Trace&) {}
   // Called when the search for a cluster has advanced.
   virtual void on_search(ClusterSearch) {}
-  // Returns why the service is still loading, as a static string, or "".
-  virtual std::string_view loading() const { return {}; }
+  // Returns why the service is still loading, or "".
+  virtual std::string loading() const { return {}; }
   // Returns why the service does not work, or "".
   virtual std::string fault() const { return {}; }
   // Returns true if the engine has taken all operations that the service has accepted.

@@ -24,9 +24,7 @@ void KvWorkload::configure(NodeId node, NodeSetup& setup) {
 
 void KvWorkload::on_start(NodeId node, NodeHost& host) {
   if (!host.store) return;
-  host.store->replica().map().visit(
-      kv::all_keys,
-      [&](const kv::KeyVersion&, const kv::MapEntry& entry) { on_entry(node, entry); });
+  host.store->replica().map().for_each([&](const kv::MapEntry& entry) { on_entry(node, entry); });
 }
 
 std::vector<NodeId> KvWorkload::replicas() const {

@@ -4,7 +4,6 @@
 
 #include "wire/base/check.h"
 #include "wire/serf_messages.h"
-#include "wire/sync.h"
 
 namespace starling::sim {
 

@@ -47,7 +47,7 @@ void check_records(Bytes records) {
 }
 
 void check_sync(Bytes input) {
-  const auto message = decode_sync(input);
+  const auto message = read_message<SyncMessage>(input);
   if (!message) {
     CHECK(message.error().offset <= input.size());
     check_records(input);
@@ -55,20 +55,9 @@ void check_sync(Bytes input) {
   }
   ByteVector buffer(input.size() + 1);
   Writer out(buffer);
-  std::visit([&](const auto& body) { encode(message->header, body, out); }, message->body);
-  CHECK(out.ok());
-  // The decoder ignores trailing bytes after a fixed-size message.
-  CHECK(equal(out.written().subspan(1), input.first(out.size() - 1)));
-  CHECK(decode_sync(out.written().subspan(1)).has_value());
-  if (const auto* const records = std::get_if<SyncRecords>(&message->body)) {
-    check_records(records->records);
-  }
-  if (const auto* const differing = std::get_if<SyncDiffering>(&message->body)) {
-    for (std::size_t i = 0; i < differing->buckets; ++i) static_cast<void>(differing->differs(i));
-    for (std::size_t i = 0; i < differing->coded_symbols.size(); ++i) {
-      static_cast<void>(differing->coded_symbols[i]);
-    }
-  }
+  encode(*message, out);
+  CHECK(out.ok() && equal(out.written().subspan(1), input));
+  if (const auto* const page = std::get_if<PageResponse>(&message->body)) check_records(page->entries);
 }
 
 }  // namespace

@@ -335,6 +335,7 @@ def conformance_data_directory(stage, kind):
     for step in (("install", key), ("use", key), ("remove", old)):
         eventually(stage, step[0], lambda: member.change_keys(*step))
     member.set_tag("drained", "yes")
+    eventually(stage, "the member is ready", member.check_ready)
     member.kv("set", "key", "saved")
     for name, text in (("kv", b"saved"), ("snapshot", b"alive: serf")):
         eventually(

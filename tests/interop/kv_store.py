@@ -50,6 +50,21 @@ def kv_writes_replicate(stage):
 
 
 @check(60)
+def kv_replica_that_only_serf_has_listed_is_awaited(stage):
+    """Serf's push/pull passes on the abilities of a member, even beside 512 bytes of tags."""
+    tags = {"k": "v" * 505}
+    one = stage.started("starling", "one", tags=tags, profile="wan")
+    between = stage.started("serf", "between", join=[one], profile="wan")
+    expect_equal(between.members()["one"]["tags"], tags, "the tags that Serf lists")
+    one.do("kv", "set", "key", "1")
+    one.signal(signal.SIGSTOP)
+    two = stage.started("starling", "two", join=[between], profile="wan")
+    stage.hold("the replica is not ready", lambda: ((seen := keys_of(two)) is None, seen), 1)
+    one.signal(signal.SIGCONT)
+    expect_entries(stage, [two], {"key": "1"})
+
+
+@check(60)
 def kv_file_survives_cluster_restart(stage):
     """After a restart of all members, the entries in one member's KV file reach every member."""
     file = stage.directory / "map"

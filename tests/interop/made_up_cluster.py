@@ -238,7 +238,7 @@ class Cluster:
     def stats(self):
         return {
             "health_score": 0,
-            "syncs": {"equal": 118, "converged": 2, "differing": 0, "failed": 0},
+            "syncs": {"equal": 118, "completed": 2, "failed": 0},
             "queue_age_ms": {"membership": 104 if self.changes else 0},
             "per_second": {"bytes_out": 4100 + self.rng.random() * 300, "bytes_in": 3900 + self.rng.random() * 300},
             "packets_dropped": 0,

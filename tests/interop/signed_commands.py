@@ -2,7 +2,9 @@
 import base64
 import json
 import re
+import select
 import signal
+import socket
 import struct
 import time
 import urllib.request
@@ -28,17 +30,24 @@ def expect_denial(agent, text, action):
     agent.stage.wait(f"{agent.name} denies {text}", logged, 10)
 
 
-def kv_datagram(key, writer, timestamp, value):
-    return (
-        bytes([84, 7])
-        + bytes(8)
-        + bytes([18, 0, len(key)])
-        + key
-        + bytes([len(writer)])
-        + writer
-        + struct.pack(">QH", timestamp, len(value))
-        + value
-    )
+def serve_entry(agents, key, writer, timestamp, value):
+    """Invites each agent to a pull, and responds with one entry; see docs/protocol/starling.md."""
+    entry = bytes([len(key)]) + key + bytes([len(writer)]) + writer + struct.pack(">QH", timestamp, len(value)) + value
+    for agent in agents:
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as peer:
+            peer.connect((agent.address, 7946))
+
+            def request(message):  # an agent ignores an invitation during another pull
+                for _ in range(100):
+                    peer.send(message)
+                    if select.select([peer], [], [], 0.2)[0] and (response := peer.recv(2000))[10] == message[10] + 2:
+                        return response
+                expect(False, f"{agent.name} does not respond")
+
+            frame, summary = bytes([84, 7, 0, 0, 0, 0]), struct.pack(">BQQ", 4, 1, 0)
+            frame += request(frame + bytes([0, 0, 0, 0, 16]) + summary)[2:6]
+            pull = request(frame + bytes([19]) + summary)[10:15]
+            peer.send(frame + pull + bytes([3]) + bytes(8) + entry)
 
 
 def openssl_event(stage, secret, public, name, payload):
@@ -228,12 +237,13 @@ def policy_limits_a_key_holder(stage):
     expect_value(sequencer, "gone", "new")
     sequencer.do("kv", sign, "delete", "gone")
     expect_value(shop, "gone", "")
-    send(agents, kv_datagram(b"price", writer, timestamp, b"old"), kv_datagram(b"price", b"shop", 2**62, b"forged"))
+    serve_entry(agents, b"price", writer, timestamp, b"old")
+    serve_entry(agents, b"price", b"shop", 2**62, b"forged")
     for name, reason in (writer, "the signature is invalid"), (b"shop", "a signature is required"):
         expect_denial(
             shop,
             f'kind=kv name="price" reason={reason}',
-            lambda: send(agents, kv_datagram(b"price", name, time.time_ns() // 1000, b"old")),
+            lambda: serve_entry(agents, b"price", name, time.time_ns() // 1000, b"old"),
         )
     expect_denial(shop, 'kind=kv name="planted"', lambda: thief.do("kv", "set", "planted", "x"))
 

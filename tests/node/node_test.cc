@@ -91,8 +91,8 @@ TEST(NodeLifecycle, LoneNodeIsReadyOnlyIfItMayStartACluster) {
   EXPECT_FALSE(ready_within(1h, {.retry_join = {"n000", "n005"}}));
   EXPECT_FALSE(ready_within(1h, {.retry_join = {"n000"}}, "alive: b 10.0.0.3:7946\n"));
   EXPECT_FALSE(ready_within(1h, {}, "alive: n000 10.0.0.3:7946\nalive: b 10.0.0.0:7946\n"));
-  EXPECT_FALSE(ready_within(10s, {}, {}, true));
-  EXPECT_TRUE(ready_within(16s, {}, {}, true));
+  EXPECT_FALSE(ready_within(9'900ms, {}, {}, true));
+  EXPECT_TRUE(ready_within(11s, {}, {}, true));
 }
 
 TEST(NodeStorage, StoreSurvivesACrashOfAllNodesASecondAfterTheWrite) {
@@ -197,20 +197,22 @@ TEST(NodeLifecycle, LeaveThatOutlastsAnOutageDeliversTheWrites) {
   }
 }
 
-TEST(NodeLifecycle, WriteBeforeTheJoinIsDeliveredOrReported) {
+TEST(NodeLifecycle, WriteAtTheStartIsRefusedOrDelivered) {
   for (int delay_ms = 0; delay_ms < 300; delay_ms += delay_ms / 2 + 1) {
     NodeCluster cluster;
     const NodeHost& first = cluster.start(0, {.options = {}});
     cluster.run_for(1s);
-    ASSERT_TRUE(cluster.start(1).store->write({.key = "k"}));
+    const NodeHost& second = cluster.start(1);
+    ASSERT_TRUE(cluster.within(1s, [&] { return second.store->replica().ready(); }));
+    ASSERT_TRUE(second.store->write({.key = "k"}));
     cluster.run_for(delay_ms * 1ms);
     const Error error = cluster.exit(1);
     EXPECT_TRUE(!error.empty() || keys_of(first) == 1) << delay_ms;
     EXPECT_TRUE(error.empty() || delay_ms < 100) << delay_ms << error.text;
   }
   NodeCluster cluster;
-  ASSERT_TRUE(cluster.start(1).store->write({.key = "k"}));
-  EXPECT_TRUE(cluster.exit(1).text.contains("has not joined"));
+  EXPECT_EQ(cluster.start(1).store->write({.key = "k"}).error().code, ErrorCode::not_ready);
+  EXPECT_EQ(cluster.exit(1).text, "");
   ASSERT_TRUE(cluster.start(0, {.options = {}}).store->write({.key = "k"}));
   EXPECT_EQ(cluster.exit(0).text, "") << "the last member of a cluster";
 }

@@ -27,7 +27,7 @@ TEST(TableLimit, RefusalLastsUntilAComparisonWithSpace) {
   stats.members_alive = 3;
   EXPECT_FALSE(ready());
   EXPECT_FALSE(ready());
-  ++stats.counters.syncs_converged;
+  ++stats.counters.syncs_completed;
   EXPECT_TRUE(ready());
 }
 

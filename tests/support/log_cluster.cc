@@ -92,7 +92,7 @@ void LogCluster::add_serf_peer(int node, int member) {
 }
 
 void LogCluster::announce(int to, const EngineOptions& member, std::uint8_t abilities) {
-  const VersionNumbers versions = write_versions({.abilities = abilities});
+  const VersionNumbers versions = encode_versions({});
   std::array<std::byte, 512> buffer;
   Writer out(buffer);
   encode(Alive{.incarnation = next_incarnation(member.earlier_incarnation),
@@ -100,7 +100,7 @@ void LogCluster::announce(int to, const EngineOptions& member, std::uint8_t abil
                .address = member.advertise.address.bytes(),
                .port = member.advertise.port,
                .meta = as_bytes(member.meta),
-               .versions = versions},
+               .versions = versions, .abilities = abilities},
          out);
   receive(to, out.written(), 255);
 }

@@ -3,13 +3,11 @@ support_sources = files(
   'hand_node.cc',
   'log_cluster.cc',
   'lone_node.cc',
-  'member_bag.cc',
   'message_json.cc',
   'recorded_packet.cc',
   'scripted_cluster.cc',
   'serf_json.cc',
   'sharded_node.cc',
-  'sync_link.cc',
   'vectors.cc',
 )
 test_support = declare_dependency(dependencies: [core, json],

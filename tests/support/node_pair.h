@@ -2,9 +2,10 @@
 //
 // Gossip and probing are disabled, so only anti-entropy can repair differences. Packets arrive at
 // the receiver's last shard, as they might with a transport that steers by sender. With several
-// shards, that is not the shard that runs the exchange.
+// shards, that is not the shard that compares the tables.
 #pragma once
 
+#include <deque>
 #include <string>
 
 #include "core/base/endpoint.h"
@@ -35,22 +36,26 @@ class NodePair {
     // The nodes know each other from the start.
     bool acquainted = true;
     Duration push_pull_interval = std::chrono::seconds(1);
+    std::uint32_t members_max = 8'192;
+    // Only the first message of each packet arrives, and not the gossip that pings and acks carry.
+    bool gossip_lost = false;
+    Duration delay{};  // of datagrams, in addition to 1 ms
   };
   explicit NodePair(const Options& options)
       : a(options_for("a", 1, options), options.shards_a),
         b(options_for("b", 2, options), options.shards_b),
-        loss_(options.loss),
-        added_members_respond_(options.added_members_respond),
-        intents_lost_(options.intents_lost),
-        translated_(options.translated),
-        with_streams_(options.streams),
+        link(options),
         rng_(options.seed),
         streams_(
             a, [this](const Endpoint& to) { return leads_to(to, 1); }, b,
             [this](const Endpoint& to) { return leads_to(to, 2); }) {
     if (!options.acquainted) return;
-    a.receive_message(0, Peer{.name = "b", .address = b.options().advertise.address}.alive(1));
-    b.receive_message(0, Peer{.name = "a", .address = a.options().advertise.address}.alive(1));
+    for (const auto& [node, other] : {std::pair(&a, &b), std::pair(&b, &a)}) {
+      const Peer peer{.name = other->options().name, .address = other->options().advertise.address};
+      Alive alive = peer.alive(1);
+      alive.abilities = ability_extensions | ability_heartbeats | ability_logs | ability_log_relay;
+      node->receive_message(0, alive);
+    }
   }
   static IpAddress address(std::uint8_t host) { return IpAddress::v4(127, 0, 1, host); }
   static EngineOptions options_at(std::string name, std::uint8_t host) {
@@ -72,7 +77,7 @@ class NodePair {
       b.advance(std::chrono::milliseconds(1));
       carry(a, 1, b, 2);
       carry(b, 2, a, 1);
-      if (with_streams_) streams_.carry();
+      if (link.streams) streams_.carry();
     }
   }
   bool equal() {
@@ -86,11 +91,12 @@ class NodePair {
       const std::string name = "member-" + std::to_string(i);
       node.receive_message(0, Peer{.name = name, .address = added_members_address}.alive(
                                   incarnation, as_bytes("shared tags")));
+      node.take_events();
     }
-    node.take_events();
   }
 
   ShardedNode a, b;
+  Options link;  // the properties of the link may change
   std::size_t datagrams = 0, bytes = 0;
 
  private:
@@ -98,6 +104,7 @@ class NodePair {
     EngineOptions options = options_at(std::move(name), host);
     if (given.mapped) options.advertise.address = mapped_into_16(options.advertise.address);
     options.swim.push_pull_interval = given.push_pull_interval;
+    options.capacity.members_max = given.members_max;
     return options;
   }
   static bool is_leave_intent(const ByteVector& message) {
@@ -106,25 +113,30 @@ class NodePair {
   }
   // All members from add_members() share one address.
   bool leads_to(const Endpoint& to, std::uint8_t host) const {
-    return unmapped(to.address) == address(host) ||
-           (added_members_respond_ && to.address == added_members_address);
+    return unmapped(to.address) == address(host) || (host == 1 && to.address == nat_address) ||
+           (link.added_members_respond && to.address == added_members_address);
   }
   void carry(ShardedNode& from, std::uint8_t from_host, ShardedNode& to, std::uint8_t to_host) {
     from.take_events();
     const std::size_t shard = to.options().shards - 1;
-    for (const SentPacket& packet : from.take_packets()) {
+    auto& queue = in_flight_[from_host - 1];
+    for (SentPacket& packet : from.take_packets())
+      queue.emplace_back(from.now() + link.delay, std::move(packet));
+    for (; !queue.empty() && queue.front().first <= from.now(); queue.pop_front()) {
+      SentPacket& packet = queue.front().second;
+      if (link.gossip_lost) packet.bytes = packet.messages.at(0);
       const bool to_added_member = packet.to.address == added_members_address;
       const bool from_added_member = packet.to.address == proxy_address;
       const bool there = leads_to(packet.to, to_host) || from_added_member;
       if (!there) continue;
       ++datagrams;
       bytes += packet.bytes.size();
-      if (rng_.below(1000) < loss_ * 1000) continue;
-      if (intents_lost_ && std::ranges::any_of(packet.messages, is_leave_intent)) continue;
-      const IpAddress sender = to_added_member                 ? proxy_address
-                               : from_added_member             ? added_members_address
-                               : translated_ && from_host == 1 ? nat_address
-                                                               : address(from_host);
+      if (rng_.below(1000) < link.loss * 1000) continue;
+      if (link.intents_lost && std::ranges::any_of(packet.messages, is_leave_intent)) continue;
+      const IpAddress sender = to_added_member                     ? proxy_address
+                               : from_added_member                 ? added_members_address
+                               : link.translated && from_host == 1 ? nat_address
+                                                                   : address(from_host);
       if (to_added_member && packet.messages.at(0).front() == std::byte{0}) {
         receive_ping(to, shard, packet.messages[0], {sender, 7946});
       } else {
@@ -151,11 +163,8 @@ class NodePair {
 
   static inline const IpAddress nat_address = IpAddress::v4(10, 0, 0, 7);
 
-  double loss_;
-  bool added_members_respond_;
-  bool intents_lost_;
-  bool translated_;
-  bool with_streams_;
+  std::array<std::deque<std::pair<Instant, SentPacket>>, 2>
+      in_flight_;  // by sender, with their arrival times
   Rng rng_;
   StreamCable streams_;
 };

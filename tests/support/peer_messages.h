@@ -9,7 +9,7 @@
 
 namespace starling::test {
 
-inline const VersionNumbers sane_versions = write_versions(Versions{});
+inline const VersionNumbers sane_versions = encode_versions(Versions{});
 
 // Returns the 16-byte mapped form of an IPv4 address.
 inline IpAddress mapped_into_16(const IpAddress& ipv4) {

@@ -86,9 +86,8 @@ Explanation ScriptedCluster::explain(std::string_view member) {
 void ScriptedCluster::announce(const ScriptedMember& member) {
   const Peer peer{.name = member.name, .address = endpoint(member.host).address};
   const ByteVector meta = detect_meta(member.detect);
-  const VersionNumbers versions = write_versions({.abilities = member.abilities});
   Alive alive = peer.alive(member.incarnation, meta);
-  alive.versions = versions;
+  alive.abilities = member.abilities;
   deliver(alive, member.host);
 }
 

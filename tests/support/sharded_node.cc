@@ -103,6 +103,10 @@ std::vector<ByteVector> ShardedNode::take_messages(MessageType type) {
 Stats ShardedNode::stats() {
   std::vector<CapturedEvent> before = take_events();
   command({.request_id = 77, .what = commands::Stats{}});
+  // A shard takes no command while its event ring has a backlog.
+  const auto is_stats = [](const CapturedEvent& kept) { return kept.is<events::Stats>(); };
+  for (std::size_t i = 0; i < 1000 && std::ranges::none_of(events_, is_stats); ++i)
+    poll(i % due_.size(), {});
   std::vector<CapturedEvent> after = take_events();
   events_ = std::move(before);
   for (const CapturedEvent& kept : after) {

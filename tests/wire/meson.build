@@ -18,6 +18,7 @@ wire_tests = files(
   'log_messages_test.cc',
   'lzw_test.cc',
   'messages_test.cc',
+  'meta_trailer_test.cc',
   'msgpack_test.cc',
   'order_batch_test.cc',
   'ping_payload_test.cc',

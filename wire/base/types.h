@@ -136,7 +136,7 @@ struct Endpoint {
 struct Versions {
   std::uint8_t protocol_min = 1, protocol_max = 5, protocol_current = 2;
   std::uint8_t delegate_min = 2, delegate_max = 5, delegate_current = 5;
-  // The starling extensions that the member supports: a seventh number, omitted if zero.
+  // The starling extensions that the member supports; see wire/meta_trailer.h.
   std::uint8_t abilities = 0;
   friend bool operator==(const Versions&, const Versions&) = default;
 };

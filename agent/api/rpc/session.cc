@@ -330,7 +330,13 @@ void RpcSession::auth(const AuthRequest& request) {
 }
 
 void RpcSession::kv_request(const KvRequest& request) {
-  if (authorize("kv", request.operation, true)) backend_.kv(request, answer());
+  if (!authorize("kv", request.operation, true)) return;
+  backend_.kv(request, later([](RpcSession& session, const KvResponse& body, const Error& error) {
+                append_response(session.output_, session.header_.sequence, error.text, {},
+                                error.code);
+                append(session.output_, body);
+                session.on_output_();
+              }));
 }
 
 void RpcSession::join(const JoinRequest& request) {

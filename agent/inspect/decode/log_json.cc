@@ -21,8 +21,8 @@ Json position_json(const LogPosition& position) {
 }
 
 const char* stage_name(LogSummary::Stage stage) {
-  constexpr std::array names{"probe", "differs", "buckets", "last_buckets", "hello", "welcome"};
-  static_assert(names.size() == static_cast<std::size_t>(LogSummary::Stage::welcome) + 1);
+  constexpr std::array names{"probe", "differs", "buckets", "last_buckets"};
+  static_assert(names.size() == static_cast<std::size_t>(LogSummary::Stage::last_buckets) + 1);
   return names[static_cast<std::size_t>(stage)];
 }
 
@@ -83,7 +83,6 @@ struct LogShown {
     Json shown{{"kind", "summary"},
                {"stage", stage_name(summary.stage)},
                {"member", hash_text(summary.member)},
-               {"other", hash_text(summary.other)},
                {"checksum", summary.checksum}};
     if (summary.has_buckets()) shown["buckets"] = summary.buckets;
     return shown;

@@ -97,6 +97,7 @@ DescribedMessage describe(const Alive& alive) {
   if (!meta) return failed(meta.error(), std::move(described));
   described["Meta"] = std::move(*meta);
   described["Vsn"] = versions_json(alive.versions);
+  if (alive.abilities != 0) described["abilities"] = alive.abilities;
   return {std::move(described), {}};
 }
 
@@ -164,13 +165,15 @@ Json state_name(std::int64_t state) {
 Decoded<Json> node_json(const NodeState& node) {
   auto meta = meta_json(node.meta);
   if (!meta) return meta;
-  return Json{{"Name", text_value(node.name)},
+  Json described{{"Name", text_value(node.name)},
               {"Addr", address_value(node.address)},
               {"Port", node.port},
               {"Meta", std::move(*meta)},
               {"Incarnation", to_number(node.incarnation)},
               {"State", state_name(node.state)},
               {"Vsn", versions_json(node.versions)}};
+  if (node.abilities != 0) described["abilities"] = node.abilities;
+  return described;
 }
 
 DescribedMessage describe_push_pull(Bytes body) {
@@ -220,96 +223,35 @@ DescribedMessage unsupported() {
 
 // ---- starling's own messages: digest sync, extensions and liveness ------------------------------
 
-// Formats a checksum of the digest sync in hex. It is a keyed hash, so it is useful only for
-// comparison with another.
-std::string root_text(std::uint64_t root) {
-  std::array<std::byte, 8> buffer;
-  Writer out(buffer);
-  out.u64(root);
-  return to_hex(buffer);
-}
-
-void add_counts(Json& shown, const SyncDigest& digest) {
-  shown["root"] = root_text(digest.root);
-  shown["rows"] = digest.count;
-  shown["byte"] = digest.byte;
-  shown["fold"] = digest.fold_log2;
-  shown["first_bucket"] = digest.first_bucket;
-  shown["sums"] = digest.sums.size();
-  shown["coded_symbols"] = digest.coded_symbols.size();
-}
-
-void add_counts(Json& shown, const SyncDiffering& differing) {
-  std::size_t differ = 0;
-  for (std::size_t i = 0; i < differing.buckets; ++i) differ += differing.differs(i) ? 1 : 0;
-  shown["root"] = root_text(differing.root);
-  shown["rows"] = differing.count;
-  shown["coded_symbols_held"] = differing.coded_symbols_held;
-  shown["fold"] = differing.fold_log2;
-  shown["first_bucket"] = differing.first_bucket;
-  shown["buckets"] = differing.buckets;
-  shown["differing"] = differ;
-  shown["coded_symbols"] = differing.coded_symbols.size();
-}
-
-void add_counts(Json& shown, const SyncCodedSymbolsRequest& request) {
-  shown["first"] = request.first;
-  shown["count"] = request.count;
-}
-
-void add_counts(Json& shown, const SyncCodedSymbolsPart& part) {
-  shown["root"] = root_text(part.root);
-  shown["first"] = part.first;
-  shown["coded_symbols"] = part.coded_symbols.size();
-}
-
-void add_counts(Json& shown, const SyncWant& want) {
-  shown["last"] = want.last;
-  shown["symbols"] = want.symbols.size();
-}
-
-void add_counts(Json& shown, const SyncRangeRequest& request) {
-  shown["first_bucket"] = request.first_bucket;
-  shown["buckets"] = request.buckets;
-  shown["page"] = request.page;
-  shown["sum"] = root_text(request.sum);
-}
-
-void add_counts(Json& shown, const SyncRecords& records) {
-  shown["reply"] = records.reply();
-  shown["last"] = records.last();
-  if (records.of_range()) {
-    shown["first_bucket"] = records.range.first_bucket;
-    shown["buckets"] = records.range.buckets;
-    shown["page"] = records.range.page;
-    shown["last_page"] = records.range.last_page;
-    shown["sum"] = root_text(records.range.sum);
-  }
-  shown["bytes"] = records.records.size();
-}
-
-void add_counts(Json& shown, const SyncFinished& finished) {
-  shown["serial"] = finished.serial;
-  shown["root"] = root_text(finished.root);
-  shown["rows"] = finished.count;
+// Adds the declared fields of a message (wire/fields.h). A list is shown as its length.
+template <class Message>
+void add_fields(const Message& message, Json& shown) {
+  Message::fields(message, [&]<class Format>(const char* name, const auto& value, Format format) {
+    if constexpr (std::is_same_v<Format, field::OneOf>) {
+      std::visit([&]<class Kind>(const Kind& kind) {
+        shown[name] = Kind::name;
+        add_fields(kind, shown);
+      }, value);
+    } else if constexpr (std::is_same_v<Format, field::Items>) {
+      shown[name] = value.size() / format.bytes;
+    } else {
+      shown[name] = value;
+    }
+  });
 }
 
 DescribedMessage describe_sync(Bytes body) {
-  const auto message = decode_sync(body);
-  if (!message) return failed(message.error(), Json{{"type", "sync"}});
-  const auto kind = static_cast<SyncKind>(message->body.index());
-  Json shown{{"type", "sync"},
-             {"kind", to_text(kind)},
-             {"exchange", to_number(message->header.exchange)},
-             {"from", message->header.from_responder ? "responder" : "initiator"}};
-  std::visit([&](const auto& counted) { add_counts(shown, counted); }, message->body);
-  const auto* const records = std::get_if<SyncRecords>(&message->body);
-  if (records == nullptr) return {std::move(shown), {}};
-  SyncRecordReader reader(records->records);
+  const auto message = read_message<SyncMessage>(body);
+  Json shown{{"type", SyncMessage::name}};
+  if (!message) return failed(message.error(), shown);
+  add_fields(*message, shown);
+  const auto* const page = std::get_if<PageResponse>(&message->body);
+  if (page == nullptr) return {std::move(shown), {}};
+  SyncRecordReader reader(page->entries);
   std::size_t count = 0;
   SyncRecord record;
   while (reader.next(record)) ++count;
-  shown["rows"] = count;
+  shown["entries"] = count;
   DescribedMessage described{std::move(shown), {}};
   if (!reader.ok()) described.fault = reader.error();
   return described;

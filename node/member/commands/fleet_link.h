@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "core/api/commands.h"
 #include "node/member/commands/event_sender.h"
@@ -23,6 +24,9 @@ class FleetLink {
   virtual bool is_cell_only(std::string_view name) = 0;
   // Returns true on a member of a backbone that has other live members.
   virtual bool has_remote_peers() = 0;
+  // Returns the gossip addresses of those members, or nullopt if this member has yet to join the
+  // backbone. Scans the backbone.
+  virtual std::optional<std::vector<Endpoint>> remote_peers() = 0;
   // Returns true if one of those peers is alive and does not leave. Scans the backbone.
   virtual bool has_staying_remote_peer() = 0;
   // Returns a random member of the backbone, or nullopt if the caller should use its own cell.

@@ -226,8 +226,7 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
     case TraceKind::stream_failed:
       return {warn, failed_stream_text(trace, remote, stream_error(trace))};
     case TraceKind::sync_ended:
-      return {debug, format_text("memberlist: Digest sync with {}: {} rows differed, {}", remote,
-                                 trace.number, trace.text)};
+      return {debug, format_text("memberlist: Digest sync with {}: {}", remote, trace.text)};
     case TraceKind::push_pull_sent:
       return {debug,
               format_text("memberlist: Push/pull sync with: {}, {} nodes", remote, trace.number)};

@@ -8,8 +8,8 @@ namespace starling::member {
 namespace {
 
 void read_kv_messages(DirectDispatcher& dispatcher, const DirectDispatcher::Reader& reader) {
-  dispatcher.read({DirectMessageKind::kv_checksums, DirectMessageKind::key_versions,
-                   DirectMessageKind::kv_entries, DirectMessageKind::key_request},
+  using enum DirectMessageKind;
+  dispatcher.read({kv_probe, kv_offer, kv_state, kv_invitation, kv_taken, kv_pull},
                   reader);
 }
 
@@ -124,9 +124,8 @@ bool KvService::take(const events::User& event) {
   return true;
 }
 
-void KvService::on_search(ClusterSearch search) {
-  replica_.await_cluster(search == ClusterSearch::waiting, context_.host.now());
-  if (search == ClusterSearch::founded) replica_.on_founded(context_.host.now());
+void KvService::on_search(ClusterSearch) {
+  replica_.on_holders(context_.host.now());
   after_input();
 }
 
@@ -176,6 +175,21 @@ void KvService::broadcast(const commands::UserEvent& event) {
 
 void KvService::on_change(const kv::MapEntry& entry) {
   if (callbacks_.on_change) callbacks_.on_change(entry);
+}
+
+std::optional<kv::KvReplica::Holders> KvService::holders() {
+  if (callbacks_.has_members ? !callbacks_.has_members() : member_.mirror().living() <= 1) return std::nullopt;
+  auto remote = context_.fleet != nullptr ? context_.fleet->remote_peers() : std::vector<Endpoint>();
+  if (!remote) return std::nullopt;
+  kv::KvReplica::Holders holders{.remote = std::move(*remote)};
+  MembersMirror::Walk walk;
+  member_.mirror().visit_more(walk, SIZE_MAX, [&](const MemberView& row) {
+    // Only the first member of a node relays.
+    if (is_live_status(row.status) && row.name != member_.name() &&
+        (row.versions.abilities & (ability_log_relay | ability_lacks_kv)) == ability_log_relay)
+      holders.local.push_back(row.endpoint);
+  });
+  return holders;
 }
 
 void KvService::on_ready() {

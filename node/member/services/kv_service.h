@@ -21,6 +21,8 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
     std::function<void(const kv::MapEntry&)> on_change;
     std::function<void()> on_ready;
     std::function<void()> on_file_discarded;
+    // Returns true if the mirror lists all members. Without it, any peer suffices.
+    std::function<bool()> has_members = {};
   };
   // `member` must outlive the service. `file` is the last snapshot of an earlier run.
   KvService(Member& member, kv::KvReplica::Options options, Callbacks callbacks,
@@ -43,14 +45,14 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   void count_members();
   bool take(const events::User& event) override;
   void on_search(ClusterSearch search) override;
-  std::string_view loading() const override {
-    return replica_.ready() ? "" : "loading the KV store";
-  }
+  std::string loading() const override {
+ return replica_.ready() ? "" : "loading the KV store: " + replica_.waits_for(); }
   bool drained() const override { return replica_.drained(); }
   Handover handover() const override;
   Handover offer() override;
   void broadcast(const commands::UserEvent& event) override;
   void on_change(const kv::MapEntry& entry) override;
+  std::optional<kv::KvReplica::Holders> holders() override;
   void on_ready() override;
   void on_file_discarded() override;
   void after_input();  // logs refused entries and arms the timer for the next deadline

@@ -10,8 +10,6 @@ std::span<const KnownDefect> known_defects() {
   static const std::vector<KnownDefect> defects{
       {"crash-loop-hides-crashes", Rule::crash_unreported,
        {detect}, {crash_loop}, {}, 1},
-      {"restarted-peers-load-each-other", Rule::ready_without_members,
-       {data_dir, lookups}, {simultaneous_starts}, {rack_loss, jitter}, 1},
       {"competing-traffic-starves-events", Rule::event_late,
        {competing_traffic}, {event_stream, large_events, order}, {}, 4},
       {"small-mtu-stalls-sender", Rule::event_late,
@@ -26,8 +24,6 @@ std::span<const KnownDefect> known_defects() {
        {serf_peers}, {udp_blocked}, {events, jitter, steps_in_faults}, 65},
       {"lost-query-replies", Rule::reply_lost,
        {queries}, {loss, competing_traffic}, {}, 4},
-      {"empty-replica-ready", Rule::ready_without_keys,
-       {kv, steps_in_faults}, {udp_blocked}, {rolling_restart}, 3},
       {"future-timestamp-persists", Rule::earlier_write_wins,
        {kv, wrong_clock}, outages | Features{loss, jitter, competing_traffic}, {steps_in_faults}, 4},
       {"wrong-clock-drops-signed-events", Rule::event_lost,

@@ -31,7 +31,7 @@ Stats top_view_sample(int pings, int bytes_out) {
             {"user_events_duplicate", "1"},
             {"user_events_repaired", "2"},
             {"event_ids_out", "40"},
-            {"syncs_differing", "0"}}},
+            {"syncs_failed", "0"}}},
           {"suspicions", {{"x", "2.000 s, by b, c"}}}};
 }
 

@@ -37,7 +37,7 @@ struct KvFixture : NodeFixture {
   void hear_from_peer(kv::HistoryId history = kv::HistoryId::none) {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
-    kv::put_map_sums({.is_ready = true, .history = history, .parts = {}}, out);
+    write_fields(kv::KvMessage{kv::MapState{{.history = history}}}, out);
     engine->member().direct().take(
         {.at = engine->transport().bound(), .proven = true, .content = out.written()});
   }

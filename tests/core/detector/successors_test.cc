@@ -124,7 +124,7 @@ ScriptedCluster crowded_cluster(std::uint32_t shards, ScriptedMember hosted) {
 }
 
 TEST(Successors, NodesAreObservedDespiteLargeGateway) {
-  // A push/pull with a Serf peer delivers hosted members without their abilities.
+  // Hosted members of another extension version have no abilities.
   for (const ScriptedMember& hosted : {ScriptedMember{.abilities = ability_extensions},
                                        {.detect = "1s", .abilities = ability_extensions},
                                        {.abilities = 0}}) {
@@ -160,12 +160,12 @@ TEST(Successors, SerfNodeReceivesDeathsDespiteLargeGateway) {
   EXPECT_GT(std::ranges::count(cluster.deaths_spread(0), 3, &SentMessage::host), 0);
 }
 
-TEST(Successors, AbilitiesLearnedLaterEndTheListDespiteLargeGateway) {
+TEST(Successors, AbilitiesAfterAnUpgradeEndTheListDespiteLargeGateway) {
   for (const std::uint32_t shards : {1u, 2u}) {
     ScriptedCluster cluster = crowded_cluster(shards, {.abilities = ability_extensions});
     for (const std::uint8_t abilities : {std::uint8_t{0}, observer_abilities}) {
       for (int peer = 2; peer < 8; ++peer)
-        cluster.announce({cluster.name(peer), peer, "1s", abilities});
+        cluster.announce({cluster.name(peer), peer, "1s", abilities, 2u + abilities});
       cluster.run(3s);
     }
     int position = 0;
@@ -191,7 +191,7 @@ TEST(Successors, OnlyFirstHostedMemberAdvertisesHeartbeats) {
   for (const ByteVector& message : node.take_messages(MessageType::alive)) {
     Scratch scratch;
     const auto alive = decode_alive(body_of(message), scratch);
-    abilities[std::string(alive->node)] = versions_in(alive->versions).abilities;
+    abilities[std::string(alive->node)] = alive->abilities;
   }
   EXPECT_EQ(abilities["me"],
             ability_extensions | ability_heartbeats | ability_logs | ability_log_relay);

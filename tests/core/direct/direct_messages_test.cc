@@ -36,10 +36,9 @@ std::vector<SentMessage> sent_direct_messages(LoneNode& node) {
 // Returns a node that knows one starling peer and one Serf peer.
 LoneNode node_with_mixed_peers() {
   LoneNode node = quiet_node();
-  const VersionNumbers versions = write_versions({.abilities = ability_extensions});
   const Peer ours{.name = "ours", .host = 101};
   Alive alive = ours.alive(1);
-  alive.versions = versions;
+  alive.abilities = ability_extensions;
   node.receive_message(alive);
   const Peer serfs{.name = "serfs", .host = 102};
   node.receive_message(serfs.alive(1));
@@ -55,12 +54,11 @@ TEST(DirectMessages, RandomRecipientIsOneOfTheFewPeersWithTheService) {
       Versions versions{.abilities = ability_extensions};
       if (port > 2) versions.abilities |= ability_lacks_kv;
       if (port != 3) versions.abilities |= ability_lacks_ordering;
-      const VersionNumbers numbers = write_versions(versions);
       const std::string name = std::to_string(port);
       const Peer peer{.name = name};
       Alive alive = peer.alive(1);
       alive.port = port;
-      alive.versions = numbers;
+      alive.abilities = versions.abilities;
       node.receive_message(0, alive);
     }
     const auto recipients = [&](DirectMessageKind kind) {
@@ -74,33 +72,24 @@ TEST(DirectMessages, RandomRecipientIsOneOfTheFewPeersWithTheService) {
       for (const SentPacket& packet : packets) ports.insert(packet.to.port);
       return ports;
     };
-    EXPECT_EQ(recipients(DirectMessageKind::kv_entries), (std::set{1, 2}));
+    EXPECT_EQ(recipients(DirectMessageKind::kv_probe), (std::set{1, 2}));
     EXPECT_EQ(recipients(DirectMessageKind::failed_request), (std::set{3}));
     EXPECT_GT(recipients(DirectMessageKind::path_request).size(), 100u);
   }
 }
 
-TEST(DirectMessages, MissingServiceIsLearnedFromAJoinOrAfterAProbe) {
-  for (const bool through_serf : {false, true}) {
+TEST(DirectMessages, MissingServiceIsLearnedFromAJoin) {
     MessagePair pair(ClusterProtocol::serf, [](EngineOptions& options) {
       options.services.kv = options.name == "a";
       options.swim.retransmit_mult = 0;
     });
-    if (through_serf) {
-      // Uses up b's own alive message. Serf's push/pull then supplies the row without abilities.
-      pair.b.receive_message(0, Ping{.sequence = SequenceNumber{1}, .node = "b"});
-      pair.a.receive_message(0, Peer{.name = "b", .address = NodePair::address(2)}.alive(1));
-      pair.run(3s);
-    } else {
-      ASSERT_EQ(pair.join(), CommandResult::ok);
-    }
+ASSERT_EQ(pair.join(), CommandResult::ok);
     const auto send = [&](DirectMessageKind kind) {
       return pair.execute(
           commands::DirectMessage{.content = std::array{static_cast<std::byte>(kind)}});
     };
-    EXPECT_EQ(send(DirectMessageKind::kv_entries), CommandResult::no_recipient) << through_serf;
+    EXPECT_EQ(send(DirectMessageKind::kv_probe), CommandResult::no_recipient);
     EXPECT_EQ(send(DirectMessageKind::failed_request), CommandResult::ok);
-  }
 }
 
 TEST(DirectMessages, AreSentOnlyToStarlingPeers) {

@@ -51,12 +51,11 @@ std::vector<SentTraceRequest> trace_requests(AnyNode& node) {
 // Returns a node that knows `members` starling peers and one Serf peer.
 LoneNode tracer_among(int members) {
   LoneNode node = quiet_node();
-  const VersionNumbers versions = write_versions({.abilities = ability_extensions});
   for (int i = 0; i <= members; ++i) {
     const std::string name = "member-" + std::to_string(i);
     const Peer peer{.name = name, .host = static_cast<std::uint8_t>(100 + i)};
     Alive alive = peer.alive(1);
-    if (i < members) alive.versions = versions;
+    if (i < members) alive.abilities = ability_extensions;
     node.receive_message(alive);
   }
   node.receive(user_datagram(deploy(1)));
@@ -136,12 +135,11 @@ TEST(EventTrace, RetriesUnresponsivePeerThenEnds) {
 // The members that one peer hosts are spread over all shards.
 TEST(EventTrace, QueriesEachAddressOnceAcrossShards) {
   ShardedNode node(LoneNode::options_named("me"), 3);
-  const VersionNumbers versions = write_versions({.abilities = ability_extensions});
   for (int i = 0; i < 60; ++i) {
     const std::string name = "hosted-" + std::to_string(i);
     const Peer hosted_member{.name = name, .host = 100};
     Alive alive = hosted_member.alive(1);
-    alive.versions = versions;
+    alive.abilities = ability_extensions;
     node.receive_message(0, alive);
   }
   node.receive(0, user_datagram(deploy(1)));

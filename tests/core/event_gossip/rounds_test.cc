@@ -14,15 +14,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-const VersionNumbers starling_versions = write_versions({.abilities = ability_extensions});
-
 Alive starling_alive(const std::string& name, const IpAddress& address, std::uint16_t port = 7946) {
   return {.incarnation = Incarnation{1},
           .node = name,
           .address = address.bytes(),
           .port = port,
           .meta = {},
-          .versions = starling_versions};
+          .versions = sane_versions, .abilities = ability_extensions};
 }
 
 // The events, ids and cookies that the node sent, by destination.

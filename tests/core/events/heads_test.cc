@@ -59,31 +59,5 @@ TEST(Heads, HeadsAreSentOnlyToAPeerThatEchoesItsCookie) {
   EXPECT_TRUE(std::holds_alternative<LogHeads>(responses.back()));
 }
 
-TEST(Heads, ProbeRevealsThatAPeerWithoutKnownAbilitiesHasLogs) {
-  LogCluster cluster({.nodes = 2, .configure = [](int node, EngineOptions& options) {
-                        if (node == 1)
-                          options.swim.gossip_interval = options.swim.probe_interval = {};
-                      }});
-  cluster.run(10s);
-  // A push/pull with a Serf peer brings a higher incarnation without abilities.
-  const VersionNumbers versions = write_versions({});
-  const Endpoint at = LogCluster::endpoint(1);
-  cluster.receive(0,
-                  test::datagram_of(Alive{.incarnation = Incarnation{100},
-                                          .node = "n1",
-                                          .address = at.address.bytes(),
-                                          .port = at.port,
-                                          .versions = versions}),
-                  9);
-  cluster.run(1ms);
-  cluster.burst(0, 1, 600);
-  cluster.run(1'100ms);
-  cluster.burst(0, 1, 600);
-  cluster.run(1ms);
-  ASSERT_EQ(cluster.completions(0).size(), 2u);
-  EXPECT_EQ(cluster.completions(0)[0].result(), CommandResult::too_large);
-  EXPECT_EQ(cluster.accounted(1), 1u);
-}
-
 }  // namespace
 }  // namespace starling

@@ -17,8 +17,10 @@ TEST(LogShardMessages, PacketsThatAFullQueueDropsAreCountedAndRepaired) {
   cluster.burst(0, 3'000, 1'300);
   cluster.burst(1, 3'000, 1'300);
   ASSERT_TRUE(cluster.run_until_delivered(6'000, 2s));
-  EXPECT_EQ(cluster.missed(2), 0u);
-  EXPECT_GT(cluster.counters(2).shard_messages_dropped, 0u);
+  for (int node = 0; node < 3; ++node) EXPECT_EQ(cluster.missed(node), 0u);
+  std::uint64_t dropped = 0;  // at the nodes whose receiving shard does not own the log
+  for (int node = 0; node < 3; ++node) dropped += cluster.counters(node).shard_messages_dropped;
+  EXPECT_GT(dropped, 0u);
 }
 
 }  // namespace

@@ -138,8 +138,8 @@ TEST(Rekey, AllShardsSwitchBeforeCommandCompletes) {
   }
 }
 
-// Uses more rows than one batch of the digest rebuild.
-TEST(Rekey, RebuiltDigestMatchesNodeStartedWithNewKey) {
+// A key rotation therefore does not disturb a pull.
+TEST(Rekey, DigestIsIndependentOfThePrimaryKey) {
   EngineOptions options = keyed_options();
   options.capacity.members_max = 8'192;
   EngineOptions other = options;
@@ -164,20 +164,9 @@ TEST(Rekey, RebuiltDigestMatchesNodeStartedWithNewKey) {
   add_members(changing, 0, 5'000, 1);
   add_members(fixed, 0, 5'000, 1);
   const std::uint64_t before = changing.stats().digest_root;
-  EXPECT_NE(before, fixed.stats().digest_root);
+  EXPECT_EQ(before, fixed.stats().digest_root);
   EXPECT_EQ(do_command(changing, Change::use, key_two), done_ok());
-  EXPECT_LT(changing.stats().digest_count, 5'001u) << "the digest is rebuilt in batches";
-  // Change rows on both sides of the rebuild position, and add new rows.
-  for (LoneNode* node : {&changing, &fixed}) {
-    add_members(*node, 0, 10, 2);
-    add_members(*node, 4'900, 5'050, 2);
-  }
-  changing.advance(milliseconds(20));
-  fixed.advance(milliseconds(20));
-  EXPECT_EQ(changing.stats().digest_count, 5'051u);
-  EXPECT_EQ(changing.stats().digest_root, fixed.stats().digest_root);
-  EXPECT_EQ(do_command(changing, Change::use, key_two), done_ok());
-  EXPECT_EQ(changing.stats().digest_root, fixed.stats().digest_root) << "nothing changed";
+  EXPECT_EQ(changing.stats().digest_root, before);
 }
 
 }  // namespace

@@ -29,13 +29,13 @@ TEST(SwimAlive, IgnoresInvalidOrIncompatibleVersions) {
   node.receive_message(alive);
   alive.versions = {};
   node.receive_message(alive);
-  const VersionNumbers crossed = write_versions({.protocol_min = 3, .protocol_max = 2});
+  const VersionNumbers crossed = encode_versions({.protocol_min = 3, .protocol_max = 2});
   alive.versions = crossed;
   node.receive_message(alive);
   for (const Versions& odd :
        {Versions{.protocol_current = 9}, Versions{.protocol_min = 3, .protocol_current = 3},
         Versions{.delegate_min = 6, .delegate_max = 6, .delegate_current = 6}}) {
-    const VersionNumbers versions = write_versions(odd);
+    const VersionNumbers versions = encode_versions(odd);
     alive.versions = versions;
     node.receive_message(alive);
   }
@@ -136,15 +136,13 @@ TEST(SwimAlive, RefutesOwnAddressInMappedFormOnce) {
   EXPECT_EQ(node.stats().counters.conflicts, 0u);
 }
 
-// Serf's push/pull strips starling's extra version byte. Refuting that each time would keep a mixed
-// cluster from converging.
-TEST(SwimAlive, DoesNotRefuteOwnVersionsTruncatedBySerf) {
+// The member has run as a Serf agent before, with the same incarnation and tags.
+TEST(SwimAlive, RefutesOwnRowWithoutAbilities) {
   LoneNode node = node_named("me");
   const std::uint32_t first = node.stats().incarnation;
   const Peer own{.name = "me", .address = node.options().advertise.address};
   node.receive_message(own.alive(first));
-  EXPECT_EQ(node.stats().incarnation, first);
-  EXPECT_EQ(node.stats().counters.refutations, 0u);
+  EXPECT_EQ(node.stats().incarnation, first + 1);
 }
 
 std::string reason_of_conflict(LoneNode& node) {
@@ -372,9 +370,12 @@ TEST(SwimRefute, RefutesEachAccusationWithHigherIncarnation) {
 TEST(SwimRefute, RefutesAliveAboutItselfThatItDidNotSend) {
   LoneNode node = node_named("me");
   const Peer self{.name = "me", .host = 1};
-  node.receive_message(self.alive(1));
+  Alive own = self.alive(1);
+  own.abilities = ability_extensions | ability_heartbeats | ability_logs | ability_log_relay;
+  node.receive_message(own);
   EXPECT_EQ(node.stats().incarnation, 1u) << "identical to the node's own message";
-  node.receive_message(self.alive(4));
+  own.incarnation = Incarnation{4};
+  node.receive_message(own);
   EXPECT_EQ(node.stats().incarnation, 5u) << "same content, higher incarnation";
   node.receive_message(self.alive(5, as_bytes("other")));
   EXPECT_EQ(node.stats().incarnation, 6u);

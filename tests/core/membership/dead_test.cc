@@ -31,9 +31,8 @@ TEST(SwimDead, DistinguishesLeftFromDead) {
 TEST(SwimDead, OwnDeadMessageWithoutAnIntentIsALeaveOnlyOfAStarlingMember) {
   LoneNode node = node_named("me");
   const Peer peer{.name = "starling", .host = 2};
-  const VersionNumbers versions = write_versions({.abilities = ability_extensions});
   Alive alive = peer.alive(1);
-  alive.versions = versions;
+  alive.abilities = ability_extensions;
   node.receive_message(alive);
   node.receive_message(Peer{.name = "serf", .host = 3}.alive(1));
   node.receive_message(dead("starling", 1, "starling"));

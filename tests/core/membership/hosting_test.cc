@@ -372,6 +372,10 @@ TEST(Hosting, AbandonedMemberIsDetectedByItsOwnEngine) {
         }
       }
     }
+    for (const StreamOp& op : node.take_stream_ops()) {  // its TCP pings are refused too
+      if (op.kind == StreamOp::Kind::connect)
+        node.stream_event({.kind = StreamEvent::Kind::failed, .stream = op.stream, .bytes = {}});
+    }
     failed = member_events(node, MemberEventKind::failed, "me2") > 0;
   }
   EXPECT_TRUE(failed);

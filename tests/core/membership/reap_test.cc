@@ -170,7 +170,7 @@ TEST_P(ShardedReap, VersionsOfReapedMemberDoNotBlockPushPull) {
   Cluster cluster(GetParam());
   ShardedNode& node = cluster.node;
   node.receive_message(0, peer_number("old", 1).alive(1));
-  const auto odd = write_versions({.protocol_min = 1, .protocol_max = 9, .protocol_current = 9});
+  const auto odd = encode_versions({.protocol_min = 1, .protocol_max = 9, .protocol_current = 9});
   const Peer odd_peer{.name = "odd"};
   Alive alive = odd_peer.alive(1);
   alive.versions = odd;

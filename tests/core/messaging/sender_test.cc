@@ -39,11 +39,10 @@ TEST(MessageSender, MessagesArriveWholeWithEitherProtocolAndSeveralShards) {
 TEST(MessageSender, UndeliverableMessagesFailWithTheirReason) {
   MessagePair pair(ClusterProtocol::serf);
   ASSERT_EQ(pair.join(), CommandResult::ok);
-  const VersionNumbers versions = write_versions({.abilities = ability_extensions});
   for (const Peer& peer :
        {Peer{.name = "down"}, Peer{.name = "replaced", .address = NodePair::address(2)}}) {
     Alive alive = peer.alive(1);
-    alive.versions = versions;
+    alive.abilities = ability_extensions;
     pair.a.receive_message(0, alive);
   }
   pair.a.receive_message(0, Peer{.name = "serf"}.alive(1));

@@ -250,7 +250,7 @@ void add_relays(LoneNode& node) {
     const Peer peer{.name = name, .host = static_cast<std::uint8_t>(10 + i)};
     Alive alive = peer.alive(1);
     const VersionNumbers old =
-        write_versions({.protocol_min = 1, .protocol_max = 4, .protocol_current = 2});
+        encode_versions({.protocol_min = 1, .protocol_max = 4, .protocol_current = 2});
     if (i == 3) alive.versions = old;
     node.receive_message(alive);
     if (i == 2) node.receive_message(dead(name, 1, "origin"));

@@ -37,10 +37,9 @@ TEST(Explain, ReportsRowOfHealthyMember) {
   EXPECT_NEAR(std::chrono::duration<double>(a.now - a.state_changed).count(), 3.0, 0.05);
 
   EXPECT_FALSE(a.supports_extensions) << "the member is a Serf peer";
-  const VersionNumbers versions = write_versions({.abilities = ability_extensions});
   const Peer peer{.name = "starling", .host = 3};
   Alive alive_message = peer.alive(1);
-  alive_message.versions = versions;
+  alive_message.abilities = ability_extensions;
   node.receive_message(alive_message);
   EXPECT_TRUE(explained(node, "starling").supports_extensions);
 

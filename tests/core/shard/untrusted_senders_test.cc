@@ -92,20 +92,18 @@ class UntrustedSenders : public testing::Test {
 
 // Returns requests whose responses are many times their size.
 std::vector<ByteVector> amplifying_requests(SyncCookie cookie) {
-  const SyncHeader header{.exchange = ExchangeId{7}, .from_responder = false, .cookie = cookie};
   std::vector<ByteVector> all;
   const auto add = [&](const auto& message) {
     std::array<std::byte, 2048> buffer;
     Writer out(buffer);
-    encode(header, message, out);
+    encode(SyncMessage{cookie, 7, message}, out);
     all.push_back(to_vector(out.written()));
   };
-  add(SyncCodedSymbolsRequest{.first = 0, .count = 4096});
-  add(SyncRangeRequest{.first_bucket = 0, .buckets = 4096, .page = 0});
-  add(SyncRangeRequest{.first_bucket = 0, .buckets = 4096, .page = 63});
-  const std::array<std::byte, 512> sums{};
-  add(SyncDigest{.root = 1, .count = 1, .fold_log2 = 9, .sums = sums});
-  add(SyncFinished{.serial = 1});
+  add(SumsRequest{});
+  add(SumsRequest{.depth = SumsRequest::depth_max});
+  add(PageRequest{});
+  add(PageRequest{{.first = UINT64_MAX, .last = 0}});
+  add(PullInvitation{});
   return all;
 }
 
@@ -129,7 +127,7 @@ TEST_F(UntrustedSenders, UnsolicitedResponsesAreIgnored) {
   for (const std::uint32_t exchange : {0u, 1u}) {
     std::array<std::byte, 256> buffer;
     Writer out(buffer);
-    encode(SyncHeader{.exchange = ExchangeId{exchange}, .from_responder = true}, SyncRecords{},
+    encode(SyncMessage{.id = exchange, .body = PageResponse{}},
            out);
     SyncRecordWriter records(out);
     ASSERT_TRUE(records.add({.name = "member-7", .endpoint = untrusted}));

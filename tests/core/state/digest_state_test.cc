@@ -25,20 +25,8 @@ TEST(DigestState, FootprintMatchesArenaUsage) {
     options.capacity.members_max = members;
     ArenaBlock memory(DigestState::footprint(options));
     const DigestState state(memory.arena(), options);
-    EXPECT_GE(state.digest.coded_symbols().size(), 1024u);
-    EXPECT_LE(state.digest.coded_symbols().size(), 32'768u);
     EXPECT_LE(memory.arena().left(), 4096u);
   }
-}
-
-// The symbols of all shards are summed, so each shard needs as many as one shard with all members.
-TEST(DigestState, EachShardHasSymbolsForWholeNode) {
-  EngineOptions options = LoneNode::options_named("me");
-  options.capacity.members_max = 1'000'000;
-  const std::size_t alone = DigestState::footprint(options);
-  options.shards = 4;
-  options.capacity.members_max = 250'000;
-  EXPECT_EQ(DigestState::footprint(options), alone);
 }
 
 }  // namespace

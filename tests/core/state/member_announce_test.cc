@@ -14,10 +14,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-const VersionNumbers announcer_versions = write_versions({.abilities = ability_extensions});
 
 Alive with_extensions(Alive alive) {
-  alive.versions = announcer_versions;
+  alive.abilities = ability_extensions;
   return alive;
 }
 

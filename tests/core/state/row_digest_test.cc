@@ -28,8 +28,8 @@ class RowDigestTest : public testing::Test {
     for (std::uint32_t i = 0; i < to_number(node_.members.slots_end()); ++i) {
       const Slot slot{i};
       if (!node_.members.occupied(slot) || !node_.members.listed(slot)) continue;
-      if (!is_digested(node_.members.state(slot))) continue;
-      root.sum += digest_term_of(node_.digests->digest.key(), record_of(node_, slot)).weight;
+      if (node_.members.state(slot) > MemberState::suspect) continue;
+      root.sum += term_of_row(node_, slot, node_.members.hash(slot));
       ++root.count;
     }
     ASSERT_EQ(node_.digests->digest.root(), root) << after;
@@ -80,7 +80,28 @@ TEST_F(RowDigestTest, MatchesRecomputedDigestAfterRandomUpdates) {
     expect_digest_correct("step " + std::to_string(step) + ", kind " + std::to_string(what));
     if (HasFatalFailure()) return;
   }
-  EXPECT_GT(node_.digests->digest.count(), 1u);
+  EXPECT_GT(node_.digests->digest.root().count, 1u);
+}
+
+TEST_F(RowDigestTest, TermDependsOnEveryField) {
+  apply_alive(shard_.membership(), Instant{}, Peer{.name = "a"}.alive(1), {});
+  MemberTable& members = node_.members;
+  NameHash hash = hash_name("a");
+  const Slot slot = *members.find(hash);
+  std::uint64_t term = term_of_row(node_, slot, hash);
+  const auto changes = [&](const auto&) {
+    const std::uint64_t before = std::exchange(term, term_of_row(node_, slot, hash));
+    return term != before;
+  };
+  EXPECT_TRUE(changes(hash = hash_name("b")));
+  EXPECT_TRUE(changes(members.incarnation(slot) = Incarnation{8}));
+  EXPECT_TRUE(changes(++members.endpoint(slot).port));
+  EXPECT_TRUE(changes(members.endpoint(slot).address = IpAddress::v4(10, 1, 2, 4)));
+  EXPECT_TRUE(changes(members.set_meta(slot, as_bytes("role"))));
+  EXPECT_TRUE(changes(node_.serf.join_intent(slot, LamportTime{9})));
+  for (const auto number : {&Versions::protocol_min, &Versions::protocol_max, &Versions::protocol_current,
+        &Versions::delegate_min, &Versions::delegate_max, &Versions::delegate_current})
+    EXPECT_TRUE(changes(members.versions(slot).*number = 77));
 }
 
 TEST_F(RowDigestTest, SuspicionKeepsDigestAndDeathRemovesRow) {
@@ -89,7 +110,7 @@ TEST_F(RowDigestTest, SuspicionKeepsDigestAndDeathRemovesRow) {
   apply_suspect(node_, Instant{}, suspect("a", 1, "x"));
   EXPECT_EQ(node_.digests->digest.root(), alive);
   apply_dead(shard_.membership(), Instant{}, dead("a", 1, "x"), 0);
-  EXPECT_EQ(node_.digests->digest.count(), 1u) << "only the local member remains";
+  EXPECT_EQ(node_.digests->digest.root().count, 1u) << "only the local member remains";
 }
 
 }  // namespace

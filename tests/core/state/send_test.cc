@@ -31,9 +31,8 @@ LoneNode node_with_gossip_backlog(EngineOptions options) {
 TEST(Packets, AreUngroupedOnlyForMemberThatAnnouncesIt) {
   LoneNode node(LoneNode::options_named("me"));
   const Peer dpdk{.name = "dpdk", .host = 2}, kernel{.name = "kernel", .host = 3};
-  const VersionNumbers versions = write_versions({.abilities = ability_ungrouped});
   Alive alive = dpdk.alive(1);
-  alive.versions = versions;
+  alive.abilities = ability_ungrouped;
   node.receive_message(alive);
   node.receive_message(kernel.alive(1));
   node.advance(1s);
@@ -43,24 +42,6 @@ TEST(Packets, AreUngroupedOnlyForMemberThatAnnouncesIt) {
     ++seen[packet.ungrouped];
   }
   EXPECT_GT(std::ranges::min(seen), 0u);
-}
-
-// Serf's push/pull drops the abilities, so a peer learns them from the response to its hello.
-TEST(Packets, AreUngroupedForMemberKnownOnlyThroughSerf) {
-  EngineOptions options = LoneNode::options_named("dpdk");
-  options.ungrouped = true;
-  LoneNode node(LoneNode::options_named("me")), dpdk(options);
-  const Peer peer{.name = "dpdk", .host = 2};
-  node.receive_message(peer.alive(1));
-  std::array<std::byte, 64> buffer;
-  Writer hello(buffer);
-  encode_log_message(
-      LogSummary{.stage = LogSummary::Stage::hello, .other = to_number(hash_name("dpdk"))}, hello);
-  dpdk.receive(hello.written());
-  node.receive(dpdk.take_packets().at(0).bytes, peer.endpoint());
-  node.take_packets();
-  node.advance(1s);
-  EXPECT_TRUE(node.take_packets().at(0).ungrouped);
 }
 
 TEST(GossipPackets, FillButDoNotExceedSizeLimit) {
@@ -102,7 +83,7 @@ TEST(GossipPackets, CarryChecksumOnlyForPeersThatSupportIt) {
     LoneNode node(options);
     const Peer peer{.name = "peer"};
     Alive alive = peer.alive(1);
-    const auto versions = write_versions({.protocol_max = protocol_max});
+    const auto versions = encode_versions({.protocol_max = protocol_max});
     alive.versions = versions;
     node.receive_message(alive);
     node.advance(200ms);

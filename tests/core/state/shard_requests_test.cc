@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "core/state/route.h"
 #include "tests/support/hand_node.h"
 #include "tests/support/peer_messages.h"
 #include "wire/push_pull.h"

@@ -15,8 +15,8 @@ using test::from_hex;
 
 TEST(Versions, EncodesAndDecodesWireOrder) {
   EXPECT_EQ(versions_in(from_hex("010502020505")), Versions{});
-  EXPECT_TRUE(equal(write_versions({}), from_hex("010502020505")));
-  // Distinct values verify the order. The seventh byte is written only if it is nonzero.
+  EXPECT_TRUE(equal(encode_versions({}), from_hex("010502020505")));
+  // Distinct values verify the order.
   const Versions different{.protocol_min = 1,
                            .protocol_max = 5,
                            .protocol_current = 2,
@@ -24,8 +24,8 @@ TEST(Versions, EncodesAndDecodesWireOrder) {
                            .delegate_max = 4,
                            .delegate_current = 0,
                            .abilities = 6};
-  EXPECT_TRUE(equal(write_versions(different), from_hex("01050203040006")));
-  EXPECT_EQ(versions_in(from_hex("0105020304000699")), different);
+  EXPECT_TRUE(equal(encode_versions(different), from_hex("010502030400")));
+  EXPECT_EQ(versions_in(from_hex("01050203040099"), 6), different);
 }
 
 TEST(Versions, SanityCheckRejectsZeroOrInvertedRange) {

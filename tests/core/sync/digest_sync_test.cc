@@ -41,7 +41,7 @@ TEST_P(DigestSyncPair, SmallDifferenceIsExchangedBothWays) {
   const Stats a = pair_.a.stats(), b = pair_.b.stats();
   EXPECT_EQ(a.members_alive, 13u);
   EXPECT_EQ(b.members_alive, 13u);
-  EXPECT_GE(a.counters.syncs_converged + b.counters.syncs_converged, 1u);
+  EXPECT_GE(a.counters.syncs_completed + b.counters.syncs_completed, 1u);
   EXPECT_EQ(a.counters.shard_messages_dropped + b.counters.shard_messages_dropped, 0u);
 }
 
@@ -54,7 +54,7 @@ void expect_all_members_synced(NodePair& pair) {
   NodePair::add_members(pair.a, 0, 300);
   for (int tries = 0; tries < 20 && !pair.equal(); ++tries) pair.run(seconds(1));
   EXPECT_TRUE(pair.equal());
-  EXPECT_GE(pair.b.stats().counters.syncs_converged, 1u);
+  EXPECT_GE(pair.b.stats().counters.syncs_completed, 1u);
 }
 
 // A node bound to all addresses advertises IPv4 in 16 bytes, but its source address has 4 bytes.
@@ -137,6 +137,7 @@ TEST(DigestSync, FullPushPullRunsEveryIntervalDespiteVaryingLatency) {
   node.receive_message(Peer{.name = "go"}.alive(1));
   node.advance(milliseconds(2'500));  // skip the first push/pull
   node.take_stream_ops();
+  while (node.take_stream_ops().empty()) node.advance(milliseconds(10));  // no ping is then open
   node.take_packets();
   int asked = 0, dialed = 0;
   for (int slice = 0; slice < 1'000; ++slice) {

@@ -15,7 +15,7 @@ class JoinEvidenceTest : public testing::Test {
   JoinEvidenceTest() { host(shard.membership(), Instant{}, {options.name, options.advertise, {}}); }
   void receive_state(const Endpoint& dialed, const Endpoint& own_row) {
     session.peer = dialed;
-    note_state_header(shard.sync(), Instant{}, session);
+    note_state_header(shard.sync(), session);
     for (const auto& [name, at] : {std::pair("me", own_row), std::pair("peer", peer)})
       note_state_row(shard.state(), session,
                      {.name = name, .address = at.address.bytes(), .port = at.port});
@@ -38,13 +38,12 @@ TEST_F(JoinEvidenceTest, OnlyAPeersRowWithOwnAddressCounts) {
   EXPECT_TRUE(evidence.listed);
 }
 
-TEST_F(JoinEvidenceTest, ExchangeWithSmallerTableDoesNotEndLoading) {
+TEST_F(JoinEvidenceTest, OnlyAPullFromALoadedPeerEndsLoading) {
   session.header = {.nodes = partial_nodes_max, .digests = true};
   receive_state(peer, options.advertise);
-  note_summary(shard.sync(), Instant{}, peer, {.count = 5000});
-  note_tables_reconciled(shard.sync(), Instant{});
+  note_table_pulled(shard.sync(), {.loading = true});
   EXPECT_TRUE(evidence.table_loading);
-  note_tables_reconciled(shard.sync(), Instant{std::chrono::minutes(5)});
+  note_table_pulled(shard.sync(), {});
   EXPECT_FALSE(evidence.table_loading);
 }
 

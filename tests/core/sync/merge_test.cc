@@ -62,7 +62,7 @@ TEST_F(Merging, StopsAtFirstIncompatibleEntry) {
   sink.on_node(state_of({.name = "a", .host = 2}, 0));
   NodeState odd = state_of({.name = "b", .host = 3}, 0);
   const auto versions =
-      write_versions({.delegate_min = 0, .delegate_max = 0, .delegate_current = 0});
+      encode_versions({.delegate_min = 0, .delegate_max = 0, .delegate_current = 0});
   odd.versions = versions;
   EXPECT_TRUE(sink.on_node(odd)) << "reading must continue so that a response is sent";
   sink.on_node(state_of({.name = "c", .host = 4}, 0));

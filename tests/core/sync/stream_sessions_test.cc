@@ -288,7 +288,7 @@ TEST(Join, ReportsFailureReason) {
 std::uint64_t refused_after(const Versions& odd) {
   LoneNode node = node_named("me");
   node.receive_message(Peer{.name = "old", .host = 3}.alive(1));
-  const auto versions = write_versions(odd);
+  const auto versions = encode_versions(odd);
   const Peer odd_peer{.name = "odd", .host = 4};
   Alive alive = odd_peer.alive(1);
   alive.versions = versions;

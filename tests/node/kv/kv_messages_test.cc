@@ -4,6 +4,8 @@
 
 #include <vector>
 
+#include "tests/support/field_table.h"
+
 namespace starling::kv {
 namespace {
 
@@ -13,14 +15,8 @@ class KvMessages : public testing::Test {
     EXPECT_TRUE(out_.ok());
     return out_.written();
   }
-  template <class Kind>
-  Kind decoded() {
-    const auto message = decode_kv_message(written());
-    EXPECT_TRUE(message);
-    return message ? std::get<Kind>(*message) : Kind{};
-  }
   WireFault fault() {
-    const auto message = decode_kv_message(written());
+    const auto message = MapEntries::read(written());
     EXPECT_FALSE(message);
     return message ? WireFault{} : message.error().fault;
   }
@@ -29,84 +25,18 @@ class KvMessages : public testing::Test {
   Writer out_{buffer_};
 };
 
-TEST_F(KvMessages, CarrySums) {
-  put_map_sums(
-      {.is_request = true, .is_ready = true, .total = 7, .history = HistoryId{3}, .parts = {}},
-      out_);
+TEST_F(KvMessages, AreSpecified) {
+  EXPECT_EQ(test::missing_field_table<KvMessage>(), "");
+}
+
+TEST_F(KvMessages, OmitAnAbsentToken) {
+  write_fields(KvMessage{MapState{{Awaits::file, 7}}}, out_);
   EXPECT_EQ(written().size(), 18U);
-  const auto request = decoded<MapSums>();
-  EXPECT_TRUE(request.is_request);
-  EXPECT_TRUE(request.is_ready);
-  EXPECT_EQ(request.total, 7U);
-  EXPECT_EQ(request.history, HistoryId{3});
-  EXPECT_FALSE(request.parts);
-
-  out_.rewind(0);
-  MapParts parts{};
-  parts[63] = 9;
-  put_map_sums({.total = 9, .parts = parts}, out_);
-  EXPECT_FALSE(decoded<MapSums>().is_request);
-  EXPECT_EQ(decoded<MapSums>().parts, parts);
-  out_.u8(0);
-  EXPECT_EQ(fault(), WireFault::malformed);
-}
-
-TEST_F(KvMessages, CarryKeyVersions) {
-  const std::vector<KeyVersion> versions{{KeyNumber{5}, Timestamp{50}, 1},
-                                         {KeyNumber{9}, Timestamp{40}, 2}};
-  begin_kv_message(DirectMessageKind::key_versions, true, out_);
-  put_map_range({KeyNumber{1}, KeyNumber{4}}, {}, out_);
-  put_map_range({KeyNumber{5}, KeyNumber{9}}, versions, out_);
-  const auto message = decoded<KeyVersions>();
-  EXPECT_TRUE(message.full);
-  std::vector<MapRange> ranges;
-  message.for_each([&](const MapRange& range) { ranges.push_back(range); });
-  ASSERT_EQ(ranges.size(), 2U);
-  EXPECT_EQ(ranges[0].size(), 0U);
-  EXPECT_EQ(ranges[0].keys.to, KeyNumber{4});
-  ASSERT_EQ(ranges[1].size(), 2U);
-  EXPECT_EQ(ranges[1][0], versions[0]);
-  EXPECT_EQ(ranges[1][1], versions[1]);
-}
-
-TEST_F(KvMessages, RejectUnorderedRanges) {
-  const auto fault_of = [&](auto... ranges) {
-    out_.rewind(0);
-    begin_kv_message(DirectMessageKind::key_versions, false, out_);
-    (put_map_range(ranges.first, ranges.second, out_), ...);
-    return fault();
-  };
-  using Range = std::pair<KeyRange, std::vector<KeyVersion>>;
-  const KeyRange keys{KeyNumber{5}, KeyNumber{9}};
-  EXPECT_EQ(fault_of(Range{{KeyNumber{9}, KeyNumber{5}}, {}}), WireFault::malformed);
-  EXPECT_EQ(fault_of(Range{keys, {}}, Range{keys, {}}), WireFault::malformed);
-  EXPECT_EQ(fault_of(Range{keys, {{.number = KeyNumber{4}}}}), WireFault::malformed);
-  EXPECT_EQ(fault_of(Range{keys, {{.number = KeyNumber{10}}}}), WireFault::malformed);
-  EXPECT_EQ(fault_of(Range{keys, {{.number = KeyNumber{7}}, {.number = KeyNumber{6}}}}),
-            WireFault::malformed);
-}
-
-TEST_F(KvMessages, ComputeHowManyVersionsFit) {
-  begin_kv_message(DirectMessageKind::key_versions, false, out_);
-  const std::vector<KeyVersion> versions(key_versions_in(out_.space()).value());
-  EXPECT_EQ(versions.size(), 59U);
-  put_map_range({KeyNumber{0}, KeyNumber{0}}, versions, out_);
-  EXPECT_TRUE(out_.ok());
-  EXPECT_LT(out_.space(), 20U);
-  EXPECT_EQ(key_versions_in(17), 0U);
-  EXPECT_EQ(key_versions_in(16), std::nullopt);
-}
-
-TEST_F(KvMessages, CarryKeyRequests) {
-  begin_kv_message(DirectMessageKind::key_request, false, out_);
-  put_key_request(KeyNumber{3}, out_);
-  put_key_request(KeyNumber{1}, out_);
-  const auto message = decoded<KeyRequestMessage>();
-  ASSERT_EQ(message.size(), 2U);
-  EXPECT_EQ(message[0], KeyNumber{3});
-  EXPECT_EQ(message[1], KeyNumber{1});
-  out_.u8(0);
-  EXPECT_EQ(fault(), WireFault::truncated);
+  EXPECT_EQ(written()[0], static_cast<std::byte>(DirectMessageKind::kv_state));
+  out_.u32(5);
+  EXPECT_EQ(std::get<MapState>(read_message<KvMessage>(written()).value().body).token, 5U);
+  buffer_[21] = {};
+  EXPECT_EQ(read_message<KvMessage>(written()).error().fault, WireFault::malformed);
 }
 
 TEST_F(KvMessages, CarryEntries) {
@@ -117,9 +47,8 @@ TEST_F(KvMessages, CarryEntries) {
       {.key = "d", .value = "v", .lifetime = lifetime_max},
       {.key = "e", .deleted = true, .lifetime = std::chrono::microseconds(1)},
       {.key = "c", .value = longest, .writer = "two", .timestamp = Timestamp{3}}};
-  begin_kv_message(DirectMessageKind::kv_entries, false, out_);
   for (const MapEntry& entry : entries) put_map_entry(entry, out_);
-  const auto message = decoded<MapEntries>();
+  const auto message = MapEntries::read(written()).value();
   std::vector<MapEntry> read;
   message.for_each([&](const MapEntry& entry) { read.push_back(entry); });
   EXPECT_EQ(read, entries);
@@ -129,16 +58,15 @@ TEST_F(KvMessages, CarryEntries) {
 TEST_F(KvMessages, FitTheLargestEntry) {
   const std::string key(map_key_bytes_max, 'k'), value(map_value_bytes_max, 'v');
   const std::string writer(map_entry_bytes_max - key.size() - value.size(), 'w');
-  begin_kv_message(DirectMessageKind::kv_entries, false, out_);
+  write_fields(KvMessage{MapPull{.body = PageResponse{}}}, out_);
   put_map_entry({.key = key, .value = value, .writer = writer}, out_);
   EXPECT_TRUE(out_.ok());
-  EXPECT_TRUE(decode_kv_message(out_.written()));
+  EXPECT_TRUE(MapEntries::read(out_.written().subspan(MapPull::page_header_bytes)));
 }
 
 TEST_F(KvMessages, RejectInvalidEntries) {
   const auto fault_of = [&](const MapEntry& entry) {
     out_.rewind(0);
-    begin_kv_message(DirectMessageKind::kv_entries, false, out_);
     put_map_entry(entry, out_);
     return fault();
   };
@@ -152,16 +80,12 @@ TEST_F(KvMessages, RejectInvalidEntries) {
   EXPECT_EQ(fault_of({.key = "k", .value = value}), WireFault::too_large);
 }
 
-TEST_F(KvMessages, RejectTruncatedInputAndOtherKinds) {
-  begin_kv_message(DirectMessageKind::kv_entries, false, out_);
+TEST_F(KvMessages, RejectTruncatedEntries) {
   put_map_entry({.key = "key", .value = "value", .writer = "writer"}, out_);
   const Bytes whole = written();
-  for (std::size_t size = 0; size < whole.size(); ++size) {
-    if (size == 2) continue;  // no entries at all
-    EXPECT_FALSE(decode_kv_message(whole.first(size))) << size;
+  for (std::size_t size = 1; size < whole.size(); ++size) {
+    EXPECT_FALSE(MapEntries::read(whole.first(size))) << size;
   }
-  buffer_[0] = std::byte{1};
-  EXPECT_EQ(fault(), WireFault::unsupported);
 }
 
 }  // namespace

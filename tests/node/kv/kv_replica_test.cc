@@ -7,7 +7,7 @@ namespace starling::kv {
 namespace {
 
 constexpr Duration two_days = std::chrono::hours(48);
-constexpr Duration settled = 3 * KvReplica::settle_time;
+constexpr Duration settled = seconds(15);
 
 // A file with `keys` values of `bytes` each.
 std::string file_with(int keys, std::size_t bytes, Timestamp written) {
@@ -29,7 +29,7 @@ TEST(KvReplica, BroadcastsWriteToAllMembers) {
 
 TEST(KvReplica, MembersWithoutStoreDoNotDelayAntiEntropy) {
   for (std::uint64_t seed = 0; seed < 20; ++seed) {
-    Cluster cluster(seed, 27);
+    Cluster cluster(seed, 1'000);
     for (std::size_t i = 2; i < cluster.size(); ++i) cluster.remove_store(i);
     cluster.start(0, file_with(10, 1, map_sync_noon), false);
     cluster.run(seconds(2));
@@ -40,6 +40,7 @@ TEST(KvReplica, MembersWithoutStoreDoNotDelayAntiEntropy) {
 
 TEST(KvReplica, TtlIsIndependentOfWallClocks) {
   Cluster cluster(1, 3);
+  cluster.run(settled);
   cluster.set_clock(0, 10'000 * static_cast<std::int64_t>(hour_us));
   cluster.set_group(2, 1);
   ASSERT_TRUE(cluster.write(0, "key", "value", false, seconds(60)));
@@ -54,6 +55,7 @@ TEST(KvReplica, TtlIsIndependentOfWallClocks) {
 
 TEST(KvReplica, TtlKeepsCountingWhileMemberIsDown) {
   Cluster cluster(1, 1);
+  cluster.run(settled);
   ASSERT_TRUE(cluster.write(0, "short", "value", false, seconds(10)));
   ASSERT_TRUE(cluster.write(0, "long", "value", false, seconds(60)));
   const std::string file = cluster.stop(0);
@@ -65,6 +67,7 @@ TEST(KvReplica, TtlKeepsCountingWhileMemberIsDown) {
 
 TEST(KvReplica, RestartWithAFastClockDoesNotExpireAKeyOnPeers) {
   Cluster cluster(1, 3);
+  cluster.run(settled);
   ASSERT_TRUE(cluster.write(0, "lease", "value", false, std::chrono::minutes(30)));
   cluster.run(settled);
   const std::string file = cluster.stop(0);
@@ -76,6 +79,7 @@ TEST(KvReplica, RestartWithAFastClockDoesNotExpireAKeyOnPeers) {
 
 TEST(KvReplica, MergesStaleFilesIntoStoreThatStartedEmpty) {
   Cluster cluster(1, 3);
+  cluster.run(settled);
   for (int i = 0; i < 50; ++i) ASSERT_TRUE(cluster.write(2, std::to_string(i), "value"));
   cluster.run(settled);
   const std::string older = cluster.stop(0);
@@ -98,6 +102,7 @@ TEST(KvReplica, MergesStaleFilesIntoStoreThatStartedEmpty) {
 
 TEST(KvReplica, KeepsOnlyUnreplicatedWritesOfStaleFileIfPeersContinuedItsStore) {
   Cluster cluster(1, 3, {.tombstone_lifetime = seconds(60)});
+  cluster.run(settled);
   ASSERT_TRUE(cluster.write(0, "deleted later", "value"));
   cluster.run(settled);
   cluster.set_group(0, 1);
@@ -122,6 +127,7 @@ TEST(KvReplica, KeepsOnlyUnreplicatedWritesOfStaleFileIfPeersContinuedItsStore) 
 
 TEST(KvReplica, SendsLittleWhileReplicasAreEqual) {
   Cluster cluster(1, 10);
+  cluster.run(settled);
   cluster.write(0, "key", "value");
   cluster.run(seconds(10));
   const std::uint64_t before = cluster.bytes_sent();
@@ -137,6 +143,50 @@ TEST(KvReplica, JoiningMemberIsReadyOnceItIsFilled) {
   while (!cluster.sync(2).ready() && cluster.now < end) cluster.run(milliseconds(1));
   EXPECT_TRUE(cluster.sync(2).ready());
   EXPECT_EQ(cluster.map(2).keys(), 4'000U);
+}
+
+TEST(KvReplica, UnreachableReplicaKeepsAJoinerUnready) {
+  Cluster cluster(1, 3);
+  cluster.start(0, file_with(10, 1, map_sync_noon), false);
+  cluster.set_group(0, 1);
+  cluster.run(std::chrono::minutes(10));
+  EXPECT_EQ(cluster.sync(1).waits_for(),
+            "no loaded peer has responded; check that UDP reaches all members: replicas_missing=1");
+  EXPECT_FALSE(cluster.write(1, "key", "value"));
+  cluster.set_group(0, 0);
+  cluster.run(milliseconds(200));
+  EXPECT_TRUE(cluster.sync(1).ready());
+}
+
+TEST(KvReplica, ColdStartLoadsTheOnlyFileEvenIfAMemberFails) {
+  for (std::uint64_t seed = 0; seed < 20; ++seed) {
+    Cluster cluster(seed, seed < 2 ? 100 : 8);
+    cluster.faults = {.lost = 0.1, .delay_max = milliseconds(20)};
+    const Timestamp written = seed % 2 == 0 ? map_sync_noon : Timestamp{1};  // recent or stale
+    cluster.start(5, file_with(100, 1, written));
+    for (int step = 0; step < 1'000; ++step) {
+      if (step == 3) cluster.remove_store(0);
+      cluster.run(milliseconds(10));
+      for (std::size_t i = 1; i < cluster.size(); ++i) {
+        ASSERT_TRUE(cluster.sync(i).ready() ? cluster.map(i).keys() == 100 : step < 999)
+            << seed << " " << step;
+      }
+    }
+  }
+}
+
+TEST(KvReplica, FullPeerTakesNoCustody) {
+  Cluster cluster(1, 2, {.keys_max = 5});
+  cluster.run(settled);
+  ASSERT_TRUE(cluster.write(0, "key", "value"));
+  cluster.start(1, file_with(10, 1, map_sync_noon));
+  for (int i = 0; i < 100; ++i, cluster.run(milliseconds(50)))
+    ASSERT_FALSE(cluster.sync(0).offer(cluster.now));
+  cluster.start(1);
+  cluster.run(seconds(1));
+  cluster.sync(0).offer(cluster.now);
+  cluster.run(milliseconds(50));
+  EXPECT_TRUE(cluster.sync(0).offer(cluster.now));
 }
 
 TEST(KvReplica, StaysWithinItsRate) {
@@ -211,12 +261,11 @@ class MapSyncAlone : public testing::Test, public DirectSender, public KvReplica
   void broadcast(const commands::UserEvent& event) override {
     EXPECT_TRUE(event.auxiliary);
     EXPECT_EQ(as_text(event.stamp), "\x10");
-    std::get<MapEntries>(decode_kv_message(event.payload).value()).for_each([&](const MapEntry&) {
-      ++entries_sent_;
-    });
+    MapEntries::read(event.payload).value().for_each([&](const MapEntry&) { ++entries_sent_; });
     ++broadcasts_;
   }
   void on_change(const MapEntry& entry) override { changed_.emplace_back(entry.key); }
+  std::optional<KvReplica::Holders> holders() override { return holders_; }
   KvReplica::Time after(Duration time) const { return {time_.now + time, time_.clock}; }
   void send(std::string_view, Bytes) override { FAIL(); }
   void send_to_random_peer(Bytes) override { ++requests_; }
@@ -224,10 +273,10 @@ class MapSyncAlone : public testing::Test, public DirectSender, public KvReplica
     answers_.emplace_back(message.begin(), message.end());
   }
 
-  std::size_t answered_bytes(bool proven, auto write) {
+  std::size_t answered_bytes(bool proven, const KvMessage& request) {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
-    write(out);
+    write_fields(request, out);
     answers_.clear();
     sync_.take({.proven = proven}, out.written(), time_);
     std::size_t bytes = 0;
@@ -235,36 +284,35 @@ class MapSyncAlone : public testing::Test, public DirectSender, public KvReplica
     return bytes;
   }
 
+  void receive_entry(const MapEntry& entry) {
+    std::array<std::byte, direct_message_bytes_max> buffer;
+    Writer out(buffer);
+    put_map_entry(entry, out);
+    sync_.take_broadcast(out.written(), time_);
+  }
+
+  std::optional<KvReplica::Holders> holders_;
   const KvReplica::Time time_{Instant{} + seconds(1), map_sync_noon};
   std::vector<std::string> changed_;
-  KvReplica sync_{
-      {.name = "a", .limits = {.keys_max = 8'192}}, *this, *this, {}, {Instant{}, map_sync_noon}};
+  KvReplica sync_{{.name = "a", .limits = {.keys_max = 8'192}, .expects_join = false},
+                  *this,
+                  *this,
+                  {},
+                  {Instant{}, map_sync_noon}};
   std::size_t requests_ = 0, broadcasts_ = 0, entries_sent_ = 0;
   std::vector<std::vector<std::byte>> answers_;
 };
 
 TEST_F(MapSyncAlone, UnverifiedSenderGetsNoMoreBytesThanItSent) {
   ASSERT_TRUE(sync_.write({.key = "key", .value = "value", .writer = "a"}, time_));
-  const auto ask = [](Writer& out) { put_map_sums({.is_request = true, .parts = {}}, out); };
-  const auto answer = [](Writer& out) { put_map_sums({.total = 5, .parts = {}}, out); };
-  const auto parts = [](Writer& out) { put_map_sums({.parts = MapParts{}}, out); };
-  const auto put_versions = [](Writer& out) {
-    begin_kv_message(DirectMessageKind::key_versions, false, out);
-    put_map_range({KeyNumber{0}, KeyNumber{~std::uint64_t{0}}}, {}, out);
-  };
-  const auto put_request = [](Writer& out) {
-    begin_kv_message(DirectMessageKind::key_request, false, out);
-    put_key_request(number_of("key"), out);
-  };
-  EXPECT_EQ(answered_bytes(false, ask), 18U) << "as long as the request";
-  EXPECT_EQ(answered_bytes(false, answer), 0U);
-  EXPECT_EQ(answered_bytes(false, parts), 0U);
-  EXPECT_EQ(answered_bytes(false, put_versions), 0U);
-  EXPECT_EQ(answered_bytes(false, put_request), 0U);
-  EXPECT_EQ(answered_bytes(true, answer), 530U);
-  EXPECT_GT(answered_bytes(true, parts), 0U);
-  EXPECT_GT(answered_bytes(true, put_versions), 0U);
-  EXPECT_GT(answered_bytes(true, put_request), 0U);
+  EXPECT_EQ(answered_bytes(false, {MapProbe{}}), 18U) << "as long as the request";
+  EXPECT_EQ(answered_bytes(false, {MapOffer{{.token = 1}}}), 22U);
+  EXPECT_EQ(answered_bytes(false, {MapInvitation{}}), 0U);
+  for (const KvMessage& request :
+       {KvMessage{MapState{}}, {MapPull{0, SumsRequest{}}}, {MapPull{0, PageRequest{}}}}) {
+    EXPECT_EQ(answered_bytes(false, request), 0U);
+    EXPECT_GT(answered_bytes(true, request), 0U);
+  }
 }
 
 TEST_F(MapSyncAlone, ComparesAsSoonAsPeersExist) {
@@ -274,7 +322,7 @@ TEST_F(MapSyncAlone, ComparesAsSoonAsPeersExist) {
   EXPECT_EQ(sync_.next_deadline(), time_.now);
   sync_.poll(time_);
   EXPECT_EQ(requests_, 1U);
-  EXPECT_LE(sync_.next_deadline(), time_.now + milliseconds(250));
+  EXPECT_LE(sync_.next_deadline(), time_.now + seconds(40));
 }
 
 TEST_F(MapSyncAlone, BatchesWritesAndRefusesThemWhileTheLogIsBlocked) {
@@ -303,20 +351,16 @@ TEST_F(MapSyncAlone, AcceptsBurstOfWritesBetweenPolls) {
   }
 }
 
-TEST_F(MapSyncAlone, RefusesReadsAndDeletesUntilItHasJoined) {
-  sync_.poll(after(two_days));
-  EXPECT_EQ(sync_.prepare_read(time_.now).error().text,
+TEST_F(MapSyncAlone, RefusesReadsAndWritesUntilItKnowsItsPeers) {
+  KvReplica joiner({.name = "a"}, *this, *this, {}, time_);
+  joiner.poll(after(two_days));
+  EXPECT_EQ(joiner.prepare_read(time_.now).error().text,
             "the KV replica is not ready: the agent has not joined its cluster");
-  EXPECT_EQ(sync_.write({.key = "k", .deletes = true}, time_).error().code, ErrorCode::not_ready);
-  sync_.set_members(2, time_.now);
-  answered_bytes(true, [](Writer& out) { put_map_sums({}, out); });
-  EXPECT_FALSE(sync_.ready()) << "the peer is not ready either";
-  sync_.set_members(1, time_.now);
-  sync_.poll(after(settled));
-  EXPECT_FALSE(sync_.ready()) << "the peer has failed";
-  sync_.on_founded(after(settled).now);
-  sync_.poll(after(2 * settled));
-  EXPECT_TRUE(sync_.prepare_read(time_.now)) << "a join has reached only the member itself";
+  EXPECT_EQ(joiner.write({.key = "k"}, time_).error().code, ErrorCode::not_ready);
+  holders_.emplace();
+  joiner.on_holders(after(two_days).now);
+  joiner.poll(after(two_days));
+  EXPECT_TRUE(joiner.prepare_read(time_.now)) << "a join has reached only the member itself";
 }
 
 TEST_F(MapSyncAlone, SingleMemberIsReadyAtOnceUnlessItsFileIsStale) {
@@ -325,25 +369,21 @@ TEST_F(MapSyncAlone, SingleMemberIsReadyAtOnceUnlessItsFileIsStale) {
   KvReplica stale(single, *this, *this, *MapFile::read(file_with(1, 1, Timestamp{1})), time_);
   EXPECT_FALSE(stale.needs_saving(time_.now)) << "saving would overwrite the file";
   EXPECT_EQ(stale.write({.key = "k"}, time_).error().code, ErrorCode::not_ready);
-  stale.poll(after(KvReplica::settle_time));
+  holders_.emplace();
+  stale.poll(time_);
   EXPECT_TRUE(stale.ready());
   EXPECT_EQ(changed_, std::vector<std::string>{"0"});
 }
 
 TEST_F(MapSyncAlone, ReportsEachChangeOnce) {
-  const auto entry = [](Writer& out) {
-    begin_kv_message(DirectMessageKind::kv_entries, false, out);
-    put_map_entry({.key = "theirs", .value = "value", .writer = "b", .timestamp = map_sync_noon},
-                  out);
-  };
-  answered_bytes(false, entry);
-  answered_bytes(false, entry);
+  for (int copy = 0; copy < 2; ++copy)
+    receive_entry({.key = "theirs", .value = "value", .writer = "b", .timestamp = map_sync_noon});
   ASSERT_TRUE(sync_.write({.key = "ours", .value = "value", .writer = "a"}, time_));
   EXPECT_EQ(changed_, (std::vector<std::string>{"theirs", "ours"}));
 }
 
 TEST_F(MapSyncAlone, CountsMalformedMessages) {
-  answered_bytes(true, [](Writer& out) { out.u8(17); });
+  sync_.take({}, as_bytes("\x11"), time_);
   sync_.take_broadcast(as_bytes("?"), time_);
   EXPECT_EQ(sync_.counters().messages_malformed, 2U);
 }
@@ -353,7 +393,6 @@ TEST_F(MapSyncAlone, WithAPolicyEntriesFromTheFutureAreRejected) {
                     time_);
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
-  begin_kv_message(DirectMessageKind::kv_entries, false, out);
   const std::uint64_t limit = to_number(time_.clock) + 30'000'000;
   put_map_entry({.key = "near", .value = "v", .writer = "z", .timestamp = Timestamp{limit}}, out);
   put_map_entry({.key = "far", .value = "v", .writer = "z", .timestamp = Timestamp{limit + 1}},
@@ -384,10 +423,7 @@ TEST_F(MapSyncAlone, OutdatedSignedWriteDoesNotCountAsALimit) {
 
 TEST_F(MapSyncAlone, EveryAcceptedTimestampCanBeReplaced) {
   for (const Timestamp forged : {key_versions_max, timestamp_limit(time_.clock)}) {
-    answered_bytes(false, [&](Writer& out) {
-      begin_kv_message(DirectMessageKind::kv_entries, false, out);
-      put_map_entry({.key = "k", .value = "forged", .writer = "z", .timestamp = forged}, out);
-    });
+    receive_entry({.key = "k", .value = "forged", .writer = "z", .timestamp = forged});
     const auto written = sync_.write({.key = "k", .value = "real", .writer = "a"}, time_);
     ASSERT_TRUE(written);
     EXPECT_LE(written->timestamp, timestamp_limit(Timestamp{to_number(time_.clock) + 1}));

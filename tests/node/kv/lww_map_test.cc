@@ -33,8 +33,7 @@ std::vector<std::string> advance_to(LwwMap& map, Duration time) {
 // All entries of a map, including tombstones.
 std::vector<MapEntry> all_of(const LwwMap& map) {
   std::vector<MapEntry> all;
-  map.visit({KeyNumber{0}, KeyNumber{~std::uint64_t{0}}},
-            [&](const KeyVersion&, const MapEntry& entry) { all.push_back(entry); });
+  map.for_each([&](const MapEntry& entry) { all.push_back(entry); });
   return all;
 }
 
@@ -161,7 +160,6 @@ TEST(LwwMap, RejectsLocalWritesAtLimitAndRemoteAtTwice) {
   EXPECT_EQ(merge("e", 0), LwwMap::Merged::refused) << "too many keys";
   EXPECT_EQ(write("d", "short"), "") << "a shrinking write is allowed";
   EXPECT_LE(map.bytes(), 80U);
-  EXPECT_FALSE(map.has_space());
 }
 
 TEST(LwwMap, DropsTombstonesAfterTheirLifetime) {
@@ -247,13 +245,14 @@ TEST(LwwMap, ChecksumsDependOnlyOnEntries) {
   EXPECT_EQ(other.bytes(), map.bytes());
   EXPECT_EQ(other.tombstones(), map.tombstones());
   EXPECT_EQ(all_of(other), all_of(map));
-  for (std::size_t part = 0; part < map_parts; ++part) {
-    total += map.parts()[part];
-    map.visit(range_of_part(part), [&](const KeyVersion& timestamp, const MapEntry& entry) {
-      EXPECT_EQ(timestamp.number, number_of(entry.key));
-      EXPECT_EQ(to_number(timestamp.number) >> 58, part);
-    });
-  }
+  MapParts parts{};
+  map.scan({}, [&](std::uint64_t number, std::uint64_t term, const MapEntry& entry) {
+    EXPECT_EQ(number, number_of(entry.key));
+    parts[part_of_map(number)] += term;
+    total += term;
+    return true;
+  });
+  EXPECT_EQ(parts, map.parts());
   EXPECT_EQ(total, map.total());
 }
 

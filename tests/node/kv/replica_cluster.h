@@ -61,8 +61,7 @@ class Cluster {
     member.sync->set_members(size(), now);
     member.broadcasts = 0;
     member.known.clear();
-    map(at).visit(all_keys,
-                  [&](const KeyVersion&, const MapEntry& entry) { member.on_change(entry); });
+    map(at).for_each([&](const MapEntry& entry) { member.on_change(entry); });
   }
   // Members in different groups are partitioned from each other.
   void set_group(std::size_t member, int group) { members_[member]->group = group; }
@@ -122,7 +121,7 @@ class Cluster {
   // Whether no key holds a superseded value.
   bool is_right() {
     bool right = true;
-    members_[0]->sync->map().visit(all_keys, [&](const KeyVersion&, const MapEntry& entry) {
+    members_[0]->sync->map().for_each([&](const MapEntry& entry) {
       right = right && !overwritten_[std::string(entry.key)].contains(id_of(entry));
     });
     return right;
@@ -150,10 +149,15 @@ class Cluster {
       FAIL() << "the replica must not address a member by name";
     }
     void send_to_random_peer(Bytes message) override {
-      if (cluster.size() < 2) return;
-      std::size_t to = at.port;
-      while (to == at.port) to = cluster.rng_.below(cluster.size());
-      cluster.send(*this, to, {}, message);
+      const std::vector<Endpoint> peers = holders()->local;
+      if (!peers.empty()) cluster.send(*this, peers[cluster.rng_.below(peers.size())].port, {}, message);
+    }
+    std::optional<KvReplica::Holders> holders() override {
+      KvReplica::Holders holders;
+      for (const auto& peer : cluster.members_) {
+        if (peer->sync && peer.get() != this) holders.local.push_back(peer->at);
+      }
+      return holders;
     }
     void reply(const ReplyTo& requester, Bytes message) override {
       cluster.send(*this, requester.at.port, requester.cookie, message);
@@ -189,7 +193,7 @@ class Cluster {
 
   bool others_have_all_of(const Member& member) const {
     bool all = true;
-    member.sync->map().visit(all_keys, [&](const KeyVersion&, const MapEntry& entry) {
+    member.sync->map().for_each([&](const MapEntry& entry) {
       all = all && std::ranges::any_of(members_, [&](const auto& other) {
               const auto found = other->sync->map().find(entry.key);
               return other.get() != &member && found && !wins(entry, *found);

@@ -5,6 +5,7 @@
 #include "node/kv/kv_messages.h"
 #include "sim/scenarios/campaign.h"
 #include "sim/world/probe.h"
+#include "wire/stamp.h"
 
 namespace starling::sim {
 namespace {
@@ -46,11 +47,10 @@ TEST(KvWorkload, ReportsEntryThatWasNeverWritten) {
   settle(world, random);
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
-  kv::begin_kv_message(DirectMessageKind::kv_entries, false, out);
   kv::put_map_entry({.key = "k", .value = "v", .writer = "n000", .timestamp = kv::Timestamp{1}},
                     out);
-  world.command(NodeId{0},
-                commands::DirectMessage{.to = "n001", .at = {}, .content = out.written()});
+  const std::array stamp{static_cast<std::byte>(StampKind::kv)};
+  world.command(NodeId{0}, commands::UserEvent{.name = "kv", .payload = out.written(), .stamp = stamp, .starling_only = true, .auxiliary = true});
   world.run_until(world.now() + seconds(1));
   EXPECT_EQ(world.checkers().violations().kept().at(0).rule, Rule::unexpected_entry);
 }

@@ -72,13 +72,16 @@ TEST(KvRoutes, StatusNamesTheKindOfError) {
   EXPECT_EQ(f.http("GET", "/v1/kv/k").status, 503U);
   EXPECT_EQ(f.http("GET", "/v1/kv").status, 503U);
   EXPECT_EQ(f.http("GET", "/v1/kv/k", {{"stale", "true"}}).status, 404U);
+  EXPECT_EQ(f.http("PUT", "/v1/kv/k").status, 503U);
+  EXPECT_TRUE(kv_metrics(*f.map).contains("\nstarling_kv_ready 0\n"));
+  f.hear_from_peer();
   EXPECT_EQ(f.http("PUT", "/v1/kv/k", {{"ttl", "soon"}}).status, 400U);
   EXPECT_EQ(f.http("PUT", "/v1/kv/k", {}, std::string(1'001, 'v')).status, 400U);
   for (int i = 0; i < f.config.kv_keys_max; ++i) f.ask("set", std::to_string(i));
   EXPECT_EQ(f.http("PUT", "/v1/kv/k").status, 507U);
   const std::string page = kv_metrics(*f.map);
-  for (const char* line : {"\nstarling_kv_ready 0\n", "\nstarling_kv_keys 4096\n",
-                           "\nstarling_kv_writes_refused_total 1\n"}) {
+  for (const char* line : {"\nstarling_kv_ready 1\n", "\nstarling_kv_keys 4096\n",
+                           "\nstarling_kv_writes_refused_total 2\n"}) {
     EXPECT_TRUE(page.contains(line)) << line;
   }
 }

@@ -30,30 +30,19 @@ std::vector<std::byte> push_pull(Bytes user_state) {
 }
 
 template <class Message>
-std::vector<std::byte> sync_message(const Message& message, bool from_responder = false) {
+std::vector<std::byte> sync_message(const Message& message) {
   std::vector<std::byte> buffer(sync_message_bytes_max);
   Writer out(buffer);
-  encode(SyncHeader{.exchange = ExchangeId{7}, .from_responder = from_responder}, message, out);
+  encode(SyncMessage{.id = 7, .body = message}, out);
   buffer.resize(out.size());
   return buffer;
 }
 
-TEST(MessageJson, SyncMessagesWithTheirCounts) {
-  EXPECT_EQ(
-      datagram_message_json(sync_message(SyncFinished{.serial = 2, .root = 0xab, .count = 9}, true))
-          .json.dump(),
-      R"({"type":"sync","kind":"finished","exchange":7,"from":"responder","serial":2,)"
-      R"("root":"00000000000000ab","rows":9})");
-  EXPECT_EQ(
-      datagram_message_json(sync_message(SyncCodedSymbolsRequest{.first = 3, .count = 4}))
-          .json.dump(),
-      R"({"type":"sync","kind":"coded symbols request","exchange":7,"from":"initiator","first":3,)"
-      R"("count":4})");
-  const std::array<std::byte, 3> bitmap{std::byte{0xc0}, std::byte{0}, std::byte{0x80}};
-  const auto differing = datagram_message_json(sync_message(
-      SyncDiffering{.root = 1, .count = 2, .fold_log2 = 5, .buckets = 17, .bitmap = bitmap}));
-  EXPECT_FALSE(differing.fault);
-  EXPECT_EQ(differing.json["differing"], 3);
+TEST(MessageJson, SyncMessagesShowTheirDeclaredFields) {
+  const std::array<std::byte, 2 * PageRequest::known_bytes> known{};
+  EXPECT_EQ(datagram_message_json(sync_message(PageRequest{{3, 4}, known})).json.dump(),
+      R"({"type":"sync","cookie":0,"id":7,"kind":"page_request","first":3,"last":4,"known":2})");
+  EXPECT_EQ(datagram_message_json(sync_message(SumsResponse{{5, 6}})).json["sums"][1], 6);
 }
 
 TEST(MessageJson, SyncRecordsAreCounted) {
@@ -63,12 +52,11 @@ TEST(MessageJson, SyncRecordsAreCounted) {
   for (const std::string_view name : {"a", "b", "c"}) ASSERT_TRUE(writer.add({.name = name}));
   rows.resize(out.size());
   const auto whole = datagram_message_json(
-      sync_message(SyncRecords{.flags = SyncRecords::flag_last, .records = rows}));
+      sync_message(PageResponse{.entries = rows}));
   EXPECT_FALSE(whole.fault);
-  EXPECT_EQ(whole.json["rows"], 3);
-  EXPECT_EQ(whole.json["last"], true);
+  EXPECT_EQ(whole.json["entries"], 3);
   rows.pop_back();
-  EXPECT_TRUE(datagram_message_json(sync_message(SyncRecords{.records = rows})).fault);
+  EXPECT_TRUE(datagram_message_json(sync_message(PageResponse{.entries = rows})).fault);
   EXPECT_TRUE(datagram_message_json(std::vector{std::byte{sync_message_type}}).fault);
 }
 

@@ -40,8 +40,8 @@ TEST(DirectReassembly, FullTableDropsOldestFragment) {
 
 TEST(DirectReassembly, RejectsEmptyAndOversizedFragments) {
   EXPECT_FALSE(DirectReassembly::is_fragment(as_bytes("\xfeID-1")));
-  EXPECT_TRUE(DirectReassembly::is_fragment(as_bytes("\xfeID-1" + std::string(600, 'x'))));
-  EXPECT_FALSE(DirectReassembly::is_fragment(as_bytes("\xfeID-1" + std::string(601, 'x'))));
+  EXPECT_TRUE(DirectReassembly::is_fragment(as_bytes("\xfeID-1" + std::string(605, 'x'))));
+  EXPECT_FALSE(DirectReassembly::is_fragment(as_bytes("\xfeID-1" + std::string(606, 'x'))));
 }
 
 }  // namespace

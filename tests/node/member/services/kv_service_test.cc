@@ -17,7 +17,7 @@ TEST(KvService, WritesReachAPeerByAntiEntropyAndByBroadcast) {
   a.run_for(10s);
   EXPECT_TRUE(reader.prepare_read());
   EXPECT_EQ(changes, "1");
-  b.member().direct().read({DirectMessageKind::kv_entries}, {});  // disables anti-entropy
+  b.member().direct().read({DirectMessageKind::kv_pull}, {});  // disables anti-entropy
   ASSERT_TRUE(writer.write({.key = "late", .value = "2"}));
   EXPECT_TRUE(a.run_until([&] { return changes == "12"; }));
 }

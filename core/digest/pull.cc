@@ -1,0 +1,175 @@
+#include "core/digest/pull.h"
+
+#include <algorithm>
+#include <bit>
+#include <numeric>
+
+namespace starling {
+namespace {
+
+constexpr std::uint32_t pull_window_min = 2, pull_window_initial = 16;
+constexpr Duration pull_timeout_margin = std::chrono::milliseconds(20);
+// Up to this time, each repetition waits longer than the previous one.
+constexpr Duration pull_backoff_max = std::chrono::milliseconds(150);
+// A longer queue on the path or at the peer would delay heartbeats.
+constexpr Duration pull_queue_delay_max = std::chrono::milliseconds(50);
+
+std::uint32_t entries_in_parts(const RangeSums& sums) {
+  return entries_in(std::accumulate(sums.begin(), sums.end(), std::uint64_t{0}));
+}
+
+}  // namespace
+
+void Pull::begin(Instant now, const Plan& plan, const PulledSet& set) {
+  plan_ = plan;
+  state_ = State::running;
+  last_id_ = plan.first_id;
+  window_ = std::min(pull_window_initial, plan.window);
+  in_flight_ = 0;
+  heard_at_ = now;
+  round_trip_ = plan.round_trip;
+  round_trip_min_ = time_max;
+  branched_ = 0;
+  opened_ = 1;
+  open_[0] = is_large(set.size(), plan.peer_entries) ? Open{{}, 0} : Open{plan.scope};
+  renew_budget(now, set.size());
+}
+
+void Pull::renew_budget(Instant now, std::uint32_t entries) {
+  entries_max_ = entries;
+  requests_left_ = requests_base + 2 * entries;
+  deadline_ = now + time_max;
+}
+
+bool Pull::is_large(std::uint32_t ours, std::uint32_t theirs) const {
+  return ours > PageRequest::known_max || theirs > plan_.paged_entries_max;
+}
+
+Duration Pull::timeout() const {
+  return round_trip_ + round_trip_ / 2 + pull_timeout_margin;
+}
+
+std::optional<Pull::Request> Pull::next_request(Instant now, const PulledSet& set) {
+  if (!running()) return std::nullopt;
+  if (now >= deadline_ || requests_left_ == 0) state_ = State::exhausted;
+  if (now - heard_at_ >= std::max(silence_max, 8 * timeout())) state_ = State::silent;
+  for (Open& request : open()) {
+    if (request.due > now) continue;
+    request.due = Instant::max();
+    --in_flight_;
+    window_ = std::max(window_ - 1, pull_window_min);
+  }
+  if (!running() || in_flight_ >= window_) return std::nullopt;
+  if (in_flight_ == opened_) {
+    if (branched_ == 0) return std::nullopt;
+    open_next_part();
+  }
+  return send(now, *std::ranges::find(open(), Instant::max(), &Open::due), set);
+}
+
+Instant Pull::next_due() const {
+  if (!running()) return Instant::max();
+  if (in_flight_ < window_ && (in_flight_ < opened_ || branched_ > 0)) return heard_at_;
+  return std::ranges::min_element(std::span(open_).first(opened_), {}, &Open::due)->due;
+}
+
+void Pull::open_next_part() {
+  Branch& branch = branches_[branched_ - 1];
+  const auto index = static_cast<unsigned>(std::countr_zero(branch.differing));
+  const KeyRange part = SumsRequest{branch.prefix, branch.depth}.part(index);
+  Open& request = open_[opened_++];
+  request = {{std::max(part.first, plan_.scope.first), std::min(part.last, plan_.scope.last)}};
+  // Each open request can add a branch.
+  if ((branch.large >> index & 1) != 0 && branch.depth < SumsRequest::depth_max &&
+      branched_ + opened_ <= branches_.size())
+    request.depth = static_cast<std::uint8_t>(branch.depth + 1);
+  branch.differing ^= static_cast<std::uint16_t>(1U << index);
+  if (branch.differing == 0) --branched_;
+}
+
+Pull::Request Pull::send(Instant now, Open& request, const PulledSet& set) {
+  if (request.attempts == 0) {
+    request.id = last_id_ = (last_id_ & 0xff00'0000) | ((last_id_ + 2) & 0x00ff'fffe);
+    request.first_sent = now;
+    --requests_left_;
+  }
+  const std::uint32_t id = request.id + (request.attempts > 0 ? 1 : 0);
+  if (request.attempts < UINT8_MAX) ++request.attempts;
+  request.due = now + std::max(timeout(), std::min(timeout() * request.attempts, pull_backoff_max));
+  ++in_flight_;
+  if (request.depth) return {id, SumsRequest{request.range.first, *request.depth}};
+
+  std::array<PulledSet::Known, PageRequest::known_max + 1> own;
+  std::size_t count = set.list(request.range, own);
+  KeyRange range = request.range;
+  if (count == own.size()) range.last = own[--count - 1].key;
+  Writer known(known_);
+  for (const PulledSet::Known& entry : std::span(own).first(count)) {
+    known.u64(entry.key);
+    known.u32(fingerprint_of(entry.term));
+  }
+  return {id, PageRequest{range, known.written()}};
+}
+
+Pull::Open* Pull::find(std::uint32_t id) {
+  const auto found = std::ranges::find_if(
+      open(), [id](const Open& request) { return request.attempts > 0 && request.id == (id & ~1U); });
+  return running() && found != open().end() ? &*found : nullptr;
+}
+
+void Pull::acknowledge(Instant now, std::uint32_t id, Open& request) {
+  heard_at_ = now;
+  if (request.due != Instant::max()) --in_flight_;
+  if (id == request.id) {  // a response to a repetition is ambiguous (Karn and Partridge 1987)
+    const Duration sample = now - request.first_sent;
+    round_trip_ = std::max(sample, round_trip_ + (sample - round_trip_) / 8);
+    round_trip_min_ = std::min(round_trip_min_, sample);
+  }
+  const bool queued =
+      round_trip_ - round_trip_min_ > std::max(pull_queue_delay_max, round_trip_min_ / 2);
+  window_ = std::clamp(queued ? window_ - 1 : window_ + 1, pull_window_min, plan_.window);
+}
+
+void Pull::close(Open& request) {
+  request = open_[--opened_];
+  if (opened_ == 0 && branched_ == 0) state_ = State::completed;
+}
+
+void Pull::on_response(Instant now, std::uint32_t id, const SumsResponse& response,
+                       PulledSet& set) {
+  Open* const request = find(id);
+  if (request == nullptr || !request->depth) return;
+  acknowledge(now, id, *request);
+  const SumsRequest asked{request->range.first, *request->depth};
+  const RangeSums ours = set.sums(asked);
+  // A page of an empty part can only report departures. A peer that lacks much is new, and has none.
+  const bool peer_is_new =
+      entries_in_parts(ours) > 2 * entries_in_parts(response.sums) + PageRequest::known_max;
+  Branch branch{asked.prefix, kernels_.compare(ours, response.sums), 0, asked.depth};
+  for (std::size_t i = 0; i < range_parts; ++i) {
+    const auto bit = static_cast<std::uint16_t>(1U << i);
+    if (asked.part(i).last < plan_.scope.first || asked.part(i).first > plan_.scope.last ||
+        (peer_is_new && response.sums[i] == 0))
+      branch.differing &= static_cast<std::uint16_t>(~bit);
+    if (is_large(entries_in(ours[i]), entries_in(response.sums[i]))) branch.large |= bit;
+  }
+  if (branch.differing != 0) branches_[branched_++] = branch;
+  close(*request);
+}
+
+void Pull::on_response(Instant now, std::uint32_t id, const PageResponse& response,
+                       PulledSet& set) {
+  Open* const request = find(id);
+  const std::uint32_t before = set.size();
+  if (request == nullptr || request->depth || !set.merge(response.entries)) return;
+  acknowledge(now, id, *request);
+  if (set.size() > entries_max_) renew_budget(now, set.size());
+  const KeyRange range = request->range;
+  std::uint64_t next = response.next;
+  // Entries with the same key can fill several pages, each of which must add one.
+  if (next != 0 && next <= range.first) next = range.first + (set.size() > before ? 0 : 1);
+  if (next == 0 || next > range.last) return close(*request);
+  *request = {{next, range.last}};
+}
+
+}  // namespace starling
