@@ -57,7 +57,13 @@ void full_push_pull_1000000(benchmark::State& state) {
 }
 
 BENCHMARK(full_push_pull_1000000)->Iterations(1);
-BENCHMARK(sync_1000000)->ArgName("differing")->Arg(10)->Arg(1'000)->Arg(members)->Iterations(1)->Unit(benchmark::kMillisecond);
+BENCHMARK(sync_1000000)
+    ->ArgName("differing")
+    ->Arg(10)
+    ->Arg(1'000)
+    ->Arg(members)
+    ->Iterations(1)
+    ->Unit(benchmark::kMillisecond);
 
 }  // namespace
 }  // namespace starling::bench

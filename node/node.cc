@@ -104,8 +104,7 @@ void Node::on_join_update() {
   if (monitor.state() == JoinState::joined && snapshot_) snapshot_->on_rejoined();
   if (!expects_peers()) return;
   // In a fleet, the bridges decide whether a cell is whole.
-  if (monitor.has_table() && fleet_ != nullptr)
-    return advance_search(Search::found);
+  if (monitor.has_table() && fleet_ != nullptr) return advance_search(Search::found);
   if (search_ == Search::dialing && monitor.reached_only_self() && fleet_ != nullptr &&
       fleet_->is_expected())
     return advance_search(Search::founded);  // a seed has named a new cell
@@ -130,7 +129,9 @@ void Node::find_established_peer() {
   const member::JoinMonitor& monitor = member_.join_monitor();
   const auto ends = [this, &monitor, rows = std::size_t{0}]() mutable {
     // After a restart of the whole cluster, no peer is established.
-    const auto is_listed = [this](const auto& peer) { return member_.mirror().row_of(peer.name).has_value(); };
+    const auto is_listed = [this](const auto& peer) {
+      return member_.mirror().row_of(peer.name).has_value();
+    };
     return search_ != Search::waiting ||
            (!earlier_peers_.empty() && std::ranges::all_of(earlier_peers_, is_listed)) ||
            (monitor.has_table() && std::exchange(rows, member_.mirror().size()) != rows &&

@@ -26,8 +26,8 @@ member::KvService::Callbacks with_node(member::KvService::Callbacks callbacks, N
 Store::Store(Node& node, member::KvService::Callbacks callbacks, std::optional<kv::MapFile> file,
              std::uint64_t seed)
     : node_(node),
-      service_(node.member(), replica_options(node, seed),
-               with_node(std::move(callbacks), node), std::move(file)) {
+      service_(node.member(), replica_options(node, seed), with_node(std::move(callbacks), node),
+               std::move(file)) {
   if (!node_.kv_file.enabled()) return;
   timer_.after(save_interval);
   closing_ = node_.closing.add([this] { save(); });

@@ -6,7 +6,8 @@ namespace starling::node {
 
 void TableLimit::check(const Stats& stats) {
   const Counters& counted = stats.counters;
-  const std::uint64_t comparisons = counted.syncs_equal + counted.syncs_completed + counted.push_pulls_succeeded;
+  const std::uint64_t comparisons =
+      counted.syncs_equal + counted.syncs_completed + counted.push_pulls_succeeded;
   const bool full = stats.members_alive >= members_max_;
   const bool lacked_space = std::exchange(was_full_, full) || full;
   // With failed peers, this member may be cut off, and the refused members may be alive. Reaping

@@ -45,7 +45,8 @@ enum class DirectMessageKind : std::uint8_t {
   backbone_ack = 68,
 };
 
-// Maximum size of a direct message, which holds a page with the largest KV entry. One that exceeds a datagram is sent in two fragments.
+// Maximum size of a direct message, which holds a page with the largest KV entry. One that exceeds
+// a datagram is sent in two fragments.
 inline constexpr std::size_t direct_message_bytes_max = 1'210;
 
 }  // namespace starling

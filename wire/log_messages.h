@@ -128,7 +128,7 @@ struct LogSummary {
   };
   Stage stage{};
   std::uint64_t member = 0;  // name hash of the sending node's first member
-  SyncCookie cookie{};  // issued to the recipient
+  SyncCookie cookie{};       // issued to the recipient
   SyncCookie echoed_cookie{};
   std::uint32_t checksum = 0;
   std::array<std::uint32_t, log_buckets> buckets{};  // on the wire only if has_buckets()

@@ -381,7 +381,7 @@ Decoded<Alive> decode_any_alive(Bytes body, Scratch& scratch) {
         break;
       case 4:
         message.meta = msgpack::read_bytes(in, scratch);
-message.abilities = remove_trailer(message.meta);
+        message.abilities = remove_trailer(message.meta);
         break;
       default:
         message.versions = msgpack::read_bytes(in, scratch);

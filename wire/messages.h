@@ -91,7 +91,7 @@ struct Alive {
   Bytes address;
   std::uint16_t port = 0;
   Bytes meta;
-  Bytes versions;  // six numbers; see core/swim/versions.h
+  Bytes versions;              // six numbers; see core/swim/versions.h
   std::uint8_t abilities = 0;  // on the wire, part of `meta`; see meta_trailer.h
 };
 

@@ -1,8 +1,8 @@
 // The trailer of a starling member's metadata, which announces its extension version and abilities.
 //
-// Serf ignores bytes after the tag map, and passes them on in gossip and in push/pulls. The codecs of
-// Alive and NodeState add and remove the trailer, so other code never sees it, and it does not count
-// toward the 512 bytes of tags. docs/protocol/starling.md has the format. Pure functions.
+// Serf ignores bytes after the tag map, and passes them on in gossip and in push/pulls. The codecs
+// of Alive and NodeState add and remove the trailer, so other code never sees it, and it does not
+// count toward the 512 bytes of tags. docs/protocol/starling.md has the format. Pure functions.
 #pragma once
 
 #include <array>

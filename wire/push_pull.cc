@@ -71,7 +71,7 @@ Decoded<NodeState> decode_node_state(Bytes input, Scratch& scratch, std::size_t&
         break;
       case 3:
         node.meta = msgpack::read_bytes(in, scratch);
-node.abilities = remove_trailer(node.meta);
+        node.abilities = remove_trailer(node.meta);
         break;
       case 4:
         node.incarnation = Incarnation{msgpack::read_u32(in)};

@@ -154,7 +154,9 @@ std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, boo
                                 queue(top.intent_queue, "intents", top.intent_age_ms),
                                 queue(top.event_queue, "events", top.event_age_ms),
                                 queue(top.query_queue, "queries", top.query_age_ms))));
-  lines.push_back(row("digests", fmt::format("{} equal, {} completed, {}", grouped(top.syncs_equal), grouped(top.syncs_completed), alarm(top.syncs_failed, "failed", colored))));
+  lines.push_back(row("digests", fmt::format("{} equal, {} completed, {}", grouped(top.syncs_equal),
+                                             grouped(top.syncs_completed),
+                                             alarm(top.syncs_failed, "failed", colored))));
   const auto per_event = [&](std::uint64_t count) {
     return static_cast<double>(count) /
            static_cast<double>(std::max<std::uint64_t>(top.user_events, 1));

@@ -127,7 +127,8 @@ bool ResponseReader::on_node(const NodeState& node) {
                 .incarnation = node.incarnation,
                 .endpoint = {unmapped(IpAddress(node.address)), node.port},
                 .meta = std::string(as_text(node.meta))};
-  if (node.versions.size() >= versions_bytes) record.versions = versions_in(node.versions, node.abilities);
+  if (node.versions.size() >= versions_bytes)
+    record.versions = versions_in(node.versions, node.abilities);
   table_[std::string(node.name)] = std::move(record);
   nodes_bytes_ += node.name.size() + node.meta.size() + node_overhead_bytes;
   return true;

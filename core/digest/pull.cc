@@ -112,8 +112,9 @@ Pull::Request Pull::send(Instant now, Open& request, const PulledSet& set) {
 }
 
 Pull::Open* Pull::find(std::uint32_t id) {
-  const auto found = std::ranges::find_if(
-      open(), [id](const Open& request) { return request.attempts > 0 && request.id == (id & ~1U); });
+  const auto found = std::ranges::find_if(open(), [id](const Open& request) {
+    return request.attempts > 0 && request.id == (id & ~1U);
+  });
   return running() && found != open().end() ? &*found : nullptr;
 }
 
@@ -142,7 +143,8 @@ void Pull::on_response(Instant now, std::uint32_t id, const SumsResponse& respon
   acknowledge(now, id, *request);
   const SumsRequest asked{request->range.first, *request->depth};
   const RangeSums ours = set.sums(asked);
-  // A page of an empty part can only report departures. A peer that lacks much is new, and has none.
+  // A page of an empty part can only report departures. A peer that lacks much is new, and has
+  // none.
   const bool peer_is_new =
       entries_in_parts(ours) > 2 * entries_in_parts(response.sums) + PageRequest::known_max;
   Branch branch{asked.prefix, kernels_.compare(ours, response.sums), 0, asked.depth};

@@ -1,12 +1,12 @@
 // Pull: fetches the entries in which a peer's version of a set differs from the local one.
 //
 // This is range-based set reconciliation (Meyer 2023), in one direction and with a stateless
-// responder. The pull compares the checksums of 16 parts of a key range, and descends into the parts
-// that differ. For a small part, it lists its own entries and requests the others in pages. Each
-// request is idempotent and has one datagram as its response (wire/sync.h).
+// responder. The pull compares the checksums of 16 parts of a key range, and descends into the
+// parts that differ. For a small part, it lists its own entries and requests the others in pages.
+// Each request is idempotent and has one datagram as its response (wire/sync.h).
 //
-// A pull completes when every range has been answered. It has then seen each entry that the peer held
-// throughout, however much both sets have changed meanwhile.
+// A pull completes when every range has been answered. It has then seen each entry that the peer
+// held throughout, however much both sets have changed meanwhile.
 //
 // The caller sends what next_request() returns: after begin(), after each response and at
 // next_due(). Sans-I/O, single-threaded, and without allocation.
@@ -42,8 +42,8 @@ class Pull {
   static constexpr std::uint32_t window_max = 64;
   // A pull fails after this long without a response, or after 8 timeouts if they take longer.
   static constexpr Duration silence_max = std::chrono::seconds(3);
-  // Since the set last grew, a pull may take this long, and make this many requests plus two for each
-  // local entry. That bounds the cost of a peer that lies.
+  // Since the set last grew, a pull may take this long, and make this many requests plus two for
+  // each local entry. That bounds the cost of a peer that lies.
   static constexpr Duration time_max = std::chrono::seconds(60);
   static constexpr std::uint32_t requests_base = 4'096;
 

@@ -131,8 +131,7 @@ void set_label(KeyState& keys, Instant now, std::uint64_t request_id,
       });
 }
 
-void install_shard_keys(KeyState& keys, ShardId from,
-                        const key_messages::Keys& message) {
+void install_shard_keys(KeyState& keys, ShardId from, const key_messages::Keys& message) {
   // A keyring may arrive twice, but an older one never follows a newer one.
   if (keys.change.number != message.number) {
     keys.change.number = message.number;
@@ -155,9 +154,7 @@ struct KeyMessageVisitor {
   Instant now;
   ShardId from;
 
-  void operator()(const key_messages::Keys& incoming) {
-    install_shard_keys(keys, from, incoming);
-  }
+  void operator()(const key_messages::Keys& incoming) { install_shard_keys(keys, from, incoming); }
   void operator()(const key_messages::Label& incoming) {
     install_label(keys, incoming.label);
     post(keys.shard, from, key_messages::KeysApplied{.request = incoming.request});
@@ -169,7 +166,8 @@ struct KeyMessageVisitor {
 
 }  // namespace
 
-KeyState::KeyState(const ComponentSetup& setup) : shard(setup.shard), keyring(setup.given.keyring) {}
+KeyState::KeyState(const ComponentSetup& setup)
+    : shard(setup.shard), keyring(setup.given.keyring) {}
 
 Component<KeyState> make_keys(const ComponentSetup& setup) {
   return own_component(std::make_unique<KeyState>(setup));

@@ -23,8 +23,7 @@ struct KeyState {
 };
 
 // On the other shards: installs the keyring from shard 0 and acknowledges it.
-void install_shard_keys(KeyState& keys, ShardId from,
-                        const key_messages::Keys& message);
+void install_shard_keys(KeyState& keys, ShardId from, const key_messages::Keys& message);
 // On shard 0: records that shard `from` uses the new keyring.
 void on_shard_keys_installed(KeyState& keys, Instant now, ShardId from,
                              const key_messages::KeysApplied& message);

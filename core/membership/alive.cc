@@ -98,7 +98,8 @@ void update_known_alives(ShardState& shard, NameHash hash, const AliveFacts& fac
 
 // Returns the normalized message to gossip: unknown fields and versions are dropped, and a missing
 // port is filled in. The received bytes are nearly always in this form already.
-Bytes message_to_forward(const Alive& alive, const Endpoint& at, const AliveOrigin& origin, MutableBytes buffer) {
+Bytes message_to_forward(const Alive& alive, const Endpoint& at, const AliveOrigin& origin,
+                         MutableBytes buffer) {
   if (origin.canonical && alive.port == at.port && alive.versions.size() == versions_bytes) {
     return origin.message;
   }
@@ -108,7 +109,8 @@ Bytes message_to_forward(const Alive& alive, const Endpoint& at, const AliveOrig
                .address = alive.address,
                .port = at.port,
                .meta = alive.meta,
-               .versions = alive.versions.first(versions_bytes), .abilities = alive.abilities},
+               .versions = alive.versions.first(versions_bytes),
+               .abilities = alive.abilities},
          out);
   CHECK(out.ok());  // the lengths of names and metadata are checked on receipt
   return out.written();
@@ -134,8 +136,7 @@ void carry_out(MembershipState& membership, Instant now, Slot slot, NameHash has
   const bool rejoins =
       before == MemberState::dead && (!is_new || shard.serf.status(slot) == MemberStatus::failed);
   std::array<std::byte, 4096> buffer;
-  const Bytes forwarded =
-      origin.quiet ? Bytes{} : message_to_forward(alive, at, origin, buffer);
+  const Bytes forwarded = origin.quiet ? Bytes{} : message_to_forward(alive, at, origin, buffer);
   if (!origin.quiet) {
     // Only metadata changes and new remote members are announced by id (state/member_announce.h).
     // Refutations are sent in full. So is a hosted member's first alive message, because peers need
@@ -207,7 +208,8 @@ Alive own_alive(const ShardState& shard, const Hosted& member, VersionNumbers& v
           .address = member.advertise.address.bytes(),
           .port = member.advertise.port,
           .meta = shard.meta(member),
-          .versions = versions_buffer, .abilities = versions.abilities};
+          .versions = versions_buffer,
+          .abilities = versions.abilities};
 }
 
 bool admit_member(ShardState& shard, Instant now, const Applicant& applicant) {

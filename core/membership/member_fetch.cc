@@ -53,7 +53,8 @@ Bytes alive_message(const ShardState& shard, Slot slot, MutableBytes buffer) {
                .address = at.address.bytes(),
                .port = at.port,
                .meta = shard.members.meta(slot),
-               .versions = versions, .abilities = shard.members.versions(slot).abilities},
+               .versions = versions,
+               .abilities = shard.members.versions(slot).abilities},
          out);
   CHECK(out.ok());  // name and metadata sizes are validated on receipt
   return out.written();

@@ -13,7 +13,8 @@ BucketLayout digest_layout(const EngineOptions& options) {
 
 }  // namespace
 
-DigestState::DigestState(Arena& arena, const EngineOptions& options) : digest(arena, digest_layout(options)) {}
+DigestState::DigestState(Arena& arena, const EngineOptions& options)
+    : digest(arena, digest_layout(options)) {}
 
 std::size_t DigestState::footprint(const EngineOptions& options) {
   return DigestTable::footprint(digest_layout(options));

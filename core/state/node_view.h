@@ -88,7 +88,7 @@ class NodeView {
   UngroupedPeers ungrouped;
   std::optional<SerfEndpoints> serf_endpoints;  // set before the shards run
   std::atomic<EnvelopeTime> cluster_time{};     // see ClusterClock
-  std::atomic<bool> table_loading{false};  // JoinEvidence::table_loading of shard 0
+  std::atomic<bool> table_loading{false};       // JoinEvidence::table_loading of shard 0
 
   ShardView& shard(ShardId id) { return shards_[static_cast<std::size_t>(id)]; }
   std::uint32_t nodes() const { return sum(&ShardView::nodes); }

@@ -15,8 +15,9 @@ constexpr std::uint64_t little_endian(std::uint64_t word) {
 // Excludes `abilities`, which change only with the incarnation.
 std::uint64_t version_numbers(const Versions& versions) {
   return std::uint64_t{versions.protocol_min} | std::uint64_t{versions.protocol_max} << 8 |
-         std::uint64_t{versions.protocol_current} << 16 | std::uint64_t{versions.delegate_min} << 24 |
-         std::uint64_t{versions.delegate_max} << 32 | std::uint64_t{versions.delegate_current} << 40;
+         std::uint64_t{versions.protocol_current} << 16 |
+         std::uint64_t{versions.delegate_min} << 24 | std::uint64_t{versions.delegate_max} << 32 |
+         std::uint64_t{versions.delegate_current} << 40;
 }
 
 }  // namespace

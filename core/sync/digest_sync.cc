@@ -11,8 +11,8 @@
 #include "core/swim/scaling.h"
 #include "core/sync/clock_sync.h"
 #include "core/sync/join_evidence.h"
-#include "core/sync/member_pull.h"
 #include "core/sync/local_state.h"
+#include "core/sync/member_pull.h"
 #include "core/sync/peer_choice.h"
 #include "core/sync/stream_sessions.h"
 
@@ -193,7 +193,8 @@ void join_by_digests(SyncState& sync, Instant now, const DigestSyncState::Summar
     send_event_list(sync.event_gossip, now, request.peer);
   }
   sync.digest_sync->joins = request.dial;
-  reconcile_tables(sync, now, {request.peer, theirs, now - (request.due - shard.options.swim.probe_timeout)});
+  reconcile_tables(sync, now,
+                   {request.peer, theirs, now - (request.due - shard.options.swim.probe_timeout)});
 }
 
 // Completes a request. `theirs` is empty after a timeout or an ack without a digest summary.
@@ -205,12 +206,15 @@ void finish_summary_request(SyncState& sync, Instant now, DigestSyncState::Summa
   const SummaryCause cause = request.cause;
   if (theirs && cause != SummaryCause::join) {
     // These calls may reuse `request`.
-    const PullSource source{request.peer, *theirs, now - requested_at, cause == SummaryCause::invited};
+    const PullSource source{request.peer, *theirs, now - requested_at,
+                            cause == SummaryCause::invited};
     reconcile_tables(sync, now, source);
-    if (cause == SummaryCause::periodic) reconcile_rest(sync, now, requested_at, source.peer, *theirs);
+    if (cause == SummaryCause::periodic)
+      reconcile_rest(sync, now, requested_at, source.peer, *theirs);
     return;
   }
-  if (cause == SummaryCause::join && !shard.options.swim.streams) return join_without_streams(sync, now, request, theirs);
+  if (cause == SummaryCause::join && !shard.options.swim.streams)
+    return join_without_streams(sync, now, request, theirs);
   if (!theirs && request.tries_left > 0) {
     --request.tries_left;
     request_summary(sync, now, {}, DigestSyncState::SummaryRequest(request));
@@ -247,8 +251,10 @@ void on_pull_ended(SyncState& sync, Instant now, const DigestSyncState::Running&
   if (!source.invited && !has_root(shard, source.summary))
     send_sync(shard, source.peer, {.cookie = source.summary.cookie, .body = PullInvitation{}});
   // Datagrams may be blocked where a stream still works.
-  if (!pull.completed && shard.nodes() <= push_pull_fallback_max) full_push_pull(sync, now, now, source.peer);
-  if (!pull.completed && shard.join_evidence.table_loading) continue_with_digests(sync, now, source.peer);
+  if (!pull.completed && shard.nodes() <= push_pull_fallback_max)
+    full_push_pull(sync, now, now, source.peer);
+  if (!pull.completed && shard.join_evidence.table_loading)
+    continue_with_digests(sync, now, source.peer);
   continue_loading(sync, now);
 }
 
@@ -256,7 +262,8 @@ void on_pull_invitation(SyncState& sync, Instant now, const Endpoint& peer) {
   const auto is_open = [](const DigestSyncState::SummaryRequest& request) {
     return request.used && request.cause == SummaryCause::invited;
   };
-  if (sync.digest_sync->running || std::ranges::any_of(sync.digest_sync->summary_requests, is_open)) return;
+  if (sync.digest_sync->running || std::ranges::any_of(sync.digest_sync->summary_requests, is_open))
+    return;
   request_summary(sync, now, {}, {.cause = SummaryCause::invited, .tries_left = 2, .peer = peer});
 }
 
@@ -273,8 +280,7 @@ void compare_with(SyncState& sync, Instant now, std::string_view name, const End
 
 void on_probe_summary(SyncState& sync, Instant now, Slot target, const DigestSummary& theirs) {
   ShardState& shard = sync.shard;
-  if (!shard.digests || shard.is_overloaded())
-    return;
+  if (!shard.digests || shard.is_overloaded()) return;
   if (!sync.digest_sync->trigger.on_ack(
           now, {.ours = shard.view->root(), .theirs = {theirs.root, theirs.count}})) {
     return;
@@ -360,11 +366,13 @@ void continue_with_digests(SyncState& sync, Instant now, const Endpoint& peer) {
   // were retrying a lost one. A seed that is busy with joins may respond late for many seconds.
   const std::uint8_t tries = shard.join_evidence.table_loading ? 60 : 4;
   const auto is_open = [&](const DigestSyncState::SummaryRequest& request) {
-    return request.used && request.tries_left > 0 && request.cause == SummaryCause::periodic && request.peer == peer;
+    return request.used && request.tries_left > 0 && request.cause == SummaryCause::periodic &&
+           request.peer == peer;
   };
   if (std::ranges::any_of(sync.digest_sync->summary_requests, is_open)) return;
-  if (add_summary_request(sync, {.cause = SummaryCause::periodic, .tries_left = tries, .peer = peer}, now) !=
-      nullptr) {
+  if (add_summary_request(sync,
+                          {.cause = SummaryCause::periodic, .tries_left = tries, .peer = peer},
+                          now) != nullptr) {
     shard.wheel.arm(sync.timer(SyncTimer::sync_request), now);
   }
 }
@@ -377,8 +385,8 @@ Bytes own_digest_summary(ShardState& shard, DigestSummaryBuffer& buffer, const E
        .count = root.count,
        .events = recent_events_sum(shard),
        .cookie = to == nullptr ? SyncCookie{} : cookie_for(shard, to->address),
- // Pairs with the store in join_evidence.cc.
- .loading = shard.view->table_loading.load(std::memory_order_relaxed)},
+       // Pairs with the store in join_evidence.cc.
+       .loading = shard.view->table_loading.load(std::memory_order_relaxed)},
       buffer);
 }
 

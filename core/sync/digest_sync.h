@@ -3,10 +3,10 @@
 //
 // Every push/pull interval, this node pings a random member. A starling peer includes its digest
 // summary in the ack. If the roots are equal, nothing more is needed. Otherwise this node pulls
-// the table (member_pull.h), and invites the peer to do likewise if they still differ. A peer that sends no summary is
-// treated as a Serf peer and gets a full push/pull at memberlist's interval. In a small cluster
-// starling peers get one too, because digests omit left and failed members. Shard 0 runs the
-// comparison.
+// the table (member_pull.h), and invites the peer to do likewise if they still differ. A peer that
+// sends no summary is treated as a Serf peer and gets a full push/pull at memberlist's interval. In
+// a small cluster starling peers get one too, because digests omit left and failed members. Shard 0
+// runs the comparison.
 //
 // The acks of regular probes carry the summary too. A difference there can start a comparison
 // early; core/sync/sync_trigger.h decides.

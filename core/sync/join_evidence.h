@@ -13,8 +13,8 @@ void note_state_end(ShardState& shard, const Session& session);
 // address the load's source and returns true. The caller must then start a pull.
 bool load_from_requester(SyncState& sync, const Session& session);
 
-// Call when this node has pulled the whole table of the peer that sent `theirs`, or has an equal one.
-// The table is loaded if that of the peer was.
+// Call when this node has pulled the whole table of the peer that sent `theirs`, or has an equal
+// one. The table is loaded if that of the peer was.
 void note_table_pulled(SyncState& sync, const DigestSummary& theirs);
 
 }  // namespace starling

@@ -52,7 +52,8 @@ void write_node(const ShardState& shard, Slot slot, Writer& out) {
                    .meta = shard.members.meta(slot),
                    .incarnation = shard.members.incarnation(slot),
                    .state = static_cast<std::int64_t>(shard.members.state(slot)),
-                   .versions = versions, .abilities = shard.members.versions(slot).abilities},
+                   .versions = versions,
+                   .abilities = shard.members.versions(slot).abilities},
          out);
 }
 

@@ -119,7 +119,9 @@ void continue_pull(SyncState& sync, Instant now) {
     const std::optional<Pull::Request> request = pull.next_request(now, set);
     if (!request) break;
     std::visit(
-        [&](const auto& body) { send_sync(shard, source.peer, {source.summary.cookie, request->id, body}); },
+        [&](const auto& body) {
+          send_sync(shard, source.peer, {source.summary.cookie, request->id, body});
+        },
         request->body);
   }
   const TimerId timer = sync.timer(SyncTimer::pull);
@@ -155,7 +157,8 @@ void serve_left_members(SyncState& sync, Instant now, const sync_messages::Serve
   SyncBuffer buffer;
   const PageResponse page =
       MemberSet(sync, now).page(LeftRequest{request.keys}, page_space(sync.shard, buffer));
-  if (!page.entries.empty()) send_sync(sync.shard, request.peer, {request.cookie, request.id, page});
+  if (!page.entries.empty())
+    send_sync(sync.shard, request.peer, {request.cookie, request.id, page});
 }
 
 void apply_sync(SyncState& sync, Instant now, Bytes message, const Endpoint& from) {

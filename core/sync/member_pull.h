@@ -1,8 +1,8 @@
 // Pulls the member table of a starling peer (core/digest/pull.h), and serves such pulls.
 //
 // Each shard pulls its own range of keys, and shard 0 collects the outcomes. A request is routed to
-// the owner of its first key, and a response to the shard in the top byte of its id. A message that a
-// full shard queue drops is therefore like a lost datagram.
+// the owner of its first key, and a response to the shard in the top byte of its id. A message that
+// a full shard queue drops is therefore like a lost datagram.
 #pragma once
 
 #include "core/sync/state.h"

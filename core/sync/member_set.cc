@@ -48,7 +48,8 @@ std::span<MemberSet::Row> MemberSet::lowest_rows(KeyRange range, bool only_live,
     std::ranges::push_heap(out.first(count), {}, &Row::key);
   };
   const std::uint32_t last = to_number(bucket_of(NameHash{range.last}));
-  for (auto at = to_number(bucket_of(NameHash{range.first})); at <= last && count < out.size(); ++at)
+  for (auto at = to_number(bucket_of(NameHash{range.first})); at <= last && count < out.size();
+       ++at)
     shard_.members.for_each_in_buckets(Bucket{static_cast<std::uint16_t>(at)}, 1, add);
   std::ranges::sort_heap(out.first(count), {}, &Row::key);
   return out.first(count);
@@ -72,7 +73,8 @@ PageResponse MemberSet::page(const PageRequest& request, MutableBytes buffer) co
   for (const Row& row : lowest_rows(range, false, rows)) {
     if (&row == &rows.back()) return {row.key, out.written()};
     const auto differs = [&] {
-      return !request.knows(row.key, fingerprint_of(term_of_row(shard_, row.slot, NameHash{row.key})));
+      return !request.knows(row.key,
+                            fingerprint_of(term_of_row(shard_, row.slot, NameHash{row.key})));
     };
     const bool wanted = request.knows(row.key) ? differs() : is_digested(shard_, row.slot);
     if (wanted && !records.add(sync_record_of(shard_, row.slot))) return {row.key, out.written()};
@@ -146,7 +148,8 @@ void MemberSet::apply_live(const SyncRecord& record, NameHash hash) {
                .address = record.endpoint.address.bytes(),
                .port = record.endpoint.port,
                .meta = record.meta,
-               .versions = versions, .abilities = record.versions.abilities},
+               .versions = versions,
+               .abilities = record.versions.abilities},
               {.sender = &sender_, .quiet = !gossip, .subject = hash});
 }
 

@@ -1,8 +1,8 @@
 // MemberSet: a shard's rows as a reconciled set (core/digest/pull.h), for both sides of a pull.
 //
-// The key of a row is the hash of its name, and pages are encoded as in wire/sync_records.h. The set
-// consists of the live members. A page also reports the departures of members that the requester
-// lists. Created for a single call, on the shard's thread.
+// The key of a row is the hash of its name, and pages are encoded as in wire/sync_records.h. The
+// set consists of the live members. A page also reports the departures of members that the
+// requester lists. Created for a single call, on the shard's thread.
 #pragma once
 
 #include "core/sync/state.h"

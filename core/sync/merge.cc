@@ -68,7 +68,8 @@ bool MergeSink::on_node(const NodeState& state) {
                    .address = state.address,
                    .port = state.port,
                    .meta = state.meta,
-                   .versions = state.versions, .abilities = state.abilities},
+                   .versions = state.versions,
+                   .abilities = state.abilities},
                   {.subject = hash});
       if (session_.nodes_merged == 1)
         session_.evidence.first = shard_.members.find(hash, state.name).value_or(no_slot);
@@ -100,7 +101,8 @@ void MergeSink::pass_on(const NodeState& state) {
                    .address = state.address,
                    .port = state.port,
                    .meta = state.meta,
-                   .versions = state.versions, .abilities = state.abilities},
+                   .versions = state.versions,
+                   .abilities = state.abilities},
              out);
       break;
     case MergeAction::suspect:

@@ -44,10 +44,10 @@ struct LocalStateGather {
 
 // The transfer of a table that is too large for one push/pull; see join_evidence.h.
 struct TableLoad {
-  Endpoint source;  // the peer that sent the sample
-  std::uint32_t rows = 0;  // in the table after the last comparison
+  Endpoint source;                  // the peer that sent the sample
+  std::uint32_t rows = 0;           // in the table after the last comparison
   std::uint32_t loading_peers = 0;  // consecutive comparisons that have added no row
-  bool completed = false;  // this node has had a complete large table
+  bool completed = false;           // this node has had a complete large table
 };
 
 struct SyncState {

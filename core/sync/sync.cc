@@ -2,8 +2,8 @@
 
 #include "core/state/route.h"
 #include "core/sync/digest_sync.h"
-#include "core/sync/member_pull.h"
 #include "core/sync/local_state_gather.h"
+#include "core/sync/member_pull.h"
 #include "core/sync/merge.h"
 #include "core/sync/peer_choice.h"
 #include "core/sync/reconnect.h"
@@ -75,9 +75,13 @@ struct SyncMessageVisitor {
     if (receive_local_state_part(sync, from, incoming)) state_gathered(sync, now);
   }
   void operator()(const sync_messages::PullStart& incoming) { on_pull_start(sync, now, incoming); }
-  void operator()(const sync_messages::PullEnd& incoming) { on_pull_end(sync, now, from, incoming); }
+  void operator()(const sync_messages::PullEnd& incoming) {
+    on_pull_end(sync, now, from, incoming);
+  }
   void operator()(const sync_messages::AskLeft& incoming) { request_left_members(sync, incoming); }
-  void operator()(const sync_messages::ServeLeft& incoming) { serve_left_members(sync, now, incoming); }
+  void operator()(const sync_messages::ServeLeft& incoming) {
+    serve_left_members(sync, now, incoming);
+  }
 };
 
 }  // namespace

@@ -511,7 +511,8 @@ std::optional<std::vector<Endpoint>> Topology::backbone_peers() {
   member::MembersMirror::Walk walk;
   backbone_->mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
     const std::optional<Contact> contact = contact_of(row);
-    if (contact && row.status == MemberStatus::alive && row.name != cell_.name()) peers.push_back(contact->gossip);
+    if (contact && row.status == MemberStatus::alive && row.name != cell_.name())
+      peers.push_back(contact->gossip);
   });
   return peers;
 }

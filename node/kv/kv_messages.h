@@ -91,7 +91,8 @@ struct KvMessage {
 
   static constexpr const char* name = "kv";
   static void fields(auto& self, auto&& field) {
-    field("kind", self.body, field::OneOf{.first = std::to_underlying(DirectMessageKind::kv_probe)});
+    field("kind", self.body,
+          field::OneOf{.first = std::to_underlying(DirectMessageKind::kv_probe)});
   }
 };
 

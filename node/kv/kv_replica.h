@@ -1,22 +1,26 @@
 // KvReplica: one member's replica of the KV store, with all of its protocol logic.
 //
 // A write is broadcast as an auxiliary event in the member's sender log. The store outlives the
-// logs, so about once a second the replica also compares checksums with a random peer. If they differ,
-// it pulls (core/digest/pull.h), and then invites the peer to pull. Empty replicas compare about twice
-// a minute. An unverified address never receives more bytes than it sent, and responses are rate
-// limited.
+// logs, so about once a second the replica also compares checksums with a random peer. If they
+// differ, it pulls (core/digest/pull.h), and then invites the peer to pull. Empty replicas compare
+// about twice a minute. An unverified address never receives more bytes than it sent, and responses
+// are rate limited.
 //
 // Readiness. A replica refuses reads and writes until it is loaded, and then stays loaded. It is
-// loaded when it has pulled from a loaded peer, or is equal to one. At a cold start no peer is loaded,
-// so it must pull from every live replica. A peer that awaits a further source than this replica
-// (kv::Awaits) does not count, because it will load first. Elapsed time never loads a replica.
+// loaded when it has pulled from a loaded peer, or is equal to one. At a cold start no peer is
+// loaded, so it must pull from every live replica. A peer that awaits a further source than this
+// replica (kv::Awaits) does not count, because it will load first. Elapsed time never loads a
+// replica.
 //
 // Files. A file younger than the tombstone lifetime is merged at once. An older file is stale: it
 // may hold keys whose tombstones the peers have dropped. The replica is not ready until it has
 // decided on a stale file. It discards the file only if a peer reports the file's HistoryId, and
-// otherwise merges it after it has pulled from every replica. A replica takes over a peer's id only with all of its entries, and never takes it from a file, so the id proves that the peer has continued that store.
+// otherwise merges it after it has pulled from every replica. A replica takes over a peer's id only
+// with all of its entries, and never takes it from a file, so the id proves that the peer has
+// continued that store.
 //
-// Custody. A replica that departs invites staying peers until one has pulled all of its entries. That peer does likewise when it departs.
+// Custody. A replica that departs invites staying peers until one has pulled all of its entries.
+// That peer does likewise when it departs.
 //
 // Sans-I/O; used by the application's thread. After any call, next_deadline() may be earlier.
 #pragma once
@@ -54,7 +58,8 @@ class KvReplica {
     virtual void broadcast(const commands::UserEvent& event) = 0;
     // A key was set, was deleted or has expired.
     virtual void on_change(const MapEntry& entry) = 0;
-    // Returns nullopt while the member list may be incomplete. Called only until the replica is loaded.
+    // Returns nullopt while the member list may be incomplete. Called only until the replica is
+    // loaded.
     virtual std::optional<Holders> holders() = 0;
     // Called at most once, and not if the replica is ready after construction.
     virtual void on_ready() {}
@@ -86,7 +91,9 @@ class KvReplica {
   // `has_replica` is false if no peer is known to have a store.
   void set_members(std::size_t members, Instant now, bool has_replica = true);
   // Reports that Delegate::holders() may have become known.
-  void on_holders(Instant now) { if (!ready()) ask_at_ = now; }
+  void on_holders(Instant now) {
+    if (!ready()) ask_at_ = now;
+  }
   // Handles a direct message of one of the KV kinds.
   void take(const ReplyTo& from, Bytes message, Time time);
   // Handles the payload of an event with the stamp StampKind::kv.
@@ -96,7 +103,8 @@ class KvReplica {
   Instant poll(Time time);
   Instant next_deadline() const;
 
-  // Writes locally; `write.writer` is ignored unless the write is signed. Fails until the replica is ready.
+  // Writes locally; `write.writer` is ignored unless the write is signed. Fails until the replica
+  // is ready.
   std::expected<MapEntry, Error> write(LwwMap::Write write, Time time);
   // Expires keys, and returns an error if the replica is not ready. Call it before reading map().
   std::expected<void, Error> prepare_read(Instant now);

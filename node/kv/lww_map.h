@@ -158,7 +158,8 @@ class LwwMap {
   // order, until it returns false.
   template <class Visit>
   void scan(KeyRange range, Visit visit) const {
-    for (auto at = by_number_.lower_bound(range.first); at != by_number_.end() && at->first <= range.last; ++at) {
+    for (auto at = by_number_.lower_bound(range.first);
+         at != by_number_.end() && at->first <= range.last; ++at) {
       if (!visit(at->first, at->second->second.print, view(*at->second))) return;
     }
   }

@@ -11,8 +11,10 @@ constexpr std::size_t map_page_bytes = 1'100;
 RangeSums MapSet::sums(const SumsRequest& request) const {
   RangeSums sums{};
   if (request.depth <= 1) {
-    const std::size_t first = part_of_map(request.range().first), count = map_parts >> (4 * request.depth);
-    for (std::size_t i = 0; i < count; ++i) sums[i * range_parts / count] += map_.parts()[first + i];
+    const std::size_t first = part_of_map(request.range().first),
+                      count = map_parts >> (4 * request.depth);
+    for (std::size_t i = 0; i < count; ++i)
+      sums[i * range_parts / count] += map_.parts()[first + i];
     return sums;
   }
   map_.scan(request.range(), [&](std::uint64_t key, std::uint64_t term, const MapEntry&) {

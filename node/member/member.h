@@ -27,8 +27,9 @@ namespace starling::member {
 // How far a member is in the search for its cluster. It only advances.
 //
 // `rejoining`, `dialing` and `discovering` end in `found` with the first table if a peer is
-// established or all former peers are listed, and otherwise they pass through `waiting`. That ends in `found` as well, but after a
-// time in `founded` if the member has no peers and may start a cluster.
+// established or all former peers are listed, and otherwise they pass through `waiting`. That ends
+// in `found` as well, but after a time in `founded` if the member has no peers and may start a
+// cluster.
 enum class ClusterSearch : std::uint8_t {
   rejoining,    // it had peers in its previous run, and never starts a cluster
   dialing,      // it has join targets

@@ -57,7 +57,8 @@ void check_sync(Bytes input) {
   Writer out(buffer);
   encode(*message, out);
   CHECK(out.ok() && equal(out.written().subspan(1), input));
-  if (const auto* const page = std::get_if<PageResponse>(&message->body)) check_records(page->entries);
+  if (const auto* const page = std::get_if<PageResponse>(&message->body))
+    check_records(page->entries);
 }
 
 }  // namespace

@@ -100,7 +100,8 @@ void LogCluster::announce(int to, const EngineOptions& member, std::uint8_t abil
                .address = member.advertise.address.bytes(),
                .port = member.advertise.port,
                .meta = as_bytes(member.meta),
-               .versions = versions, .abilities = abilities},
+               .versions = versions,
+               .abilities = abilities},
          out);
   receive(to, out.written(), 255);
 }

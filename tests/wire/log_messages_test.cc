@@ -24,8 +24,8 @@ Decoded<LogMessage> decode_log_bytes(Bytes message) {
 
 // One message of each kind, with a distinct value in each field.
 std::vector<LogMessage> sample_log_messages() {
-  LogSummary buckets{
-      LogSummary::Stage::buckets, sample_log.sender, SyncCookie{3}, SyncCookie{4}, 5};
+  LogSummary buckets{LogSummary::Stage::buckets, sample_log.sender, SyncCookie{3}, SyncCookie{4},
+                     5};
   buckets.buckets.back() = 6;
   return {LogData{sample_log, 1, {u48_max, 2}, 0, 0, 3, true, false, true, 4, 5, 6, 7, 8, 9, {}},
           LogAck{sample_log, 1, 2, u48_max, 3},

@@ -11,7 +11,8 @@ using namespace std::string_literals;
 
 std::string tags_in_meta(Bytes meta) {
   std::string text;
-  EXPECT_TRUE(for_each_tag(meta, [&](Tag tag) { text.append(tag.key).append("=").append(tag.value); }));
+  EXPECT_TRUE(
+      for_each_tag(meta, [&](Tag tag) { text.append(tag.key).append("=").append(tag.value); }));
   return text;
 }
 
@@ -28,8 +29,8 @@ TEST(MetaTrailer, PreservesAnyMetadataAndItsTags) {
 }
 
 TEST(MetaTrailer, OtherVersionsAndMalformedTrailersMeanASerfPeer) {
-  for (const std::string& meta : {"\xff\x80\xc1T\x7f\x0f"s, "\xff\x80\xc1R\x01\x0f"s, "role\xc1T\x01\x0f"s,
-                                  "\xff\x81\xa4role\xa9x\xc1R\x01\x0f"s}) {
+  for (const std::string& meta : {"\xff\x80\xc1T\x7f\x0f"s, "\xff\x80\xc1R\x01\x0f"s,
+                                  "role\xc1T\x01\x0f"s, "\xff\x81\xa4role\xa9x\xc1R\x01\x0f"s}) {
     Bytes received = as_bytes(meta);
     EXPECT_EQ(remove_trailer(received), 0);
     EXPECT_EQ(as_text(received), meta);

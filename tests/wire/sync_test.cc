@@ -17,7 +17,8 @@ TEST(SyncMessage, HasItsFieldsInDeclaredOrder) {
   encode(SyncMessage{SyncCookie{9}, 0x102, PageResponse{5, as_bytes("rows")}}, out);
   EXPECT_EQ(as_text(out.written()), "S" + sync_head + "\x03\0\0\0\0\0\0\0\x05rows"s);
   EXPECT_EQ(out.size(), SyncMessage::page_header_bytes + 4);
-  const auto page = std::get<PageResponse>(read_message<SyncMessage>(out.written().subspan(1)).value().body);
+  const auto page =
+      std::get<PageResponse>(read_message<SyncMessage>(out.written().subspan(1)).value().body);
   EXPECT_EQ(page.next, 5U);
   EXPECT_EQ(as_text(page.entries), "rows");
 }
@@ -25,7 +26,8 @@ TEST(SyncMessage, HasItsFieldsInDeclaredOrder) {
 TEST(SyncMessage, ErrorNamesTheField) {
   const auto error = [](const std::string& body) {
     const auto message = read_message<SyncMessage>(as_bytes(sync_head + body));
-    return message ? std::pair(""s, WireFault{}) : std::pair(std::string(message.error().field), message.error().fault);
+    return message ? std::pair(""s, WireFault{})
+                   : std::pair(std::string(message.error().field), message.error().fault);
   };
   using enum WireFault;
   EXPECT_EQ(error(""), std::pair("kind"s, truncated));

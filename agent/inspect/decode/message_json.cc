@@ -166,12 +166,12 @@ Decoded<Json> node_json(const NodeState& node) {
   auto meta = meta_json(node.meta);
   if (!meta) return meta;
   Json described{{"Name", text_value(node.name)},
-              {"Addr", address_value(node.address)},
-              {"Port", node.port},
-              {"Meta", std::move(*meta)},
-              {"Incarnation", to_number(node.incarnation)},
-              {"State", state_name(node.state)},
-              {"Vsn", versions_json(node.versions)}};
+                 {"Addr", address_value(node.address)},
+                 {"Port", node.port},
+                 {"Meta", std::move(*meta)},
+                 {"Incarnation", to_number(node.incarnation)},
+                 {"State", state_name(node.state)},
+                 {"Vsn", versions_json(node.versions)}};
   if (node.abilities != 0) described["abilities"] = node.abilities;
   return described;
 }
@@ -228,10 +228,12 @@ template <class Message>
 void add_fields(const Message& message, Json& shown) {
   Message::fields(message, [&]<class Format>(const char* name, const auto& value, Format format) {
     if constexpr (std::is_same_v<Format, field::OneOf>) {
-      std::visit([&]<class Kind>(const Kind& kind) {
-        shown[name] = Kind::name;
-        add_fields(kind, shown);
-      }, value);
+      std::visit(
+          [&]<class Kind>(const Kind& kind) {
+            shown[name] = Kind::name;
+            add_fields(kind, shown);
+          },
+          value);
     } else if constexpr (std::is_same_v<Format, field::Items>) {
       shown[name] = value.size() / format.bytes;
     } else {

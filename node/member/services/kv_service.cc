@@ -9,8 +9,7 @@ namespace {
 
 void read_kv_messages(DirectDispatcher& dispatcher, const DirectDispatcher::Reader& reader) {
   using enum DirectMessageKind;
-  dispatcher.read({kv_probe, kv_offer, kv_state, kv_invitation, kv_taken, kv_pull},
-                  reader);
+  dispatcher.read({kv_probe, kv_offer, kv_state, kv_invitation, kv_taken, kv_pull}, reader);
 }
 
 kv::KvReplica::Options with_kv_policy(kv::KvReplica::Options options, Context& context) {
@@ -178,8 +177,10 @@ void KvService::on_change(const kv::MapEntry& entry) {
 }
 
 std::optional<kv::KvReplica::Holders> KvService::holders() {
-  if (callbacks_.has_members ? !callbacks_.has_members() : member_.mirror().living() <= 1) return std::nullopt;
-  auto remote = context_.fleet != nullptr ? context_.fleet->remote_peers() : std::vector<Endpoint>();
+  if (callbacks_.has_members ? !callbacks_.has_members() : member_.mirror().living() <= 1)
+    return std::nullopt;
+  auto remote =
+      context_.fleet != nullptr ? context_.fleet->remote_peers() : std::vector<Endpoint>();
   if (!remote) return std::nullopt;
   kv::KvReplica::Holders holders{.remote = std::move(*remote)};
   MembersMirror::Walk walk;

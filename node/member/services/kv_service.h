@@ -46,7 +46,8 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   bool take(const events::User& event) override;
   void on_search(ClusterSearch search) override;
   std::string loading() const override {
- return replica_.ready() ? "" : "loading the KV store: " + replica_.waits_for(); }
+    return replica_.ready() ? "" : "loading the KV store: " + replica_.waits_for();
+  }
   bool drained() const override { return replica_.drained(); }
   Handover handover() const override;
   Handover offer() override;

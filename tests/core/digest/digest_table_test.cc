@@ -26,7 +26,8 @@ TEST(DigestTable, PartsAreTheSumsOfTheCurrentTerms) {
       const SumsRequest request{rng.next(), depth};
       RangeSums expected{}, own{}, shared{};
       for (const auto& [key, term] : terms) {
-        for (std::size_t i = 0; i < range_parts; ++i) expected[i] += request.part(i).contains(key) ? term : 0;
+        for (std::size_t i = 0; i < range_parts; ++i)
+          expected[i] += request.part(i).contains(key) ? term : 0;
       }
       table.add_parts(request, own);
       table.add_shared_parts(request, shared);

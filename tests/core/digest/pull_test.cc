@@ -63,7 +63,8 @@ class PullTest : public testing::Test {
   Delivery serve(const SumsRequest& request) {
     SumsResponse response{server.sums(request)};
     if (lies) std::ranges::generate(response.sums, [this] { return rng.next(); });
-    return [=, this](Client& to, std::uint32_t id) { to.pull.on_response(now, id, response, to.set); };
+    return
+        [=, this](Client& to, std::uint32_t id) { to.pull.on_response(now, id, response, to.set); };
   }
   Delivery serve(const PageRequest& request) {
     std::vector<std::byte> page(16 * page_entries);
@@ -88,13 +89,15 @@ class PullTest : public testing::Test {
       ++requests;
       if (rng.chance(loss) || busy_until > now + 256 * service_time || rng.chance(loss)) continue;
       busy_until = std::max(busy_until, now) + service_time;
-      const Delivery deliver = std::visit([this](const auto& body) { return serve(body); }, request->body);
+      const Delivery deliver =
+          std::visit([this](const auto& body) { return serve(body); }, request->body);
       tasks.emplace(busy_until + round_trip, [=, this, &from, id = request->id] {
         for (int copy = 0; copy < 2; ++copy) deliver(from, id);
         send(from);
       });
     }
-    if (from.pull.running() && std::exchange(from.wakeup, from.pull.next_due()) != from.pull.next_due())
+    if (from.pull.running() &&
+        std::exchange(from.wakeup, from.pull.next_due()) != from.pull.next_due())
       tasks.emplace(from.wakeup, [this, &from] { send(from); });
   }
   void run(std::span<Client> clients, KeyRange scope = {}) {
@@ -142,7 +145,8 @@ TEST_F(PullTest, FetchesExactlyTheMissingEntriesOfItsScope) {
     server.pairs.clear();
     server.add_random(rng.below(1U << rng.below(12)), seed, mask);
     client.set = server;
-    for (PairSet* set : {&server, &client.set}) set->add_random(rng.below(1U << rng.below(12)), rng.next(), mask);
+    for (PairSet* set : {&server, &client.set})
+      set->add_random(rng.below(1U << rng.below(12)), rng.next(), mask);
     auto expected = client.set.pairs;
     expected.insert(server.in(scope).begin(), server.in(scope).end());
     ASSERT_EQ(run(scope), Pull::State::completed) << seed;

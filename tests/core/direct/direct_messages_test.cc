@@ -79,17 +79,17 @@ TEST(DirectMessages, RandomRecipientIsOneOfTheFewPeersWithTheService) {
 }
 
 TEST(DirectMessages, MissingServiceIsLearnedFromAJoin) {
-    MessagePair pair(ClusterProtocol::serf, [](EngineOptions& options) {
-      options.services.kv = options.name == "a";
-      options.swim.retransmit_mult = 0;
-    });
-ASSERT_EQ(pair.join(), CommandResult::ok);
-    const auto send = [&](DirectMessageKind kind) {
-      return pair.execute(
-          commands::DirectMessage{.content = std::array{static_cast<std::byte>(kind)}});
-    };
-    EXPECT_EQ(send(DirectMessageKind::kv_probe), CommandResult::no_recipient);
-    EXPECT_EQ(send(DirectMessageKind::failed_request), CommandResult::ok);
+  MessagePair pair(ClusterProtocol::serf, [](EngineOptions& options) {
+    options.services.kv = options.name == "a";
+    options.swim.retransmit_mult = 0;
+  });
+  ASSERT_EQ(pair.join(), CommandResult::ok);
+  const auto send = [&](DirectMessageKind kind) {
+    return pair.execute(
+        commands::DirectMessage{.content = std::array{static_cast<std::byte>(kind)}});
+  };
+  EXPECT_EQ(send(DirectMessageKind::kv_probe), CommandResult::no_recipient);
+  EXPECT_EQ(send(DirectMessageKind::failed_request), CommandResult::ok);
 }
 
 TEST(DirectMessages, AreSentOnlyToStarlingPeers) {

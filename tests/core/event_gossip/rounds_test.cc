@@ -20,7 +20,8 @@ Alive starling_alive(const std::string& name, const IpAddress& address, std::uin
           .address = address.bytes(),
           .port = port,
           .meta = {},
-          .versions = sane_versions, .abilities = ability_extensions};
+          .versions = sane_versions,
+          .abilities = ability_extensions};
 }
 
 // The events, ids and cookies that the node sent, by destination.

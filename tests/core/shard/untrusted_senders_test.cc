@@ -127,8 +127,7 @@ TEST_F(UntrustedSenders, UnsolicitedResponsesAreIgnored) {
   for (const std::uint32_t exchange : {0u, 1u}) {
     std::array<std::byte, 256> buffer;
     Writer out(buffer);
-    encode(SyncMessage{.id = exchange, .body = PageResponse{}},
-           out);
+    encode(SyncMessage{.id = exchange, .body = PageResponse{}}, out);
     SyncRecordWriter records(out);
     ASSERT_TRUE(records.add({.name = "member-7", .endpoint = untrusted}));
     ASSERT_TRUE(records.add({.name = "member-8", .endpoint = untrusted}));

@@ -14,7 +14,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-
 Alive with_extensions(Alive alive) {
   alive.abilities = ability_extensions;
   return alive;

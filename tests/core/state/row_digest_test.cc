@@ -99,7 +99,8 @@ TEST_F(RowDigestTest, TermDependsOnEveryField) {
   EXPECT_TRUE(changes(members.endpoint(slot).address = IpAddress::v4(10, 1, 2, 4)));
   EXPECT_TRUE(changes(members.set_meta(slot, as_bytes("role"))));
   EXPECT_TRUE(changes(node_.serf.join_intent(slot, LamportTime{9})));
-  for (const auto number : {&Versions::protocol_min, &Versions::protocol_max, &Versions::protocol_current,
+  for (const auto number :
+       {&Versions::protocol_min, &Versions::protocol_max, &Versions::protocol_current,
         &Versions::delegate_min, &Versions::delegate_max, &Versions::delegate_current})
     EXPECT_TRUE(changes(members.versions(slot).*number = 77));
 }

@@ -14,8 +14,8 @@ using std::chrono::seconds;
 
 class RandomDifferences : public testing::TestWithParam<std::uint64_t> {};
 
-// One shard against three or eight, with rows that are missing or newer on one side. The differences range
-// from a few rows to thousands.
+// One shard against three or eight, with rows that are missing or newer on one side. The
+// differences range from a few rows to thousands.
 TEST_P(RandomDifferences, ConvergeToEqualTables) {
   Rng rng(GetParam());
   NodePair pair({.shards_a = 1,
@@ -75,14 +75,16 @@ TEST_P(ChurningTable, JoinAndRepairComplete) {
   }
   EXPECT_EQ(pair.b.stats().counters.syncs_failed, 0U);
 }
-INSTANTIATE_TEST_SUITE_P(Links, ChurningTable, testing::Combine(testing::Values(2, 100), testing::Values(0.0, 0.1)));
+INSTANTIATE_TEST_SUITE_P(Links, ChurningTable,
+                         testing::Combine(testing::Values(2, 100), testing::Values(0.0, 0.1)));
 
 class InterruptedJoin : public testing::Test {
  protected:
   InterruptedJoin() {
     NodePair::add_members(pair.a, 0, 8'000);
     pair.b.command({.what = commands::Join{.at = pair.a.options().advertise}});
-    for (int i = 0; i < 1'000 && pair.b.stats().counters.sync_rows_in == 0; ++i) pair.run(milliseconds(1));
+    for (int i = 0; i < 1'000 && pair.b.stats().counters.sync_rows_in == 0; ++i)
+      pair.run(milliseconds(1));
   }
   NodePair pair{{.shards_b = 2, .streams = true, .acquainted = false, .push_pull_interval = {}}};
 };
@@ -100,7 +102,10 @@ TEST_F(InterruptedJoin, TableLoadsOnlyAfterThePeerReturns) {
 }
 
 TEST(MemberPull, NodesThatLoadFromEachOtherBecomeLoaded) {
-  NodePair pair({.added_members_respond = true, .streams = true, .acquainted = false, .push_pull_interval = {}});
+  NodePair pair({.added_members_respond = true,
+                 .streams = true,
+                 .acquainted = false,
+                 .push_pull_interval = {}});
   NodePair::add_members(pair.a, 0, 3'000);
   NodePair::add_members(pair.b, 3'000, 3'000);
   pair.a.command({.what = commands::Join{.at = pair.b.options().advertise}});
@@ -127,7 +132,8 @@ TEST(MemberPull, ReportsTheDeparturesOfListedMembersOnly) {
   NodePair pair({.added_members_respond = true, .gossip_lost = true});
   NodePair::add_members(pair.a, 0, 101);
   NodePair::add_members(pair.b, 0, 100);
-  for (const char* name : {"member-5", "member-100"}) pair.a.receive_message(0, dead(name, 1, name));
+  for (const char* name : {"member-5", "member-100"})
+    pair.a.receive_message(0, dead(name, 1, name));
   pair.run(seconds(3));
   EXPECT_EQ(pair.b.stats().members_alive, 101U);
   EXPECT_EQ(pair.b.stats().counters.sync_rows_in, 1U);

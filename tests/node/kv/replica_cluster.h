@@ -150,7 +150,8 @@ class Cluster {
     }
     void send_to_random_peer(Bytes message) override {
       const std::vector<Endpoint> peers = holders()->local;
-      if (!peers.empty()) cluster.send(*this, peers[cluster.rng_.below(peers.size())].port, {}, message);
+      if (!peers.empty())
+        cluster.send(*this, peers[cluster.rng_.below(peers.size())].port, {}, message);
     }
     std::optional<KvReplica::Holders> holders() override {
       KvReplica::Holders holders;

@@ -50,7 +50,11 @@ TEST(KvWorkload, ReportsEntryThatWasNeverWritten) {
   kv::put_map_entry({.key = "k", .value = "v", .writer = "n000", .timestamp = kv::Timestamp{1}},
                     out);
   const std::array stamp{static_cast<std::byte>(StampKind::kv)};
-  world.command(NodeId{0}, commands::UserEvent{.name = "kv", .payload = out.written(), .stamp = stamp, .starling_only = true, .auxiliary = true});
+  world.command(NodeId{0}, commands::UserEvent{.name = "kv",
+                                               .payload = out.written(),
+                                               .stamp = stamp,
+                                               .starling_only = true,
+                                               .auxiliary = true});
   world.run_until(world.now() + seconds(1));
   EXPECT_EQ(world.checkers().violations().kept().at(0).rule, Rule::unexpected_entry);
 }

@@ -48,7 +48,8 @@ TEST(LogJson, ControlMessagesShowTheirFields) {
   EXPECT_EQ(described_log(LogAck{.complete = 4}).json["complete"], 4);
   EXPECT_EQ(described_log(LogStatus{.head = {5, 6}}).json["head"]["event"], 6);
   EXPECT_EQ(described_log(LogReport{.delivered = 7}).json["delivered"], 7);
-  EXPECT_EQ(described_log(LogSummary{.stage = LogSummary::Stage::differs}).json["stage"], "differs");
+  EXPECT_EQ(described_log(LogSummary{.stage = LogSummary::Stage::differs}).json["stage"],
+            "differs");
 }
 
 TEST(LogJson, HeadIsShownInHeadsAndInSerfCopy) {

@@ -40,7 +40,8 @@ std::vector<std::byte> sync_message(const Message& message) {
 
 TEST(MessageJson, SyncMessagesShowTheirDeclaredFields) {
   const std::array<std::byte, 2 * PageRequest::known_bytes> known{};
-  EXPECT_EQ(datagram_message_json(sync_message(PageRequest{{3, 4}, known})).json.dump(),
+  EXPECT_EQ(
+      datagram_message_json(sync_message(PageRequest{{3, 4}, known})).json.dump(),
       R"({"type":"sync","cookie":0,"id":7,"kind":"page_request","first":3,"last":4,"known":2})");
   EXPECT_EQ(datagram_message_json(sync_message(SumsResponse{{5, 6}})).json["sums"][1], 6);
 }
@@ -51,8 +52,7 @@ TEST(MessageJson, SyncRecordsAreCounted) {
   SyncRecordWriter writer(out);
   for (const std::string_view name : {"a", "b", "c"}) ASSERT_TRUE(writer.add({.name = name}));
   rows.resize(out.size());
-  const auto whole = datagram_message_json(
-      sync_message(PageResponse{.entries = rows}));
+  const auto whole = datagram_message_json(sync_message(PageResponse{.entries = rows}));
   EXPECT_FALSE(whole.fault);
   EXPECT_EQ(whole.json["entries"], 3);
   rows.pop_back();
