@@ -93,8 +93,14 @@ void Node::start(member::JoinLoop::Options joins) {
 }
 
 void Node::advance_search(Search next) {
-  search_ = next;
-  if (!expects_peers()) earlier_peers_ = decltype(earlier_peers_)();
+  const Search before = std::exchange(search_, next);
+  // Without the cluster's clock, a join intent cannot override this name's last leave.
+  if (before == Search::waiting && next == Search::found && !member_.join_monitor().has_announced())
+    context_.commands.send(commands::Announce{}, {});
+  if (!expects_peers()) {
+    earlier_peers_ = decltype(earlier_peers_)();
+    context_.commands.send(commands::Establish{}, {});
+  }
   member_.standing().set_established(!expects_peers());
   for (member::Service* service : member_.services()) service->on_search(next);
 }
@@ -114,7 +120,8 @@ void Node::on_join_update() {
 }
 
 // New seeds and reinstalled ones look alike until the peers of the latter have dialed them. In a
-// fleet, only the bridges do that. A Serf peer cannot be asked, so it counts as established.
+// fleet, only the bridges do that. A Serf peer cannot be asked, so one that this member has joined
+// counts as established. One that has joined this member may be new.
 void Node::await_cluster() {
   advance_search(Search::waiting);
   const Duration interval = fleet_ != nullptr
@@ -127,21 +134,22 @@ void Node::await_cluster() {
 
 void Node::find_established_peer() {
   const member::JoinMonitor& monitor = member_.join_monitor();
-  const auto ends = [this, &monitor, rows = std::size_t{0}]() mutable {
+  const auto ends = [this, &monitor] {
     // After a restart of the whole cluster, no peer is established.
     const auto is_listed = [this](const auto& peer) {
       return member_.mirror().row_of(peer.name).has_value();
     };
     return search_ != Search::waiting ||
            (!earlier_peers_.empty() && std::ranges::all_of(earlier_peers_, is_listed)) ||
-           (monitor.has_table() && std::exchange(rows, member_.mirror().size()) != rows &&
-            member_.lists_serf_peer());
+           monitor.joined_serf_peer();
   };
   member_.standing().find_established(ends, [this, &monitor](const auto& found) {
     if (search_ != Search::waiting || !admit().empty()) return;
-    if (!found.peer || !(found.met_new_member || monitor.reached_only_self()))
+    const bool lacks_rows =
+        monitor.state() != JoinState::loading && member_.mirror().living() < found.members;
+    if (!found.peer || !(lacks_rows || found.met_new_member || monitor.reached_only_self()))
       return advance_search(Search::found);
-    // The table may have come from new members only.
+    // The table may have come from members that were new at that time.
     dial(*found.peer, [this](const events::Done& done) {
       if (search_ != Search::waiting) return;
       if (done.result == CommandResult::ok) return advance_search(Search::found);
@@ -153,7 +161,9 @@ void Node::find_established_peer() {
 void Node::dial(const Endpoint& peer, member::CommandQueue::OnDone done) {
   member_.joiner().dial(peer, options_.replay_on_join || member_.joiner().has_joined(),
                         [this, done](const events::Done& answer) {
-                          member_.join_monitor().on_peer();
+                          // An earlier join intent may have had the clock of new members.
+                          if (answer.result == CommandResult::ok)
+                            context_.commands.send(commands::Announce{}, {});
                           done(answer);
                         });
 }
@@ -164,7 +174,7 @@ void Node::check_while_waiting() {
   if (fleet_ != nullptr && fleet_->is_joined()) return advance_search(Search::found);
   if (options_.disable_auto_rejoin) return probe_check_.after(probe_check_interval);
   context_.commands.request_stats([this](const Stats* stats) {
-    const Endpoint peer = stats == nullptr ? Endpoint() : stats->join.probed_by;
+    const Endpoint peer = stats == nullptr ? Endpoint() : stats->unknown_prober.at;
     if (peer.address.empty() ||
         (member_.join_monitor().has_table() && member_.join_loop().has_peer_at(peer)))
       return probe_check_.after(probe_check_interval);

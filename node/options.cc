@@ -37,7 +37,7 @@ std::optional<std::string> limit_packet_size(const Options& config, EngineOption
   constexpr int uncounted_bytes = 7;
   constexpr int header_bytes = 64;  // including encryption, but not the label
   const int message_bytes = std::max(
-      {config.query_size_limit, config.query_response_size_limit, int{event_list_bytes_max}});
+      {config.query_size_limit, config.query_response_size_limit, int{sync_message_bytes_min}});
   const int space = config.packet_size - header_bytes - static_cast<int>(options.label.size());
   if (message_bytes > space) {
     return member::format_text(

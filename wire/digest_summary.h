@@ -1,5 +1,5 @@
-// The digest summary: a fingerprint of a node's member table, carried in the extra msgpack key "~"
-// of pings and acks. A push/pull header has the same key, but with a boolean value.
+// The digest summary: a fingerprint of a node's member table, carried in the extra msgpack key "^"
+// of pings and acks. A push/pull header has the same key, with the number of omitted rows.
 //
 // Go's decoders skip unknown keys, so starling peers also use the key to recognize each other. Key
 // and value take 20 bytes on the wire. The value is a byte string that holds a version byte, the
@@ -10,8 +10,7 @@
 
 #include <optional>
 
-#include "wire/base/bytes.h"
-#include "wire/base/types.h"
+#include "wire/fields.h"
 
 namespace starling {
 
@@ -26,8 +25,18 @@ struct DigestSummary {
   std::uint32_t count = 0;   // rows in the digest
   std::uint32_t events = 0;  // hash of the events that push/pull would replay
   SyncCookie cookie{};       // issued to the recipient; unused in pings
-  bool loading = false;      // the table is known to be incomplete; the top bit of the version byte
+  bool loading = false;      // the table is known to be incomplete
   friend bool operator==(const DigestSummary&, const DigestSummary&) = default;
+
+  static constexpr const char* label = "summary";
+  static void fields(auto& self, auto&& field) {
+    // The offset must change whenever the meaning of the digest changes.
+    field("loading", self.loading, field::Number{.offset = 4});
+    field("root", self.root);
+    field("count", self.count);
+    field("events", self.events);
+    field("cookie", self.cookie, field::Trailing{});
+  }
 };
 
 inline constexpr std::size_t digest_summary_bytes = 17;
@@ -35,7 +44,7 @@ inline constexpr std::size_t digest_summary_cookie_bytes = 4;
 using DigestSummaryBuffer =
     std::array<std::byte, digest_summary_bytes + digest_summary_cookie_bytes>;
 
-// A special value of the "~" key in a ping. It requests a minimal ack, without digest summary,
+// A special value of the "^" key in a ping. It requests a minimal ack, without digest summary,
 // coordinate or gossip. Observers and voters send it, because they only need to know that the
 // member is reachable.
 inline constexpr std::array<std::byte, 1> digest_summary_brief{};

@@ -1,53 +1,24 @@
 // Extension messages, which only starling peers exchange: IHAVE and IWANT for user events and
-// member updates, event anti-entropy, delivery traces, direct messages and clock synchronization.
+// member updates, comparisons of sets, delivery traces, direct messages and clock synchronization.
 //
 // They share one memberlist message type that Go peers do not know, so they may only be sent to
 // members that announce support (core/swim/versions.h). Each message is self-contained and is one
-// datagram or part of one. Integers are big-endian. After the type byte:
+// datagram or part of one.
 //
-//   kind u8, cookie u32, then by kind:
-//    0 EventIHave          ids
-//        The sender has these events.
-//    1 EventIWant          ids
-//        Requests these events.
-//    2 EventIdList         from u64, to u64, oldest u64, older u32, refs
-//        Lists all of the sender's events with a Lamport time in [from, to), and requests any
-//        in that range that the list lacks. `older` is the checksum of the events in
-//        [oldest, from). The sender accepts no events before `oldest`.
-//    3 EventChecksum       sum u32
-//        The checksum of the sender's recent events.
-//    4 EventChecksumReply  equal u8
-//        Whether the responder's checksum is the same.
-//    5 TraceRequest        id u64, echo u64, 15 zero bytes
-//        Requests the delivery report for an event.
-//    6 TraceResponse       id u64, echo u64, age u64, received u8, source u8, hops u8,
-//                          copies u8, ids u8, served u8, sent u8
-//        Has the same length as the request, and repeats its `echo`. `age` is the time since the
-//        event arrived, in microseconds, so the clocks of the peers need not agree.
-//    7 DirectMessageFrame  echoed cookie u32, content
-//        A message between applications; see wire/direct_message.h.
-//    8 MemberIHave         for each member: name u64, incarnation varint
-//        The sender has updates about these members.
-//    9 MemberIWant         same layout as MemberIHave
-//        Requests these updates. The incarnations are ignored.
-//   10 ClockSync           request flag u8, members u64, events u64, queries u64
-//        Requests the peer's Lamport clocks, or returns them with the request's cookie.
-//
-// An id is the 64-bit hash of an event's time, name and payload. A ref is the event's time
-// relative to `from`, u16, followed by its id. A requested event is sent as a normal user event.
+// An id is the 64-bit hash of an event's time, name and payload. A requested event is sent as a
+// normal user event.
 //
 // A short id is the lower 32 bits of an id. A node announces it instead of the full id if it refers
-// to the same event in that node's buffer (core/serf/event_buffer.h). If all ids in an EventIHave
-// or EventIWant are short, each takes four bytes and 128 is added to the kind. Otherwise each takes
-// eight bytes, and a short id has zeros in its upper 32 bits.
+// to the same event in that node's buffer (core/serf/event_buffer.h).
 //
 // A member is identified by the hash of its name (core/base/hash.h). The response to MemberIWant is
 // an alive message.
 //
 // Anti-amplification: an event is larger than its request, so it must not be sent to a spoofed
-// address. In EventIHave, EventIdList, EventChecksum, TraceRequest and MemberIHave, the sender
-// issues a cookie to the recipient. EventIWant, MemberIWant, EventChecksumReply and TraceResponse
-// echo it to prove their source address. DirectMessageFrame carries an issued and an echoed cookie.
+// address. In EventIHave, TraceRequest and MemberIHave, the sender
+// issues a cookie to the recipient. EventIWant, MemberIWant and TraceResponse
+// echo it to prove their source address. DirectMessageFrame and ComparisonMessage carry an issued
+// and an echoed cookie.
 //
 // All types are values. Decoding returns views into the datagram and does not allocate.
 #pragma once
@@ -56,21 +27,17 @@
 #include <span>
 #include <variant>
 
-#include "wire/base/bytes.h"
-#include "wire/base/types.h"
-#include "wire/digest_summary.h"
+#include "wire/sync.h"
 
 namespace starling {
 
 // The type byte. It shares its number space with memberlist's message types.
 inline constexpr std::uint8_t extension_message_type = 84;
 inline constexpr std::size_t extension_header_bytes = 6;  // including the type byte
-inline constexpr std::size_t extension_cookie_offset = 2;
+inline constexpr std::size_t extension_cookie_offset = 1;
 inline constexpr std::size_t event_id_bytes = 8, short_id_bytes = 4;
-inline constexpr std::size_t event_ref_bytes = 10;
 // Limits per message, chosen so that the datagram fits any common path MTU.
 inline constexpr std::size_t announced_ids_max = 160;
-inline constexpr std::size_t event_refs_max = 99;
 
 // Identifies a user event. Equal events have equal ids on every node.
 enum class EventId : std::uint64_t {};
@@ -90,34 +57,24 @@ class EventIds {
   // `raw` must contain only complete ids.
   explicit EventIds(Bytes raw, bool all_short = false) : raw_(raw), all_short_(all_short) {}
   // Encodes at most announced_ids_max ids into `buffer`, in short form if all of them are short.
-  using Buffer = std::array<std::byte, announced_ids_max * event_id_bytes>;
+  using Buffer = std::array<std::byte, 1 + announced_ids_max * event_id_bytes>;
   EventIds(std::span<const EventId> ids, Buffer& buffer);
 
   std::size_t size() const { return raw_.size() / (all_short_ ? short_id_bytes : event_id_bytes); }
   EventId operator[](std::size_t index) const;
-  Bytes raw() const { return raw_; }
-  bool all_short() const { return all_short_; }
+  // The remainder of the size tells the two forms apart.
+  struct Format {
+    static constexpr const char* text = "up to 160 × u32; or a zero byte, and up to 160 × u64";
+    void write(const EventIds& ids, auto& out) const {
+      if (!ids.all_short_) out.u8(0);
+      out.put(ids.raw_);
+    }
+    void read(Reader& in, EventIds& ids) const;
+  };
 
  private:
   Bytes raw_;
   bool all_short_ = false;
-};
-
-struct EventRef {
-  std::uint16_t after = 0;  // Lamport time relative to the list's `from`
-  EventId id{};
-  friend bool operator==(const EventRef&, const EventRef&) = default;
-};
-class EventRefs {
- public:
-  EventRefs() = default;
-  explicit EventRefs(Bytes raw) : raw_(raw) {}
-  std::size_t size() const { return raw_.size() / event_ref_bytes; }
-  EventRef operator[](std::size_t index) const;
-  Bytes raw() const { return raw_; }
-
- private:
-  Bytes raw_;
 };
 
 // Announces that a member has at least this incarnation.
@@ -125,44 +82,31 @@ struct MemberId {
   std::uint64_t name = 0;  // hash of the member's name
   Incarnation incarnation{};
   friend bool operator==(const MemberId&, const MemberId&) = default;
+
+  static constexpr const char* label = "member_id";
+  static void fields(auto& self, auto&& field) {
+    field("name", self.name);
+    field("incarnation", self.incarnation, field::Varint{});
+  }
 };
 inline constexpr std::size_t member_id_bytes_max = 13;
 // Maximum total size of the member ids in one message.
 inline constexpr std::size_t member_ids_bytes_max = 1'400;
-class MemberIds {
- public:
-  MemberIds() = default;
-  // `raw` must contain only complete ids.
-  explicit MemberIds(Bytes raw) : raw_(raw) {}
-  // Calls each(const MemberId&) for every id, in order.
-  template <class Each>
-  void for_each(Each&& each) const {
-    for (Reader in(raw_); in.left() > 0;) each(read(in));
-  }
-  static MemberId read(Reader& in);
-  Bytes raw() const { return raw_; }
+using MemberIds = Packed<MemberId>;
 
- private:
-  Bytes raw_;
-};
-
+// The sender has these events.
 struct EventIHave {
   EventIds ids;
+
+  static constexpr const char* label = "event_ihave";
+  static void fields(auto& self, auto&& field) { field("ids", self.ids, EventIds::Format{}); }
 };
+// Requests these events.
 struct EventIWant {
   EventIds ids;
-};
-struct EventIdList {
-  LamportTime from{}, to{};
-  LamportTime oldest{};
-  std::uint32_t older = 0;
-  EventRefs refs;
-};
-struct EventChecksum {
-  std::uint32_t sum = 0;
-};
-struct EventChecksumReply {
-  bool equal = false;
+
+  static constexpr const char* label = "event_iwant";
+  static void fields(auto& self, auto&& field) { field("ids", self.ids, EventIds::Format{}); }
 };
 
 // How an event reached a member.
@@ -184,65 +128,115 @@ struct DeliveryStats {
   std::uint8_t sent = 0;    // unsolicited messages sent about the event
   friend bool operator==(const DeliveryStats&, const DeliveryStats&) = default;
 };
+// Requests the delivery report for an event. It has the size of the response.
 struct TraceRequest {
   EventId id{};
   std::uint64_t echo = 0;  // opaque value that the response repeats
+
+  static constexpr const char* label = "trace_request";
+  static void fields(auto& self, auto&& field) {
+    field("id", self.id);
+    field("echo", self.echo);
+    field("padding", 15U, field::Padding{});
+  }
 };
 struct TraceResponse {
   EventId id{};
   std::uint64_t echo = 0;
-  std::uint64_t age = 0;  // microseconds
+  std::uint64_t age = 0;  // microseconds since the event arrived
   bool received = false;  // false if the event was never received or was evicted
   DeliveryStats delivery_stats;
+
+  static constexpr const char* label = "trace_response";
+  static void fields(auto& self, auto&& field) {
+    field("id", self.id);
+    field("echo", self.echo);
+    field("age_us", self.age);
+    field("received", self.received);
+    field("source", self.delivery_stats.source);
+    field("hops", self.delivery_stats.hops);
+    field("copies", self.delivery_stats.copies);
+    field("ids", self.delivery_stats.ids);
+    field("served", self.delivery_stats.served);
+    field("sent", self.delivery_stats.sent);
+  }
 };
 // A message between two applications. The engines do not interpret the content.
 struct DirectMessageFrame {
   SyncCookie echoed_cookie{};  // the cookie that the recipient issued to the sender; 0: none yet
   Bytes content;
+
+  static constexpr const char* label = "direct_message";
+  static void fields(auto& self, auto&& field) {
+    field("echoed_cookie", self.echoed_cookie);
+    field("content", self.content, field::Items{});
+  }
 };
+// The sender has updates about these members.
 struct MemberIHave {
   MemberIds ids;
+
+  static constexpr const char* label = "member_ihave";
+  static void fields(auto& self, auto&& field) {
+    field("ids", self.ids, field::Records{member_ids_bytes_max});
+  }
 };
+// Requests these updates. The incarnations are ignored.
 struct MemberIWant {
   MemberIds ids;
+
+  static constexpr const char* label = "member_iwant";
+  static void fields(auto& self, auto&& field) {
+    field("ids", self.ids, field::Records{member_ids_bytes_max});
+  }
 };
+// Requests the peer's Lamport clocks, or returns them with the request's cookie.
 struct ClockSync {
   bool is_request = false;
   LamportTime members{}, events{}, queries{};
+
+  static constexpr const char* label = "clock_sync";
+  static void fields(auto& self, auto&& field) {
+    field("is_request", self.is_request);
+    field("members", self.members);
+    field("events", self.events);
+    field("queries", self.queries);
+  }
 };
 // Append only: the variant index is the kind on the wire.
-using ExtensionBody = std::variant<EventIHave, EventIWant, EventIdList, EventChecksum,
-                                   EventChecksumReply, TraceRequest, TraceResponse,
-                                   DirectMessageFrame, MemberIHave, MemberIWant, ClockSync>;
+using ExtensionBody =
+    std::variant<EventIHave, EventIWant, ComparisonMessage, TraceRequest, TraceResponse,
+                 DirectMessageFrame, MemberIHave, MemberIWant, ClockSync>;
 struct ExtensionMessage {
   SyncCookie cookie{};
   ExtensionBody body;
+
+  static constexpr const char* label = "extension";
+  static void fields(auto& self, auto&& field) {
+    field("cookie", self.cookie);
+    field("kind", self.body);
+  }
 };
 
 // Expects the bytes after the type byte.
 Decoded<ExtensionMessage> decode_extension(Bytes body);
-// Returns true if `message`, including its type byte, is a MemberIHave or MemberIWant.
-bool is_about_members(Bytes message);
-
-// Each overload writes the type byte and the whole message. The caller may append ids and refs
-// afterwards instead of passing them in, and must check out.ok().
-void encode(SyncCookie cookie, const EventIHave& message, Writer& out);
-void encode(SyncCookie cookie, const EventIWant& message, Writer& out);
-void encode(SyncCookie cookie, const EventIdList& message, Writer& out);
-void encode(SyncCookie cookie, const EventChecksum& message, Writer& out);
-void encode(SyncCookie cookie, const EventChecksumReply& message, Writer& out);
-void encode(SyncCookie cookie, const TraceRequest& message, Writer& out);
-void encode(SyncCookie cookie, const TraceResponse& message, Writer& out);
-void encode(SyncCookie cookie, const DirectMessageFrame& message, Writer& out);
-void encode(SyncCookie cookie, const MemberIHave& message, Writer& out);
-void encode(SyncCookie cookie, const MemberIWant& message, Writer& out);
-void encode(SyncCookie cookie, const ClockSync& message, Writer& out);
-void put_event_ref(const EventRef& ref, Writer& out);
-void put_member_id(const MemberId& id, Writer& out);
+// Returns true if `message`, including its type byte, has this kind.
+template <class Kind>
+bool is_extension(Bytes message) {
+  return message.size() >= extension_header_bytes &&
+         message[0] == std::byte{extension_message_type} &&
+         message[extension_header_bytes - 1] ==
+             static_cast<std::byte>(ExtensionBody(Kind{}).index());
+}
+inline bool is_about_members(Bytes message) {
+  return is_extension<MemberIHave>(message) || is_extension<MemberIWant>(message);
+}
+// Writes the type byte and the message. The caller must check out.ok().
+void encode(SyncCookie cookie, const ExtensionBody& body, Writer& out);
 
 // ---- event parts: starling's additions to a Serf user event ------------------------------------
 
-// The extra msgpack key "~" of a user event holds a series of parts. Each part is a kind, a length
+// The extra msgpack key "^" of a user event holds a series of parts. Each part is a kind, a length
 // (wire/varint.h) and that many bytes. Serf ignores the key but forwards it. starling ignores and
 // forwards parts of unknown kind. This constant is the maximum total size of the parts.
 inline constexpr std::size_t event_parts_bytes_max = 1'000;

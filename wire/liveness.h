@@ -4,15 +4,10 @@
 // An observer dials the member that it monitors (core/detector/liveness_dial.h) and sends this
 // message. The connection then stays idle until one process exits and its kernel closes the socket.
 // Go peers do not know the message type, so it is sent only to members that announce starling's
-// extensions (core/swim/versions.h). Integers are big-endian. After the type byte:
-//
-//   target u64, from u64    name hashes (core/base/hash.h) of the monitored member and the observer
-//
-// Values and pure functions.
+// extensions (core/swim/versions.h). Values and pure functions.
 #pragma once
 
-#include "wire/base/bytes.h"
-#include "wire/base/types.h"
+#include "wire/fields.h"
 
 namespace starling {
 
@@ -21,14 +16,21 @@ inline constexpr std::uint8_t liveness_message_type = 85;
 inline constexpr std::size_t liveness_hello_bytes = 16;
 
 struct LivenessHello {
-  std::uint64_t target = 0;
-  std::uint64_t from = 0;
+  std::uint64_t target = 0;  // name hash of the monitored member
+  std::uint64_t from = 0;    // name hash of the observer
   friend bool operator==(const LivenessHello&, const LivenessHello&) = default;
+
+  static constexpr const char* label = "liveness";
+  static void fields(auto& self, auto&& field) {
+    field("target", self.target);
+    field("from", self.from);
+  }
 };
 
-// Expects the bytes after the type byte.
-Decoded<LivenessHello> decode_liveness_hello(Bytes body);
 // Writes the type byte and the whole message. The caller must check out.ok().
-void encode(const LivenessHello& message, Writer& out);
+inline void encode(const LivenessHello& message, Writer& out) {
+  out.u8(liveness_message_type);
+  write_fields(message, out);
+}
 
 }  // namespace starling

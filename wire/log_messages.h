@@ -1,28 +1,12 @@
 // Messages of the sender logs (core/events/sender_logs.h), which only starling peers exchange.
 //
 // They share one memberlist message type that Go peers do not know, so they may only be sent to
-// members that announce support (core/swim/versions.h). Each message is one datagram. Integers are
-// big-endian. A log id is sender u64, run u32. A position is packet u48, event u48. After the type
-// byte:
-//
-//   kind u8, then by kind:
-//    0 LogData     log id, epoch u64, position, starts u16, first start u16, age u32, flags u8,
-//                  depth u8, hops u8, link u16, sent at u32, window u16, slowest u48, bytes
-//    1 LogAck      log id, link u16, sent at u32, complete u48, received u16
-//    2 LogRequest  log id, request u16, cookie u32, since u32, first u48, bitmap
-//    3 LogStatus   log id, request u16, cookie u32, oldest u48, start position, head position,
-//                  own u8
-//    4 LogReport   log id, member u64, delivered u48, sampled u8
-//    5 LogSummary  stage u8, member u64, cookie u32, echoed cookie u32, checksum u32,
-//                  then nothing or 64 bucket checksums u32
-//    6 LogHeads    cookie u32, then for each log: log id, epoch u64, head position, age u32
-//    7 LogOffer    log id, epoch u64, head position, age u32, cookie u32
-//    8 LogReceipt  log id, cookie u32, oldest u48, complete u48
+// members that announce support (core/swim/versions.h). Each message is one datagram.
 //
 // Ages are in milliseconds, and each member adds the time for which it held the value, so clocks
 // need not agree.
 //
-// Anti-amplification: packets and heads are sent only to a peer that echoes the cookie issued to
+// Anti-amplification: packets are sent only to a peer that echoes the cookie issued to
 // its address. Every other response is less than twice the size of its request.
 //
 // All types are values. Decoding returns views into the datagram and does not allocate.
@@ -32,7 +16,6 @@
 #include <optional>
 #include <variant>
 
-#include "wire/base/bytes.h"
 #include "wire/digest_summary.h"
 
 namespace starling {
@@ -45,6 +28,12 @@ struct LogId {
   std::uint64_t sender = 0;  // hash of the name of the node's first member
   std::uint32_t run = 0;     // chosen at random at each start
   friend bool operator==(const LogId&, const LogId&) = default;
+
+  static constexpr const char* label = "log_id";
+  static void fields(auto& self, auto&& field) {
+    field("sender", self.sender);
+    field("run", self.run);
+  }
 };
 
 // The place before a packet. Both numbers count from 0 and are below 2^48.
@@ -52,6 +41,12 @@ struct LogPosition {
   std::uint64_t packet = 0;
   std::uint64_t event = 0;  // events that start in earlier packets, except auxiliary ones
   friend bool operator==(const LogPosition&, const LogPosition&) = default;
+
+  static constexpr const char* label = "log_position";
+  static void fields(auto& self, auto&& field) {
+    field("packet", self.packet, field::u48);
+    field("event", self.event, field::u48);
+  }
 };
 
 // One packet of a log. It has a fixed header size, so that full packets can share one send.
@@ -72,6 +67,26 @@ struct LogData {
   std::uint16_t window = 0;   // flow control window in packets; 0: send no reports
   std::uint64_t slowest = 0;  // LogReport::delivered of the slowest reporter
   Bytes bytes;                // part of the stream of wire/log_event.h
+
+  static constexpr const char* label = "data";
+  static void fields(auto& self, auto&& field) {
+    field("log", self.log);
+    field("epoch", self.epoch);
+    field("position", self.position);
+    field("starts", self.starts);
+    field("first_start", self.first_start);
+    field("age_ms", self.age_ms);
+    field("serf_copies|wants_ack|repair", std::tie(self.serf_copies, self.wants_ack, self.repair),
+          field::Flags{});
+    field("depth", self.depth);
+    field("hops", self.hops);
+    field("link", self.link);
+    field("sent_at", self.sent_at);
+    field("window", self.window);
+    field("slowest", self.slowest, field::u48);
+    field("bytes", self.bytes, field::Items{});
+  }
+  bool valid() const { return std::size_t{first_start} + starts <= bytes.size(); }
 };
 inline constexpr std::size_t log_data_header_bytes = 59;  // including the type byte
 
@@ -82,6 +97,15 @@ struct LogAck {
   std::uint32_t sent_at = 0;   // 0 in a notice
   std::uint64_t complete = 0;  // the first packet that the child lacks
   std::uint16_t received = 0;  // packets of this log received along the tree; wraps around
+
+  static constexpr const char* label = "ack";
+  static void fields(auto& self, auto&& field) {
+    field("log", self.log);
+    field("link", self.link);
+    field("sent_at", self.sent_at);
+    field("complete", self.complete, field::u48);
+    field("received", self.received);
+  }
 };
 inline constexpr std::size_t log_ack_bytes = 28;  // including the type byte
 
@@ -96,6 +120,16 @@ struct LogRequest {
   std::uint32_t since_ms = any_age;  // older packets precede the requester's join
   std::uint64_t first = 0;
   Bytes wanted;
+
+  static constexpr const char* label = "request";
+  static void fields(auto& self, auto&& field) {
+    field("log", self.log);
+    field("request", self.request);
+    field("cookie", self.cookie);
+    field("since_ms", self.since_ms);
+    field("first", self.first, field::u48);
+    field("wanted", self.wanted, field::Items{.max = wanted_bytes_max});
+  }
 };
 
 // What a peer holds of a log. All numbers are 0 if it does not know the log.
@@ -107,6 +141,17 @@ struct LogStatus {
   LogPosition start;         // all earlier packets are older than LogRequest::since_ms
   LogPosition head;          // follows the last packet that the peer knows of
   bool own = false;          // the peer is the run that writes the log, so no later packet exists
+
+  static constexpr const char* label = "status";
+  static void fields(auto& self, auto&& field) {
+    field("log", self.log);
+    field("request", self.request);
+    field("cookie", self.cookie);
+    field("oldest", self.oldest, field::u48);
+    field("start", self.start);
+    field("head", self.head);
+    field("own", self.own);
+  }
 };
 
 // A member's delivery progress, for the sender's flow control.
@@ -115,24 +160,14 @@ struct LogReport {
   std::uint64_t member = 0;     // hash of the reporter's name
   std::uint64_t delivered = 0;  // the next packet that the reporter will deliver
   bool sampled = false;         // false: the member reports only because it is slow
-};
 
-inline constexpr std::size_t log_buckets = 64;
-// One step of the comparison of two nodes' log heads.
-struct LogSummary {
-  enum class Stage : std::uint8_t {  // append only
-    probe = 0,                       // a peer whose checksum differs responds with `differs`
-    differs = 1,                     // the response is `buckets`
-    buckets = 2,                     // the response is LogHeads and `last_buckets`
-    last_buckets = 3,                // the response is LogHeads
-  };
-  Stage stage{};
-  std::uint64_t member = 0;  // name hash of the sending node's first member
-  SyncCookie cookie{};       // issued to the recipient
-  SyncCookie echoed_cookie{};
-  std::uint32_t checksum = 0;
-  std::array<std::uint32_t, log_buckets> buckets{};  // on the wire only if has_buckets()
-  bool has_buckets() const { return stage == Stage::buckets || stage == Stage::last_buckets; }
+  static constexpr const char* label = "report";
+  static void fields(auto& self, auto&& field) {
+    field("log", self.log);
+    field("member", self.member);
+    field("delivered", self.delivered, field::u48);
+    field("sampled", self.sampled);
+  }
 };
 
 // The end of one log, as far as a node knows it.
@@ -141,44 +176,67 @@ struct LogHead {
   std::uint64_t epoch = 0;
   LogPosition head;
   std::uint32_t age_ms = 0;  // of the last packet
+
+  static constexpr const char* label = "log_head";
+  static void fields(auto& self, auto&& field) {
+    field("log", self.log);
+    field("epoch", self.epoch);
+    field("head", self.head);
+    field("age_ms", self.age_ms);
+  }
 };
 inline constexpr std::size_t log_head_bytes = 36;
-struct LogHeads {
+
+// Tells a sender that another of its runs supersedes the current one.
+struct LogNotice {
+  LogHead end;
   SyncCookie cookie{};  // issued to the recipient
-  Bytes raw;            // whole entries
-  std::size_t size() const { return raw.size() / log_head_bytes; }
-  LogHead operator[](std::size_t index) const;
+
+  static constexpr const char* label = "notice";
+  static void fields(auto& self, auto&& field) {
+    field("end", self.end);
+    field("cookie", self.cookie);
+  }
 };
 
 // Asks a peer to take custody of a log. One that stays responds with a LogReceipt.
 struct LogOffer {
   LogHead end;
   SyncCookie cookie{};  // issued to the recipient
+
+  static constexpr const char* label = "offer";
+  static void fields(auto& self, auto&& field) {
+    field("end", self.end);
+    field("cookie", self.cookie);
+  }
 };
 struct LogReceipt {
   LogId log;
   SyncCookie cookie{};         // that of the offer
   std::uint64_t oldest = 0;    // the peer has skipped or evicted the earlier packets
   std::uint64_t complete = 0;  // the first packet that the peer lacks
+
+  static constexpr const char* label = "receipt";
+  static void fields(auto& self, auto&& field) {
+    field("log", self.log);
+    field("cookie", self.cookie);
+    field("oldest", self.oldest, field::u48);
+    field("complete", self.complete, field::u48);
+  }
 };
 
 // Append only: the variant index is the kind on the wire.
-using LogMessage = std::variant<LogData, LogAck, LogRequest, LogStatus, LogReport, LogSummary,
-                                LogHeads, LogOffer, LogReceipt>;
+using LogMessage = std::variant<LogData, LogAck, LogRequest, LogStatus, LogReport, LogNotice,
+                                LogOffer, LogReceipt>;
 
 // Expects the bytes after the type byte.
 Decoded<LogMessage> decode_log_message(Bytes body);
-// Writes the type byte and the whole message. The caller may append entries to a LogHeads with
-// put_log_head(), and must check out.ok().
+// Writes the type byte and the whole message. The caller must check out.ok().
 void encode_log_message(const LogMessage& message, Writer& out);
-void put_log_head(const LogHead& head, Writer& out);
-// Decodes one entry, such as the content of EventPart::log. Returns nullopt for any other size.
-std::optional<LogHead> read_log_head(Bytes entry);
-// Adds to the age in an encoded entry, which must have log_head_bytes. Saturates.
+// Adds to the age in an encoded LogHead, which must have log_head_bytes. Saturates.
 void add_log_head_age(MutableBytes entry, std::uint64_t age_ms);
 
-// Returns the name hash that selects the shard for `message`, which includes its type byte: that of
-// the log's sender, or LogSummary::member. Returns nullopt for LogHeads and for a short message.
-std::optional<std::uint64_t> log_message_subject(Bytes message);
+// Returns LogId::sender of `message`, which includes its type byte, or 0 if it is too short.
+std::uint64_t log_message_subject(Bytes message);
 
 }  // namespace starling

@@ -4,7 +4,6 @@ openssl = dependency('libcrypto')
 
 wire_sources = files(
   'aead_openssl.cc',
-  'application_message.cc',
   'base/check.cc',
   'base/types.cc',
   'compound.cc',
@@ -14,7 +13,6 @@ wire_sources = files(
   'extension.cc',
   'keyring.cc',
   'label.cc',
-  'liveness.cc',
   'log_event.cc',
   'log_messages.cc',
   'lzw.cc',

@@ -12,10 +12,10 @@ namespace {
 // Field names in Go's declaration order, which is also the field order of a struct encoded as an
 // array. The switch cases below are indexes into these tables.
 constexpr std::array<std::string_view, 6> ping_keys{"SeqNo",      "Node",       "SourceAddr",
-                                                    "SourcePort", "SourceNode", "~"};
+                                                    "SourcePort", "SourceNode", "^"};
 constexpr std::array<std::string_view, 8> indirect_ping_keys{
     "SeqNo", "Target", "Port", "Node", "Nack", "SourceAddr", "SourcePort", "SourceNode"};
-constexpr std::array<std::string_view, 3> ack_keys{"SeqNo", "Payload", "~"};
+constexpr std::array<std::string_view, 3> ack_keys{"SeqNo", "Payload", "^"};
 constexpr std::array<std::string_view, 1> nack_keys{"SeqNo"};
 constexpr std::array<std::string_view, 1> error_keys{"Error"};
 constexpr std::array<std::string_view, 3> accusation_keys{"Incarnation", "Node", "From"};
@@ -39,7 +39,7 @@ bool read_canonical(Bytes body, Ping& ping) {
                     in.key("SeqNo") && in.u32(sequence) && in.key("SourceAddr") &&
                     in.bytes(ping.source.address) && in.key("SourceNode") &&
                     in.text(ping.source.node) && in.key("SourcePort") && in.u16(ping.source.port) &&
-                    (!with_digest_summary || (in.key("~") && in.bytes(ping.digest_summary)));
+                    (!with_digest_summary || (in.key("^") && in.bytes(ping.digest_summary)));
   ping.sequence = SequenceNumber{sequence};
   return read;
 }
@@ -50,7 +50,7 @@ bool read_canonical(Bytes body, Ack& ack) {
   const bool with_digest_summary = in.map(3);
   const bool read = (with_digest_summary || in.map(2)) && in.key("Payload") &&
                     in.bytes(ack.payload) && in.key("SeqNo") && in.u32(sequence) &&
-                    (!with_digest_summary || (in.key("~") && in.bytes(ack.digest_summary)));
+                    (!with_digest_summary || (in.key("^") && in.bytes(ack.digest_summary)));
   ack.sequence = SequenceNumber{sequence};
   return read;
 }
@@ -120,7 +120,7 @@ void put_fields(const Ack& message, Out& out) {
   out.key("SeqNo");
   out.number(to_number(message.sequence));
   if (message.digest_summary.empty()) return;
-  out.key("~");
+  out.key("^");
   out.bytes(message.digest_summary);
 }
 template <class Out>
@@ -178,7 +178,7 @@ std::size_t present(Bytes digest_summary) {
 // Written last, after all of Go's keys.
 void write_digest_summary_key(Bytes digest_summary, Writer& out) {
   if (digest_summary.empty()) return;
-  msgpack::write_key(out, "~");
+  msgpack::write_key(out, "^");
   msgpack::write_bytes(out, digest_summary);
 }
 void write_source(const Source& source, Writer& out) {

@@ -22,6 +22,12 @@ struct Position {
   std::uint64_t epoch = 0;
   std::uint64_t counter = 0;
   friend auto operator<=>(const Position&, const Position&) = default;
+
+  static constexpr const char* label = "position";
+  static void fields(auto& self, auto&& field) {
+    field("epoch", self.epoch, field::Varint{});
+    field("counter", self.counter, field::Varint{});
+  }
 };
 
 inline constexpr std::size_t client_id_bytes_max = 128;

@@ -6,7 +6,7 @@
 namespace starling {
 namespace {
 
-constexpr std::array<std::string_view, 4> header_keys{"Nodes", "UserStateLen", "Join", "~"};
+constexpr std::array<std::string_view, 4> header_keys{"Nodes", "UserStateLen", "Join", "^"};
 constexpr std::array<std::string_view, 7> node_keys{"Name",        "Addr",  "Port", "Meta",
                                                     "Incarnation", "State", "Vsn"};
 constexpr std::array<std::string_view, 1> user_keys{"UserMsgLen"};
@@ -45,7 +45,8 @@ Decoded<PushPullHeader> decode_push_pull_header(Bytes input, std::size_t& used) 
         header.join = msgpack::read_bool(in);
         break;
       default:
-        header.digests = msgpack::read_bool(in);
+        header.digests = true;
+        header.omitted = msgpack::read_u32(in);
         break;
     }
   });
@@ -109,8 +110,8 @@ void encode(const PushPullHeader& header, Writer& out, SignedStyle style) {
   msgpack::write_key(out, "UserStateLen");
   msgpack::write_signed(out, header.user_state_bytes, style);
   if (!header.digests) return;
-  msgpack::write_key(out, "~");
-  msgpack::write_bool(out, true);
+  msgpack::write_key(out, "^");
+  msgpack::write_unsigned(out, header.omitted);
 }
 
 void encode(const NodeState& node, Writer& out) {

@@ -18,6 +18,8 @@ struct PushPullHeader {
   std::int64_t user_state_bytes = 0;
   bool join = false;
   bool digests = false;  // the sender is a starling peer; see wire/digest_summary.h
+  // With `digests`: the rows of its table that do not follow; at least 1 while that table loads.
+  std::uint32_t omitted = 0;
 };
 
 struct NodeState {

@@ -8,7 +8,7 @@ namespace {
 // Field names in Go's declaration order, which is also their order in a struct encoded as an array.
 constexpr std::array<std::string_view, 3> leave_keys{"LTime", "Node", "Prune"};
 constexpr std::array<std::string_view, 2> join_keys{"LTime", "Node"};
-constexpr std::array<std::string_view, 5> event_keys{"LTime", "Name", "Payload", "CC", "~"};
+constexpr std::array<std::string_view, 5> event_keys{"LTime", "Name", "Payload", "CC", "^"};
 
 void begin(Writer& out, SerfType type, std::size_t fields) {
   out.u8(static_cast<std::uint8_t>(type));
@@ -150,7 +150,7 @@ void encode(const UserEvent& message, Writer& out) {
   msgpack::write_key(out, "Payload");
   msgpack::write_bytes(out, message.payload);
   if (message.parts.empty()) return;
-  msgpack::write_key(out, "~");
+  msgpack::write_key(out, "^");
   msgpack::write_bytes(out, message.parts);
 }
 

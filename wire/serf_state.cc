@@ -9,7 +9,7 @@ namespace starling {
 namespace {
 
 constexpr std::array<std::string_view, 2> slot_keys{"LTime", "Events"};
-constexpr std::array<std::string_view, 3> listed_event_keys{"Name", "Payload", "~"};
+constexpr std::array<std::string_view, 3> listed_event_keys{"Name", "Payload", "^"};
 
 }  // namespace
 
@@ -297,7 +297,7 @@ void SerfStateWriter::slot_event(std::string_view name, Bytes payload, Bytes par
   msgpack::write_key(out_, "Payload");
   msgpack::write_bytes(out_, payload);
   if (!parts.empty()) {
-    msgpack::write_key(out_, "~");
+    msgpack::write_key(out_, "^");
     msgpack::write_bytes(out_, parts);
   }
   if (--slot_events_left_ == 0) end_slot();

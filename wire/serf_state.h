@@ -146,7 +146,7 @@ class SerfStateWriter {
   void begin(const SerfClocks& clocks, std::size_t slots);
   void empty_slot();
   void slot(LamportTime time, std::size_t events);  // followed by `events` calls of slot_event
-  // `parts` (wire/extension.h) go into the key "~", which Serf ignores and does not store.
+  // `parts` (wire/extension.h) go into the key "^", which Serf ignores and does not store.
   void slot_event(std::string_view name, Bytes payload, Bytes parts = {});
   void left_members(const SerfClocks& clocks, std::size_t count);  // LTime, then the list header
   void left_member(std::string_view name);

@@ -1,21 +1,12 @@
 // Stamps: the metadata with which the layers above the engine mark events in a sender log.
 //
 // The engine carries a stamp without reading it (commands::UserEvent::stamp). The first byte is the
-// kind. Integers are big-endian, and a text is a varint length (wire/varint.h) and its bytes.
-//
-//   fifo, causal, time, tentative, withdrawn:
-//       topic text, sender text, run u64, number varint, timestamp u64, flags u8, dependencies
-//   a dependency: run u64, number varint, age in milliseconds varint
-//   batch, repeated_batch:
-//       leader text, topic list text, key id u8, token text
-//
-// Values and pure functions. Decoding returns views into the input and does not allocate.
+// kind. Values and pure functions. Decoding returns views into the input and does not allocate.
 #pragma once
 
 #include <optional>
 
-#include "wire/base/bytes.h"
-#include "wire/base/types.h"
+#include "wire/fields.h"
 
 namespace starling {
 
@@ -66,26 +57,43 @@ struct Dependency {
   std::uint64_t number = 0;
   std::uint64_t age_ms = 0;  // time since the dependent event's sender delivered it
   friend bool operator==(const Dependency&, const Dependency&) = default;
+
+  static constexpr const char* label = "dependency";
+  static void fields(auto& self, auto&& field) {
+    field("run", self.run);
+    field("number", self.number, field::Varint{});
+    field("age_ms", self.age_ms, field::Varint{});
+  }
 };
 inline constexpr std::size_t dependency_bytes_max = 28;
-void put_dependency(const Dependency& dependency, Writer& out);
-Dependency read_dependency(Reader& in);
 
 // The stamp of an event that its publisher broadcasts itself.
 struct Stamp {
   StampKind kind = StampKind::fifo;  // up to `withdrawn`
   std::string_view topic;
   std::string_view sender;
-  std::uint64_t run = 0;        // random; identifies one run of the sender's process
-  std::uint64_t number = 0;     // counts the run's FIFO and causal events from 1; otherwise 0
-  std::uint64_t timestamp = 0;  // the sender's hybrid logical clock, in microseconds since 1970
-  bool fallback = false;        // a FIFO event that was first submitted to a sequencer
-  Bytes dependencies;           // causal only: put_dependency() of each
+  std::uint64_t run = 0;            // random; identifies one run of the sender's process
+  std::uint64_t number = 0;         // counts the run's FIFO and causal events from 1; otherwise 0
+  std::uint64_t timestamp = 0;      // the sender's hybrid logical clock, in microseconds since 1970
+  bool fallback = false;            // a FIFO event that was first submitted to a sequencer
+  Packed<Dependency> dependencies;  // causal only
+
+  static constexpr const char* label = "stamp";
+  static void fields(auto& self, auto&& field) {
+    field("kind", self.kind,
+          field::Number{.min = 1, .max = std::to_underlying(StampKind::withdrawn)});
+    field("topic", self.topic, field::Sized{.max = topic_bytes_max});
+    field("sender", self.sender, field::Sized{.max = sender_bytes_max});
+    field("run", self.run);
+    field("number", self.number, field::Varint{});
+    field("timestamp", self.timestamp);
+    field("fallback", self.fallback);
+    field("dependencies", self.dependencies, field::Records{});
+  }
+  bool valid() const { return kind == StampKind::causal || dependencies.raw.empty(); }
 };
 // The size of an encoded Stamp or BatchStamp without dependencies.
 inline constexpr std::size_t stamp_bytes_max = sender_bytes_max + topic_list_bytes_max + 128;
-Decoded<Stamp> decode_stamp(Bytes stamp);
-void encode_stamp(const Stamp& stamp, Writer& out);
 
 // The stamp of a batch.
 struct BatchStamp {
@@ -94,12 +102,15 @@ struct BatchStamp {
   std::string_view topics;  // its topic list, as in its `sequencer` tag
   std::uint8_t key = 0;     // identifies the key that made the token
   Bytes token;              // see node/order/token.h
-};
-Decoded<BatchStamp> decode_batch_stamp(Bytes stamp);
-void encode_batch_stamp(const BatchStamp& stamp, Writer& out);
 
-// Write and read a length-prefixed field. Reading fails with too_large above `bytes_max`.
-void put_sized(Bytes bytes, Writer& out);
-Bytes read_sized(Reader& in, std::size_t bytes_max);
+  static constexpr const char* label = "batch_stamp";
+  static void fields(auto& self, auto&& field) {
+    field("repeated", self.repeated, field::Number{.offset = std::to_underlying(StampKind::batch)});
+    field("leader", self.leader, field::Sized{.max = sender_bytes_max});
+    field("topics", self.topics, field::Sized{.max = topic_list_bytes_max});
+    field("key", self.key);
+    field("token", self.token, field::Sized{.max = token_bytes_max});
+  }
+};
 
 }  // namespace starling

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <array>
+#include <numeric>
 
 #include "wire/base/types.h"
 #include "wire/digest_summary.h"
@@ -36,6 +37,9 @@ constexpr std::uint32_t fingerprint_of(std::uint64_t term) {
 
 inline constexpr std::size_t range_parts = 16;
 using RangeSums = std::array<std::uint64_t, range_parts>;
+constexpr std::uint32_t entries_in(const RangeSums& sums) {
+  return entries_in(std::accumulate(sums.begin(), sums.end(), std::uint64_t{0}));
+}
 
 // Requests the checksums of 16 equal parts of the keys that begin with `depth` hex digits of
 // `prefix`.
@@ -55,9 +59,9 @@ struct SumsRequest {
   }
   std::size_t part_of(std::uint64_t key) const { return (key >> (60 - 4 * depth)) % range_parts; }
 
-  static constexpr const char* name = "sums_request";
+  static constexpr const char* label = "sums_request";
   static void fields(auto& self, auto&& field) {
-    field("prefix", self.prefix, field::Number{});
+    field("prefix", self.prefix);
     field("depth", self.depth, field::Number{.max = depth_max});
   }
 };
@@ -65,8 +69,8 @@ struct SumsRequest {
 struct SumsResponse {
   RangeSums sums{};
 
-  static constexpr const char* name = "sums";
-  static void fields(auto& self, auto&& field) { field("sums", self.sums, field::Numbers{}); }
+  static constexpr const char* label = "sums";
+  static void fields(auto& self, auto&& field) { field("sums", self.sums); }
 };
 
 // Requests the entries of a range, except those that the requester has.
@@ -85,10 +89,10 @@ struct PageRequest {
     return false;
   }
 
-  static constexpr const char* name = "page_request";
+  static constexpr const char* label = "page_request";
   static void fields(auto& self, auto&& field) {
-    field("first", self.range.first, field::Number{});
-    field("last", self.range.last, field::Number{});
+    field("first", self.range.first);
+    field("last", self.range.last);
     field("known", self.known, field::Items{.bytes = known_bytes, .max = known_max});
   }
 };
@@ -97,16 +101,77 @@ struct PageResponse {
   std::uint64_t next = 0;  // the first key that the page does not cover, modulo 2^64
   Bytes entries = {};      // in the encoding of the set
 
-  static constexpr const char* name = "page";
+  static constexpr const char* label = "page";
   static void fields(auto& self, auto&& field) {
-    field("next", self.next, field::Number{});
+    field("next", self.next);
     field("entries", self.entries, field::Items{});
+  }
+};
+
+// One request or response of a pull. A response repeats the id.
+struct PullStep {
+  std::uint32_t id = 0;
+  std::variant<SumsRequest, SumsResponse, PageRequest, PageResponse> body;
+
+  static constexpr const char* label = "pull";
+  static void fields(auto& self, auto&& field) {
+    field("id", self.id);
+    field("step", self.body);
+  }
+};
+
+// Starts a comparison. The response is SetDiffers, or with `wants_reply` otherwise SetEquals.
+struct SetProbe {
+  std::uint32_t checksum = 0;
+  bool wants_reply = false;
+
+  static constexpr const char* label = "probe";
+  static void fields(auto& self, auto&& field) {
+    field("checksum", self.checksum);
+    field("wants_reply", self.wants_reply);
+  }
+};
+struct SetEquals {
+  static constexpr const char* label = "equals";
+  static void fields(auto&, auto&&) {}
+};
+// Requests a SetRoot.
+struct SetDiffers {
+  static constexpr const char* label = "differs";
+  static void fields(auto&, auto&&) {}
+};
+// Invites the recipient to pull the parts that differ.
+struct SetRoot {
+  RangeSums sums{};
+  bool last = false;  // the recipient must not return the invitation
+
+  static constexpr const char* label = "root";
+  static void fields(auto& self, auto&& field) {
+    field("sums", self.sums);
+    field("last", self.last);
+  }
+};
+
+// A message about the log heads or the recent events (core/state/comparison.h).
+struct ComparisonMessage {
+  enum class Set : std::uint8_t { events, heads };
+  Set set{};
+  SyncCookie echoed_cookie{};  // required, except in a SetProbe
+  std::uint64_t floor = 0;     // entries with a lower rank do not count
+  std::variant<SetProbe, SetEquals, SetDiffers, SetRoot, PullStep> body;
+
+  static constexpr const char* label = "comparison";
+  static void fields(auto& self, auto&& field) {
+    field("set", self.set, field::Number{.max = 1});
+    field("echoed_cookie", self.echoed_cookie);
+    field("floor", self.floor, field::Varint{});
+    field("stage", self.body);
   }
 };
 
 // Asks the recipient to pull from the sender, whose own pull has left their tables different.
 struct PullInvitation {
-  static constexpr const char* name = "invitation";
+  static constexpr const char* label = "invitation";
   static void fields(auto&, auto&&) {}
 };
 
@@ -116,7 +181,7 @@ struct LeftRequest {
   static constexpr std::size_t keys_max = 64;
   Bytes keys;
 
-  static constexpr const char* name = "left_request";
+  static constexpr const char* label = "left_request";
   static void fields(auto& self, auto&& field) {
     field("keys", self.keys, field::Items{.bytes = 8, .max = keys_max});
   }
@@ -136,11 +201,11 @@ struct SyncMessage {
     return std::holds_alternative<SumsResponse>(body) || std::holds_alternative<PageResponse>(body);
   }
 
-  static constexpr const char* name = "sync";
+  static constexpr const char* label = "sync";
   static void fields(auto& self, auto&& field) {
-    field("cookie", self.cookie, field::Number{});
-    field("id", self.id, field::Number{});
-    field("kind", self.body, field::OneOf{});
+    field("cookie", self.cookie);
+    field("id", self.id);
+    field("kind", self.body);
   }
 };
 

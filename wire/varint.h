@@ -9,7 +9,7 @@ namespace starling {
 // Ten bytes hold 64 bits.
 inline constexpr std::size_t varint_bytes_max = 10;
 
-inline void put_varint(std::uint64_t value, Writer& out) {
+void put_varint(std::uint64_t value, auto& out) {
   while (value >= 0x80) {
     out.u8(static_cast<std::uint8_t>(value | 0x80));
     value >>= 7;
@@ -36,6 +36,17 @@ inline std::uint64_t read_varint(Reader& in) {
   }
   in.fail_at(WireFault::out_of_range, start);
   return 0;
+}
+
+// Write and read bytes after their number. Reading fails with too_large above `bytes_max`.
+void put_sized(Bytes bytes, auto& out) {
+  put_varint(bytes.size(), out);
+  out.put(bytes);
+}
+inline Bytes read_sized(Reader& in, std::size_t bytes_max) {
+  const std::uint64_t size = read_varint(in);
+  if (size > bytes_max) in.fail(WireFault::too_large);
+  return in.take(size);
 }
 
 }  // namespace starling

@@ -163,9 +163,9 @@ std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, boo
   };
   lines.push_back(row(
       "events",
-      fmt::format("{} delivered, {:.2f} copies and {:.1f} ids each, {} repaired, {} lists",
+      fmt::format("{} delivered, {:.2f} copies and {:.1f} ids each, {} repaired, {} compared",
                   grouped(top.user_events), per_event(top.event_copies), per_event(top.event_ids),
-                  grouped(top.user_events_repaired), grouped(top.event_lists))));
+                  grouped(top.user_events_repaired), grouped(top.event_comparisons))));
   lines.push_back(row("suspicions", fmt::format("{}, {} refuted by this agent",
                                                 alarm(top.suspicions, "active", colored),
                                                 grouped(top.refutations))));

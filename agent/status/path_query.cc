@@ -44,7 +44,8 @@ void PathQuery::send_requests(std::list<Open>::iterator query) {
   if (now >= query->deadline) return finish(query);
   for (std::size_t i = 0; i < query->paths.size(); ++i) {
     if (query->paths[i].report) continue;
-    const std::string request = encode_path_request({.id = query->ids[i], .member = query->member});
+    const std::string request =
+        encode_fields(PathRequestMessage{.id = query->ids[i], .member = query->member});
     dispatcher_.send(query->paths[i].observer, as_bytes(request));
   }
   query->timer = engine_.loop().at(std::min<Instant>(now + path_request_interval, query->deadline),
@@ -59,7 +60,7 @@ void PathQuery::finish(std::list<Open>::iterator query) {
 }
 
 void PathQuery::on_report(Bytes message) {
-  const std::optional<PathReportMessage> decoded = decode_path_report(message);
+  const auto decoded = read_message<PathReportMessage>(message);
   if (!decoded) return;
   for (auto query = open_.begin(); query != open_.end(); ++query) {
     for (std::size_t i = 0; i < query->ids.size(); ++i) {

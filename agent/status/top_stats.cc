@@ -103,7 +103,7 @@ TopStats top_stats(const Stats& now, const std::optional<Stats>& before, Duratio
   top.user_events_repaired = own.number("user_events_repaired");
   top.event_copies = top.user_events + own.number("user_events_duplicate");
   top.event_ids = own.number("event_ids_out");
-  top.event_lists = own.number("event_lists_out");
+  top.event_comparisons = own.number("event_comparisons");
   if (const auto at = now.find("suspicions"); at != now.end()) top.suspected = at->second;
   if (const auto at = now.find("missed_heartbeats"); at != now.end()) {
     top.missed_heartbeats = at->second;
@@ -168,7 +168,7 @@ nlohmann::ordered_json top_json(const TopStats& top) {
                                    {"repaired", top.user_events_repaired},
                                    {"copies", top.event_copies},
                                    {"ids", top.event_ids},
-                                   {"lists", top.event_lists}}},
+                                   {"comparisons", top.event_comparisons}}},
                                  {"suspicions", top.suspicions},
                                  {"suspected", top.suspected},
                                  {"missed_heartbeats", top.missed_heartbeats},

@@ -60,7 +60,7 @@ struct TopStats {
   // including duplicates, ids announced to peers, and lists of recent events sent to peers whose
   // events differed.
   std::uint64_t user_events = 0, user_events_repaired = 0, event_copies = 0, event_ids = 0,
-                event_lists = 0;
+                event_comparisons = 0;
   // Per-second rates since the previous sample; zero in the first sample.
   double probes = 0, acks = 0, packets_in = 0, packets_out = 0, bytes_in = 0, bytes_out = 0;
 };

@@ -112,7 +112,7 @@ class Zone {
       for (unsigned row = 0; row < fleet::Topology::bridges_per_cell; ++row) {
         Tags tags{{fleet::cell_tag, cell_name(cell)},
                   {"zone", zone_name()},
-                  {fleet::gossip_tag, fleet::encode_fields(feeds_->transport().bound())}};
+                  {fleet::gossip_tag, encode_fields(feeds_->transport().bound())}};
         if (options.hosted.empty()) tags["detect"] = "5s";  // the others fail with their host
         options.hosted.push_back({member_name(cell, row), options.advertise,
                                   must(metadata_of(tags, options.versions.delegate_current))});

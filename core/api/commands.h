@@ -37,6 +37,9 @@ struct Join {
 };
 // Broadcasts a join intent, as Serf does after a successful join. Error: not_alive.
 struct Announce {};
+// Declares that this node has found or founded its cluster. From then on, only its own Join can
+// make its table incomplete (JoinEvidence::table_loading), and not a larger peer that arrives.
+struct Establish {};
 // Makes all hosted members leave gracefully. Completes when the last of them has left and
 // SerfOptions::leave_propagate_delay has passed. Error: leave_in_progress.
 struct Leave {};
@@ -278,10 +281,11 @@ struct PingMember {
 };
 
 // Any one command.
-using Any = std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, Host, Unhost,
-                         Abandon, Fail, Stats, Coordinate, Explain, ChangeKeys, Query, Respond,
-                         Acknowledge, EndQuery, TraceEvent, DirectMessage, FinishEvents,
-                         SendMessage, Broadcast, SetLocalState, PingMember, SetLabel, OfferLogs>;
+using Any =
+    std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, Host, Unhost, Abandon, Fail,
+                 Stats, Coordinate, Explain, ChangeKeys, Query, Respond, Acknowledge, EndQuery,
+                 TraceEvent, DirectMessage, FinishEvents, SendMessage, Broadcast, SetLocalState,
+                 PingMember, SetLabel, OfferLogs, Establish>;
 
 }  // namespace commands
 

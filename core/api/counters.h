@@ -63,10 +63,16 @@ struct JoinEvidence {
   // table contained the member.
   bool listed = false;
   bool listed_elsewhere = false;  // a peer's table had a hosted member's name at another address
-  // In the first minute, or without peers: the last peer that has pinged this member without being
-  // in its table.
-  Endpoint probed_by = {};
-  Instant probed_at{};
+  bool joined_serf_peer = false;  // a Serf member has responded to a Join
+  std::uint32_t loads = 0;        // how often the table has become complete
+  friend bool operator==(const JoinEvidence&, const JoinEvidence&) = default;
+};
+
+// In the first minute, or without peers: the last peer that has pinged this member without being
+// in its table.
+struct UnknownProber {
+  Endpoint at = {};
+  Instant time{};
 };
 
 // The statistics behind `serf info` and /metrics. Trivially copyable, so that it can pass through
@@ -99,7 +105,8 @@ struct Stats {
   std::uint32_t digest_count = 0;
   // hash_name() of the peer that most recently made this node's user events wait; 0 if none has.
   std::uint64_t slowest_reporter = 0;
-  JoinEvidence join;
+  bool table_loading = false;  // see JoinEvidence
+  UnknownProber unknown_prober;
 
   // Merges the statistics of another shard of the same node into this object.
   void add(const Stats& other);
@@ -109,14 +116,8 @@ inline void Stats::add(const Stats& other) {
 #define COUNTER(name, help) counters.name += other.counters.name;
 #include "core/api/counters.def"
 #undef COUNTER
-  join.table_received |= other.join.table_received;
-  join.table_loading |= other.join.table_loading;
-  if (other.join.probed_at > join.probed_at) {
-    join.probed_by = other.join.probed_by;
-    join.probed_at = other.join.probed_at;
-  }
-  join.listed |= other.join.listed;
-  join.listed_elsewhere |= other.join.listed_elsewhere;
+  table_loading |= other.table_loading;
+  if (other.unknown_prober.time > unknown_prober.time) unknown_prober = other.unknown_prober;
   members += other.members;
   members_alive += other.members_alive;
   members_failed += other.members_failed;

@@ -8,6 +8,7 @@
 // - Member is never lost. Each event carries the member's full row, so the application can mirror
 //   the member list from these events alone. Delayed events about one member are merged into one
 //   with the newest content; a join followed by an update is reported as a join.
+// - JoinProgress is delayed, and then has the newest content.
 // - QueryAck, QueryResponse and DeliveryReport are dropped once many of them are queued.
 // - User is never lost without a Gap. Events from sender logs have a ring of their own. While it is
 //   full they stay in their logs, and flow control slows their senders down.
@@ -292,9 +293,19 @@ struct DeliveryReport {
   static constexpr auto views = std::tuple(&DeliveryReport::name);
 };
 
+// A change in what one shard knows about the join. Only `evidence.listed` comes from all shards.
+// The application has the whole table once each shard has reported the `evidence.loads` of shard 0.
+struct JoinProgress {
+  std::uint8_t shard = 0;
+  JoinEvidence evidence = {};
+  std::uint32_t loads_reported = 0;  // this shard's rows of so many loads precede the event
+  friend bool operator==(const JoinProgress&, const JoinProgress&) = default;
+};
+
 // Any one event.
-using Any = std::variant<Member, User, Query, QueryAck, QueryResponse, QueryDone, Conflict, Done,
-                         Stats, Trace, DeliveryReport, DirectMessage, Gap, Message, PeerState>;
+using Any =
+    std::variant<Member, User, Query, QueryAck, QueryResponse, QueryDone, Conflict, Done, Stats,
+                 Trace, DeliveryReport, DirectMessage, Gap, Message, PeerState, JoinProgress>;
 
 }  // namespace events
 

@@ -5,6 +5,7 @@
 #include "core/detector/suspicion_timeout.h"
 #include "core/event_gossip/event_gossip.h"
 #include "core/membership/membership.h"
+#include "core/state/comparison.h"
 #include "core/state/local_health.h"
 #include "core/state/overload.h"
 #include "core/state/route.h"
@@ -329,11 +330,8 @@ void apply_ping(DetectorState& detector, Instant now, const Ping& ping, const Pi
        now < shard.created + std::chrono::minutes(1)) &&
       !ping.node.empty() && shard.hosted.find(ping.source.node) == nullptr) {
     evidence.listed = true;
-    // Another shard may have the row, so the reader of `probed_by` checks again.
-    if (!shard.members.find(hash_name(ping.source.node))) {
-      evidence.probed_by = to;
-      evidence.probed_at = now;
-    }
+    // Another shard may have the row, so the reader of `unknown_prober` checks again.
+    if (!shard.members.find(hash_name(ping.source.node))) shard.unknown_prober = {to, now};
   }
   if (ping.digest_summary.size() == digest_summary_brief.size()) {
     return send_message(shard, to, Ack{.sequence = ping.sequence, .payload = {}}, 0);
@@ -347,16 +345,14 @@ void apply_ping(DetectorState& detector, Instant now, const Ping& ping, const Pi
   const std::optional<DigestSummary> theirs =
       ours.empty() ? std::nullopt : read_digest_summary(ping.digest_summary);
   std::size_t gossip = piggyback_limit(origin);
-  // If the event checksums differ, a list of recent events may follow the ack, so subtract its size
-  // from the piggyback limit. A regular probe is long enough to allow such a list.
-  const bool listed = theirs && gossip >= event_list_bytes_max;
-  if (listed && theirs->events != recent_events_sum(shard)) gossip -= event_list_bytes_max;
+  // A probe of the recent events may follow the ack.
+  if (theirs) gossip -= std::min(gossip, Comparison::probe_bytes);
   send_message(shard, to,
                Ack{.sequence = ping.sequence,
                    .payload = own_coordinate_payload(detector.coordinates),
                    .digest_summary = ours},
                gossip, theirs.has_value());
-  if (listed) on_peer_event_checksum(detector.event_gossip, now, to, theirs->events);
+  if (theirs) on_peer_event_checksum(detector.event_gossip, to, theirs->events);
 }
 
 void apply_indirect_ping(DetectorState& detector, Instant now, const IndirectPing& ping,

@@ -23,14 +23,14 @@ bool should_notify(const ShardState& shard, const HeartbeatTarget& successor) {
 
 // One datagram of the oldest urgent updates, in shard.packet_scratch. The count includes updates
 // that were skipped because they are no longer queued.
-struct Packed {
+struct PackedMessages {
   Bytes body;
   std::uint32_t updates = 0;
 };
-Packed pack(ShardState& shard) {
+PackedMessages pack(ShardState& shard) {
   const Urgency& urgency = shard.urgency;
   CompoundBuilder builder(shard.packet_scratch);
-  Packed packed;
+  PackedMessages packed;
   // If some successors have already received this packet, pack the same updates for the remaining
   // successors.
   const std::uint32_t limit = urgency.next > 0 ? urgency.packed : urgency.count;
@@ -74,7 +74,7 @@ bool send_urgent_updates(DetectorState& detector, Instant now) {
   if (shard.options.swim.gossip_bytes_per_second_max == 0) urgency.count = urgency.next = 0;
   while (urgency.count > 0) {
     if (!may_send_more(shard, now)) return false;
-    const Packed packed = pack(shard);
+    const PackedMessages packed = pack(shard);
     urgency.packed = packed.updates;
     if (!packed.body.empty()) {
       if (urgency.next == 0 && !shard.alone())

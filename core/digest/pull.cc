@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <numeric>
 
 namespace starling {
 namespace {
@@ -13,10 +12,6 @@ constexpr Duration pull_timeout_margin = std::chrono::milliseconds(20);
 constexpr Duration pull_backoff_max = std::chrono::milliseconds(150);
 // A longer queue on the path or at the peer would delay heartbeats.
 constexpr Duration pull_queue_delay_max = std::chrono::milliseconds(50);
-
-std::uint32_t entries_in_parts(const RangeSums& sums) {
-  return entries_in(std::accumulate(sums.begin(), sums.end(), std::uint64_t{0}));
-}
 
 }  // namespace
 
@@ -33,6 +28,9 @@ void Pull::begin(Instant now, const Plan& plan, const PulledSet& set) {
   opened_ = 1;
   open_[0] = is_large(set.size(), plan.peer_entries) ? Open{{}, 0} : Open{plan.scope};
   renew_budget(now, set.size());
+  if (!plan.peer_sums) return;
+  descend({}, *plan.peer_sums, set);
+  close(open_[0]);
 }
 
 void Pull::renew_budget(Instant now, std::uint32_t entries) {
@@ -141,22 +139,24 @@ void Pull::on_response(Instant now, std::uint32_t id, const SumsResponse& respon
   Open* const request = find(id);
   if (request == nullptr || !request->depth) return;
   acknowledge(now, id, *request);
-  const SumsRequest asked{request->range.first, *request->depth};
+  descend({request->range.first, *request->depth}, response.sums, set);
+  close(*request);
+}
+
+void Pull::descend(const SumsRequest& asked, const RangeSums& theirs, const PulledSet& set) {
   const RangeSums ours = set.sums(asked);
   // A page of an empty part can only report departures. A peer that lacks much is new, and has
   // none.
-  const bool peer_is_new =
-      entries_in_parts(ours) > 2 * entries_in_parts(response.sums) + PageRequest::known_max;
-  Branch branch{asked.prefix, kernels_.compare(ours, response.sums), 0, asked.depth};
+  const bool peer_is_new = entries_in(ours) > 2 * entries_in(theirs) + PageRequest::known_max;
+  Branch branch{asked.prefix, kernels_.compare(ours, theirs), 0, asked.depth};
   for (std::size_t i = 0; i < range_parts; ++i) {
     const auto bit = static_cast<std::uint16_t>(1U << i);
     if (asked.part(i).last < plan_.scope.first || asked.part(i).first > plan_.scope.last ||
-        (peer_is_new && response.sums[i] == 0))
+        (peer_is_new && theirs[i] == 0))
       branch.differing &= static_cast<std::uint16_t>(~bit);
-    if (is_large(entries_in(ours[i]), entries_in(response.sums[i]))) branch.large |= bit;
+    if (is_large(entries_in(ours[i]), entries_in(theirs[i]))) branch.large |= bit;
   }
   if (branch.differing != 0) branches_[branched_++] = branch;
-  close(*request);
 }
 
 void Pull::on_response(Instant now, std::uint32_t id, const PageResponse& response,

@@ -57,6 +57,7 @@ class Pull {
     std::uint32_t window = window_max;  // open requests, 2 to window_max
     // All ids have the top byte of this number. The other bytes should be random.
     std::uint32_t first_id = 0;
+    std::optional<RangeSums> peer_sums = {};  // of all keys, if they are known
   };
   struct Request {
     std::uint32_t id = 0;
@@ -67,6 +68,8 @@ class Pull {
   void begin(Instant now, const Plan& plan, const PulledSet& set);
   State state() const { return state_; }
   bool running() const { return state_ == State::running; }
+  // The time of the last response, or of begin().
+  Instant heard_at() const { return heard_at_; }
 
   // Returns a new or repeated request, if the window permits one. May end the pull.
   std::optional<Request> next_request(Instant now, const PulledSet& set);
@@ -95,6 +98,7 @@ class Pull {
   std::span<Open> open() { return std::span(open_).first(opened_); }
   bool is_large(std::uint32_t ours, std::uint32_t theirs) const;
   Duration timeout() const;
+  void descend(const SumsRequest& asked, const RangeSums& theirs, const PulledSet& set);
   void open_next_part();
   Request send(Instant now, Open& request, const PulledSet& set);
   Open* find(std::uint32_t id);

@@ -21,7 +21,7 @@ struct EventGossipMessageVisitor {
     forward_extension(event_gossip, from, incoming);
   }
   void operator()(const event_gossip_messages::PeerEventChecksum& incoming) {
-    on_peer_event_checksum(event_gossip, now, incoming.peer, incoming.sum);
+    on_peer_event_checksum(event_gossip, incoming.peer, incoming.sum);
   }
   void operator()(const event_gossip_messages::TracePeersRequest& incoming) {
     report_trace_peers(event_gossip.shard, from, incoming);
@@ -39,7 +39,7 @@ EventGossipState::EventGossipState(const ComponentSetup& setup)
       rounds{.events = setup.arena.make<EventId>(EventRounds::events_max),
              .items = setup.arena.make_zeroed<RoundItem>(EventRounds::events_max)},
       wants(setup.arena),
-      lists{.tried = setup.arena.make<std::uint32_t>(EventLists::tried_max)},
+      comparison(*this, timer(EventGossipTimer::pull)),
       tracing{.asked =
                   setup.arena.make_zeroed<EventTracing::Asked>(commands::delivery_reports_max)} {}
 
@@ -48,7 +48,6 @@ ComponentNeeds event_gossip_needs(const EngineOptions&) {
   need.make<EventId>(EventRounds::events_max);
   need.make<RoundItem>(EventRounds::events_max);
   need.add(WantList::footprint());
-  need.make<std::uint32_t>(EventLists::tried_max);
   need.make<EventTracing::Asked>(commands::delivery_reports_max);
   return {.timers = ComponentTimers<EventGossipTimer>::fixed_count, .arena_bytes = need.total()};
 }
@@ -80,6 +79,9 @@ bool on_timer(EventGossipState& event_gossip, Instant now, TimerId id) {
       break;
     case EventGossipTimer::event_trace:
       event_trace_due(event_gossip, now);
+      break;
+    case EventGossipTimer::pull:
+      event_gossip.comparison.continue_pull(now);
       break;
     case EventGossipTimer::count:
       break;

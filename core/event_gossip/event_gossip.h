@@ -32,6 +32,10 @@ void on_shard_message(EventGossipState& event_gossip, Instant now, ShardId from,
 // Returns true if the event is new and should be gossiped.
 bool apply_user_event(EventGossipState& event_gossip, Instant now, const UserEvent& event,
                       EventSource source);
+// Applies an event from a datagram, and passes it on if it is new. `message` is as for
+// spread_event.
+void receive_user_event(EventGossipState& event_gossip, Instant now, const UserEvent& event,
+                        Bytes message, EventSource source);
 // Returns a stored event's parts, copied into `buffer`, with the current age of a Serf copy.
 using EventPartsBuffer = std::array<std::byte, event_parts_bytes_max>;
 Bytes parts_to_send(Instant now, const EventBuffer::Event& event, EventPartsBuffer& buffer);
@@ -67,16 +71,13 @@ void gossip_user_event(EventGossipState& event_gossip, Instant now, std::uint64_
 
 // Returns the checksum of the recent events that pings and acks carry. Callable on any shard.
 std::uint32_t recent_events_sum(const ShardState& shard);
-// Maximum size of an event id list.
-inline constexpr std::size_t event_list_bytes_max = 1'024;
 // Handles the event checksum `sum` received from `peer`. Callable on any shard.
-void on_peer_event_checksum(EventGossipState& event_gossip, Instant now, const Endpoint& peer,
+void on_peer_event_checksum(EventGossipState& event_gossip, const Endpoint& peer,
                             std::uint32_t sum);
-// Sends `peer` the ids of the newest events. The peer requests those it lacks and announces those
-// that the list lacks.
-void send_event_list(EventGossipState& event_gossip, Instant now, const Endpoint& peer);
+// Reconciles the recent events with `peer`, in both directions.
+void compare_events_with(EventGossipState& event_gossip, const Endpoint& peer);
 // Records that this node can now distinguish events from before its join from later ones, because a
-// push/pull has happened or was due. Until then the node neither sends nor processes id lists: a
+// push/pull has happened or was due. Until then the node compares no events: a
 // new node lacks all past events, so it would fetch them and deliver them as new.
 void set_past_known(EventGossipState& event_gossip);
 // Records the start of a join. With `ignore_old`, the first event clock received determines which
@@ -93,16 +94,16 @@ struct EventClockUse {
 // Applies a peer's event clock, which separates old events from new ones.
 void apply_event_clock(EventGossipState& event_gossip, Instant now, LamportTime time,
                        EventClockUse use);
-// Handles an extension message about events. `bytes` is its encoded size. Shard 0 only.
-using EventMessage = std::variant<EventIHave, EventIWant, EventIdList, EventChecksum,
-                                  EventChecksumReply, TraceRequest, TraceResponse>;
+// Handles an extension message about events. Shard 0 only.
+using EventMessage =
+    std::variant<EventIHave, EventIWant, ComparisonMessage, TraceRequest, TraceResponse>;
 void apply_event_message(EventGossipState& event_gossip, Instant now, const Endpoint& from,
-                         SyncCookie cookie, const EventMessage& message, std::size_t bytes);
+                         SyncCookie cookie, const EventMessage& message);
 
 // ---- event_repair.cc ----------------------------------------------------------------------------
 
 // Makes one repair attempt with the member `name` at `peer`. Returns false if it needs a stream.
-bool repair_without_stream(EventGossipState& event_gossip, Instant now, std::string_view name,
+bool repair_without_stream(EventGossipState& event_gossip, std::string_view name,
                            const Endpoint& peer);
 
 // ---- event_trace.cc -----------------------------------------------------------------------------

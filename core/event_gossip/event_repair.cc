@@ -41,14 +41,14 @@ bool event_repair_due(EventGossipState& event_gossip, Instant now) {
   return true;
 }
 
-bool repair_without_stream(EventGossipState& event_gossip, Instant now, std::string_view name,
+bool repair_without_stream(EventGossipState& event_gossip, std::string_view name,
                            const Endpoint& peer) {
   ShardState& shard = event_gossip.shard;
-  // The first slow attempt uses a stream, because lists omit events too large for a datagram.
+  // The first slow attempt uses a stream, because comparisons omit events too large for a datagram.
   const bool soon = gossips_by_ids(shard) && event_gossip.repair.tries <= fast_tries;
   if (shard.digests && event_gossip.repair.tries != fast_tries + 1 &&
       is_starling_peer(shard, name)) {
-    send_event_list(event_gossip, now, peer);
+    compare_events_with(event_gossip, peer);
     return true;
   }
   return soon;  // too early to use a stream with a Serf peer

@@ -3,9 +3,9 @@
 // Gossip occasionally fails to deliver an event to a member. In Serf, the next push/pull delivers
 // it about 30 seconds later, and a member that is replaced before then never receives it. Senders
 // assign consecutive Lamport times to events, so the next event reveals a missed one as a gap. If
-// the gap persists for one gossip tick, this node sends a list of its newest events to a random
-// member, which announces what the list lacks (event_fetch.h). If that does not help, or if there
-// are only Serf peers, the node waits for gossip to finish and then runs an events-only push/pull.
+// the gap persists for one gossip tick, this node compares its events with a random member
+// (event_comparison.h). If that does not help, or if there are only Serf peers, the node waits for
+// gossip to finish and then runs an events-only push/pull.
 //
 // Limitations: missing the last event of a burst, or one of two events with the same time, leaves
 // no gap. Starling peers find those events through the checksums in probes; otherwise the periodic

@@ -112,15 +112,15 @@ class RoundPacker {
         builder_(shard_.packet_scratch) {}
 
   void id(EventId id) {
-    const std::size_t bytes = extension_header_bytes + (ids_count_ + 1) * event_id_bytes;
+    const std::size_t bytes = extension_header_bytes + 1 + (ids_count_ + 1) * event_id_bytes;
     if (ids_count_ == ids_.size() || bytes > packet_payload_bytes(shard_)) finish_ids();
     ids_[ids_count_++] = shard_.events.shortest(id);
     ++shard_.counters.event_ids_out;
   }
   void sum() {
-    std::array<std::byte, 16> buffer;
+    std::array<std::byte, Comparison::probe_bytes> buffer;
     Writer out(buffer);
-    encode(SyncCookie{}, EventChecksum{.sum = shard_.events.digest()}, out);
+    encode(SyncCookie{}, ComparisonMessage{.body = SetProbe{shard_.events.digest(), true}}, out);
     add(out.written());
   }
   // Adds the event if it fits in the current packet. Otherwise announces its id (IHAVE).

@@ -1,7 +1,7 @@
 // The private state of core/event_gossip on one shard.
 #pragma once
 
-#include "core/event_gossip/event_gossip.h"
+#include "core/event_gossip/event_comparison.h"
 #include "core/event_gossip/messages.h"
 #include "core/serf/stop_rule.h"
 #include "core/serf/want_list.h"
@@ -14,6 +14,7 @@ enum class EventGossipTimer : std::uint32_t {
   event_gossip,        // starts the next round of event gossip
   event_wants,         // an IWANT request for user events has timed out
   provisional_events,  // stops waiting for the parts of events from a push/pull
+  pull,                // repeats the requests of a comparison
   event_trace,         // sends or resends trace requests
   count,
 };
@@ -50,28 +51,6 @@ struct EventRound {
   std::uint64_t number = 0;
   std::uint32_t count = 0;
   std::array<Slot, stop_fanout_max> chosen;
-};
-
-// Lists of recent event ids, sent to peers whose checksum differs.
-struct EventLists {
-  static constexpr std::uint32_t tried_max = 1'024;
-  std::uint32_t number = 0;  // counts the lists received
-  // Pairs of this node's and a peer's checksum for which a list was already sent, indexed by their
-  // low bits.
-  std::span<std::uint32_t> tried;
-  // consecutive lists that repaired nothing, for pairs in `tried`
-  std::uint32_t failed_attempts = 0;
-  std::uint32_t wait = 0;   // backoff: occurrences of pairs in `tried` to skip before the next list
-  bool past_known = false;  // see set_past_known()
-  bool without_past = false;  // a join with ignore_old is waiting for a peer's event clock
-  // Recent recipients of a list. Ids that such a peer announces before `until` count as its
-  // response: they name the events that the list lacked.
-  struct Sent {
-    Endpoint to;
-    Instant until{};
-  };
-  std::array<Sent, 16> sent{};
-  std::uint32_t sent_next = 0;
 };
 
 // A running trace of one event. Shard 0 only.
@@ -114,11 +93,13 @@ struct EventGossipState {
   EventRounds rounds;
   EventRound forwarded_round;
   WantList wants;
-  EventLists lists;
+  EventComparison comparison;
   EventTracing tracing;
   EventRepair repair;
   EventOrder order;
   LamportTime joined_at{};        // the cluster's event clock at this node's first join
+  bool past_known = false;        // see set_past_known()
+  bool without_past = false;      // a join with ignore_old is waiting for a peer's event clock
   bool replay_requested = false;  // by a join without ignore_old
   Instant provisional_since{};    // since when events from a push/pull have waited for their parts
 };

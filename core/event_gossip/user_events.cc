@@ -45,8 +45,7 @@ bool is_replayed(const EventGossipState& event_gossip, Instant now, const UserEv
   const ShardState& shard = event_gossip.shard;
   const bool restored = shard.options.serf.event_clock > LamportTime{};
   if (!event_gossip.replay_requested && !restored) return false;
-  const std::optional<LogHead> position =
-      read_log_head(find_event_part(copy.parts, EventPart::log));
+  const auto position = read_message<LogHead>(find_event_part(copy.parts, EventPart::log));
   // Pairs with the store in SenderLogs::on_join().
   const Instant joined{Duration(shard.view->logs.joined_at.load(std::memory_order_relaxed))};
   return position && now - std::chrono::milliseconds(position->age_ms) < joined;
@@ -70,9 +69,8 @@ bool accept_user_event(EventGossipState& event_gossip, Instant now, const UserEv
                             event.name.size() + event.payload.size() + event.parts.size());
   }
   const EventId id = EventBuffer::id_of(event.time, {event.name, event.payload});
-  const auto requested_source =
-      event_gossip.wants.size() > 0 ? event_gossip.wants.forget(id) : std::optional<EventSource>();
-  if (requested_source && source == EventSource::gossip) source = *requested_source;
+  const bool requested = event_gossip.wants.size() > 0 && event_gossip.wants.forget(id);
+  if (requested && source == EventSource::gossip) source = EventSource::requested;
   const EventBuffer::Origin origin{
       .coalesce = event.coalesce,
       .parts = event.parts,
@@ -124,6 +122,17 @@ bool apply_user_event(EventGossipState& event_gossip, Instant now, const UserEve
   }
   const bool silent = is_copy && !is_replayed(event_gossip, now, event);
   return accept_user_event(event_gossip, now, event, {.source = source, .silent = silent});
+}
+
+void receive_user_event(EventGossipState& event_gossip, Instant now, const UserEvent& event,
+                        Bytes message, EventSource source) {
+  ShardState& shard = event_gossip.shard;
+  if (!apply_user_event(event_gossip, now, event, source)) return;
+  if (!is_serf_copy(shard, event)) return spread_event(event_gossip, now, event, message, false);
+  // The queue updates the age in a copy's last bytes. If a forged copy ended with its payload,
+  // each relay would create a new event.
+  if (&event.parts.back() == &message.back()) return broadcast_serf_copy(shard, message);
+  ++shard.counters.messages_dropped;
 }
 
 Bytes parts_to_send(Instant now, const EventBuffer::Event& event, EventPartsBuffer& buffer) {

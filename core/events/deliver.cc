@@ -1,6 +1,7 @@
 #include "core/events/deliver.h"
 
 #include "core/events/heads.h"
+#include "core/state/cookie.h"
 
 namespace starling {
 
@@ -86,8 +87,11 @@ bool waits_for_comparison(LogState& state, Instant now, SenderLog& log) {
   for (int draws = 0; draws < comparison_peer_draws; ++draws) {
     const std::optional<Endpoint> peer = state.random_peer();
     if (!peer || peer == sender) continue;
-    compare_heads_with(state, *peer);
-    log.ordering.compared_until = now + new_run_delay;
+    state.comparison.probe(*peer);
+    const LogPeer* const known = state.find_peer(*peer);
+    const Duration round_trip = known != nullptr ? known->round_trips.smoothed : Duration();
+    log.ordering.compared_until =
+        now + new_run_delay + 2 * std::max(round_trip, state.typical_round_trip[0]);
     return true;
   }
   return false;
@@ -101,7 +105,8 @@ Instant handle_late_log(LogState& state, Instant now, SenderLog& log, const Send
     return write_gap(state, now, log, log.head.event) ? Instant::max() : now + delivery_recheck_max;
   }
   const std::optional<Endpoint> sender = state.sender_endpoint(log);
-  if (sender && state.draw_sample(ordering.notices)) send_log_head(state, now, *sender, newer);
+  if (sender && state.draw_sample(ordering.notices))
+    state.send(*sender, LogNotice{head_of(newer, now), cookie_for(state.shard, sender->address)});
   ++ordering.notices;
   return ordering.next_notice = now + late_notice_interval;
 }

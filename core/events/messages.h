@@ -25,19 +25,15 @@ struct SerfCopy {
   Bytes record;  // see wire/log_event.h
   static constexpr auto views = std::tuple(&SerfCopy::record);
 };
-// The position from a Serf copy that arrived by gossip.
+// See route_log_head().
 struct Head {
   LogHead head;
-};
-// Asks the receiving shard to send its heads in the given buckets to `to`.
-struct HeadsWanted {
-  Endpoint to;
-  std::uint64_t buckets = 0;  // bit mask
+  Comparison::Peer from;
 };
 // Asks the receiving shard to offer the logs in its custody.
 struct Offer {};
 
-using Any = std::variant<Received, Candidates, SerfCopy, Head, HeadsWanted, Offer>;
+using Any = std::variant<Received, Candidates, SerfCopy, Head, Offer>;
 
 }  // namespace log_shard_messages
 

@@ -42,8 +42,9 @@ struct LogMessageVisitor {
     ++state.shard.counters.log_reports_in;
     state.own.flow.on_report(now, report);
   }
-  void operator()(const LogSummary& summary) { apply_log_summary(state, now, from, summary); }
-  void operator()(const LogHeads& heads) { apply_log_heads(state, now, from, heads); }
+  void operator()(const LogNotice& notice) {
+    route_log_head(state, now, notice.end, {from, notice.cookie});
+  }
   void operator()(const LogOffer& offer) { apply_log_offer(state, now, from, offer); }
   void operator()(const LogReceipt& receipt) { apply_log_receipt(state, from, receipt); }
 };
@@ -123,16 +124,9 @@ void SenderLogs::on_join(Instant now) {
 void SenderLogs::on_message(Instant now, Bytes message, const Endpoint& from) {
   ShardState& shard = state_.shard;
   if (shard.alone()) return apply(now, message, from);
-  const std::optional<std::uint64_t> subject = log_message_subject(message);
-  for (std::uint32_t index = 0; index < shard.shards; ++index) {
-    const ShardId to{static_cast<std::uint8_t>(index)};
-    if (subject && to != state_.owner(*subject)) continue;
-    if (to == shard.id) {
-      apply(now, message, from);
-    } else {
-      post_log_message(state_, to, log_shard_messages::Received{from, message});
-    }
-  }
+  const ShardId owner = state_.owner(log_message_subject(message));
+  if (owner == shard.id) return apply(now, message, from);
+  post_log_message(state_, owner, log_shard_messages::Received{from, message});
 }
 
 void SenderLogs::apply(Instant now, Bytes message, const Endpoint& from) {
@@ -146,14 +140,7 @@ void SenderLogs::apply(Instant now, Bytes message, const Endpoint& from) {
 }
 
 void SenderLogs::on_serf_copy(Instant now, Bytes position) {
-  const std::optional<LogHead> head = read_log_head(position);
-  if (!head) return;
-  const ShardId owner = state_.owner(head->log.sender);
-  if (owner == state_.shard.id) {
-    apply_log_head(state_, now, *head);
-  } else {
-    post_log_message(state_, owner, log_shard_messages::Head{*head});
-  }
+  if (const auto head = read_message<LogHead>(position)) route_log_head(state_, now, *head);
 }
 
 void SenderLogs::on_shard_message(Instant now, ShardId from, Bytes record) {
@@ -166,9 +153,7 @@ void SenderLogs::on_shard_message(Instant now, ShardId from, Bytes record) {
   } else if (const auto* const copy = std::get_if<messages::SerfCopy>(&message)) {
     store_serf_copy(state_, now, *copy);
   } else if (const auto* const head = std::get_if<messages::Head>(&message)) {
-    apply_log_head(state_, now, head->head);
-  } else if (const auto* const wanted = std::get_if<messages::HeadsWanted>(&message)) {
-    send_log_heads(state_, now, wanted->to, wanted->buckets);
+    route_log_head(state_, now, head->head, head->from);
   } else if (std::holds_alternative<messages::Offer>(message)) {
     send_log_offers(state_, now);
   }
@@ -176,6 +161,7 @@ void SenderLogs::on_shard_message(Instant now, ShardId from, Bytes record) {
 
 void SenderLogs::on_timer(Instant now, TimerId id) {
   if (id == state_.timer(LogTimer::comparison)) return compare_heads(state_, now);
+  if (id == state_.timer(LogTimer::pull)) return state_.comparison.continue_pull(now);
   const std::uint32_t first_log = static_cast<std::uint32_t>(state_.timer(LogTimer::count));
   state_.mark_ready(state_.logs.at(static_cast<std::uint32_t>(id) - first_log));
 }

@@ -53,6 +53,8 @@ class SenderLogs final : private LogListener {
 
   // Handles a message of wire/log_messages.h, including its type byte, or forwards it to its shard.
   void on_message(Instant now, Bytes message, const Endpoint& from);
+  // Receives the messages about the log heads.
+  Comparison& comparison() { return state_.comparison; }
   // Handles the record of a shard_messages::Logs.
   void on_shard_message(Instant now, ShardId from, Bytes record);
   void on_timer(Instant now, TimerId id);

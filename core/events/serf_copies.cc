@@ -93,7 +93,7 @@ void store_serf_copy(LogState& state, Instant now, const log_shard_messages::Ser
   if (!decoded || decoded->time < shard.events.oldest_accepted()) return;
   std::array<std::byte, log_head_bytes> head_buffer;
   Writer head(head_buffer);
-  put_log_head(copy.head, head);
+  write_fields(copy.head, head);
   std::array<std::byte, log_head_bytes + 2> parts_buffer;
   Writer parts(parts_buffer);
   put_event_part(EventPart::log, head.written(), parts);

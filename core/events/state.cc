@@ -58,7 +58,8 @@ LogState::LogState(Arena& arena, ShardState& its_shard, EventGossipState& its_ev
       peers(arena.make_zeroed<LogPeer>(log_peers_max)),
       tree(arena, shard.shards),
       rows{.branch_of = arena.make<std::uint8_t>(shard.options.capacity.members_max)},
-      own{.buffer = arena.bytes(shard.options.swim.udp_buffer_bytes).first(packet_bytes_max)} {}
+      own{.buffer = arena.bytes(shard.options.swim.udp_buffer_bytes).first(packet_bytes_max)},
+      comparison(arena, *this, timer(LogTimer::pull)) {}
 
 std::size_t LogState::footprint(const EngineOptions& options) {
   const CapacityOptions& capacity = options.capacity;
@@ -73,6 +74,7 @@ std::size_t LogState::footprint(const EngineOptions& options) {
   need.add(TreeTable::footprint(options.shards));
   need.make<std::uint8_t>(capacity.members_max);
   need.bytes(options.swim.udp_buffer_bytes);
+  need.make_zeroed<PublishedHead>(capacity.logs_max);
   return need.total();
 }
 

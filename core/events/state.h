@@ -7,7 +7,7 @@
 #include "core/event_gossip/event_gossip.h"
 #include "core/events/congestion.h"
 #include "core/events/flow_control.h"
-#include "core/events/log_table.h"
+#include "core/events/head_comparison.h"
 #include "core/events/tree_table.h"
 #include "core/state/shard_state.h"
 
@@ -87,13 +87,6 @@ struct OwnLog {
   std::uint64_t quiet_head = 0;
 };
 
-// The periodic comparison of log heads. Used by heads.
-struct HeadComparison {
-  Instant frequent_until = Instant::min();
-  std::uint32_t expiry_next = 0;  // index of the next log to check for expiry
-  std::uint32_t unexpired = 0;
-};
-
 // The peer that receives this shard's offers. Used by custody.
 struct CustodySearch {
   Endpoint at;
@@ -104,7 +97,7 @@ struct CustodySearch {
 };
 
 // The component's timers: these, then one for each entry of the LogTable.
-enum class LogTimer : std::uint32_t { comparison, count };
+enum class LogTimer : std::uint32_t { comparison, pull, count };
 
 struct LogState {
   LogState(Arena& arena, ShardState& its_shard, EventGossipState& its_event_gossip,

@@ -38,8 +38,14 @@ std::size_t sample(GossipState& gossip, ShardId shard_id, std::span<Slot> chosen
   ShardState& shard = gossip.shard;
   RecentTargets& recent = gossip.recent[static_cast<std::size_t>(shard_id)];
   recent.keep(std::max<std::size_t>(serf_transmits(shard), shard.options.swim.gossip_nodes) - 1);
-  std::size_t found = shard.peers.sample(
-      shard.rng, chosen, [&](Slot slot) { return recent.contains(slot) || !eligible(slot); });
+  std::size_t found = 0;
+  // Among a gateway's own members, a sample takes milliseconds and rarely finds another peer.
+  if (gossip.sample_exhausted_at != shard.overload.poll_start || recent.size() == 0) {
+    found = shard.peers.sample(shard.rng, chosen,
+                               [&](Slot slot) { return recent.contains(slot) || !eligible(slot); });
+    if (found < chosen.size() && shard.peers.size() > PeerList::sample_attempts_max)
+      gossip.sample_exhausted_at = shard.overload.poll_start;
+  }
   for (std::size_t back = recent.size(); back > 0 && found < chosen.size(); --back) {
     const Slot slot = recent.at(back - 1);
     const bool listed = shard.members.occupied(slot) && shard.members.listed(slot);

@@ -33,6 +33,7 @@ struct GossipState {
   std::array<RecentTargets, shards_max> recent;  // recent local targets, by originating shard
   Instant last_tick{};            // last tick, or the start; later ticks follow at whole intervals
   Instant last_announce_round{};  // last extra round for announcements by id
+  Instant sample_exhausted_at = Instant::min();  // the poll in which a sample ran out of attempts
 };
 
 void gossip_tick(GossipState& gossip, Instant now);

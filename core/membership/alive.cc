@@ -327,6 +327,7 @@ void apply_alive(MembershipState& membership, Instant now, const Alive& alive,
   const bool from_push_pull = origin.sender == nullptr && origin.bootstrap == nullptr;
   if (from_push_pull && facts.address_differs && alive.incarnation <= facts.stored) return;
   if (!facts.exists) {
+    if (const auto& serf = shard.view->serf_endpoints; serf && !serf->empty()) serf->prefetch(at);
     const Slot row = add_to_node_list(membership, now, hash, alive.node, slot.value_or(no_slot));
     if (row == no_slot) return reject_member(membership, now, alive, at);
     slot = row;

@@ -31,7 +31,7 @@ void forward_member_ids(ShardState& shard, const WantList::Announcer& from,
     Writer out(buffer);
     encode(from.cookie, Message{}, out);
     message.ids.for_each([&](const MemberId& id) {
-      if (shard.buckets.owner(NameHash{id.name}) == shard_id) put_member_id(id, out);
+      if (shard.buckets.owner(NameHash{id.name}) == shard_id) write_fields(id, out);
     });
     if (out.size() == extension_header_bytes) continue;
     const RoutedMessage routed{.message = out.written()};
@@ -78,8 +78,7 @@ void apply_member_ihave(MembershipState& membership, Instant now,
                        is_exposed(shard.members.state(*slot)) &&
                        shard.members.incarnation(*slot) >= id.incarnation;
     if (!known) {
-      membership.member_wants.add(EventId{id.name}, announcer, now, EventSource::requested,
-                                  to_number(id.incarnation));
+      membership.member_wants.add(EventId{id.name}, announcer, now, to_number(id.incarnation));
     }
   });
   request_member_updates(membership, now);
@@ -102,7 +101,7 @@ void serve_member_iwant(ShardState& shard, const WantList::Announcer& requester,
     const std::optional<Slot> slot = shard.members.find(name);
     if (!slot || !shard.members.listed(*slot) || !is_exposed(shard.members.state(*slot))) return;
     if (!trusted) {
-      put_member_id({.name = id.name, .incarnation = shard.members.incarnation(*slot)}, ids);
+      write_fields(MemberId{.name = id.name, .incarnation = shard.members.incarnation(*slot)}, ids);
       return;
     }
     std::array<std::byte, 4096> buffer;
@@ -133,7 +132,7 @@ void request_member_updates(MembershipState& membership, Instant now) {
     Writer out(buffer);
     encode(announcer.cookie, MemberIWant{}, out);
     for (const EventId name : std::span(names).first(count)) {
-      put_member_id({.name = to_number(name)}, out);
+      write_fields(MemberId{.name = to_number(name)}, out);
     }
     send_uncompressed(shard, announcer.at, out.written());
   }

@@ -65,7 +65,9 @@ void apply_unconfirmed_death(MembershipState& membership, Instant now, const Dea
 // ---- status.cc ----------------------------------------------------------------------------------
 
 // Both return true if the intent is new and should be rebroadcast. Push/pull ignores the result.
-bool apply_leave_intent(MembershipState& membership, Instant now, const LeaveIntent& intent);
+// See SerfMembers::LeaveOptions for `wins_tie`.
+bool apply_leave_intent(MembershipState& membership, Instant now, const LeaveIntent& intent,
+                        bool wins_tie = false);
 bool apply_join_intent(MembershipState& membership, Instant now, const JoinIntent& intent);
 // Announces a join for every hosted member. If there are more than 256, announces only
 // HostedMembers::representative(), because the alive messages of the others are sufficient.

@@ -61,6 +61,8 @@ void serf_joined(MembershipState& membership, Instant now, Slot slot) {
   std::optional<RecentIntent> recent;
   if (shard.recent_intents.size() > 0) recent = shard.recent_intents.find(shard.members.hash(slot));
   const Outcome outcome = shard.serf.joined(slot, now, recent);
+  if (before == MemberStatus::left && recent && recent->kind == IntentKind::join)
+    static_cast<void>(shard.serf.join_intent(slot, recent->time));
   carry_out(membership, now, slot, outcome, before);
 }
 
@@ -89,7 +91,8 @@ void serf_gone(MembershipState& membership, Instant now, Slot slot) {
   carry_out(membership, now, slot, membership.shard.serf.gone(slot, now), before);
 }
 
-bool apply_leave_intent(MembershipState& membership, Instant now, const LeaveIntent& intent) {
+bool apply_leave_intent(MembershipState& membership, Instant now, const LeaveIntent& intent,
+                        bool wins_tie) {
   ShardState& shard = membership.shard;
   if (!witness_intent(shard, now, intent.time, intent.node)) return false;
   const NameHash hash = hash_name(intent.node);
@@ -104,7 +107,8 @@ bool apply_leave_intent(MembershipState& membership, Instant now, const LeaveInt
       shard.serf.leave_intent(*slot, intent.time,
                               {.is_self = self != nullptr,
                                .self_alive = self != nullptr && self->leave == LeaveStage::none,
-                               .prune = intent.prune});
+                               .prune = intent.prune,
+                               .wins_tie = wins_tie});
   return carry_out(membership, now, *slot, outcome, before);
 }
 
@@ -115,6 +119,12 @@ bool apply_join_intent(MembershipState& membership, Instant now, const JoinInten
   const std::optional<Slot> slot = shard.members.find(hash, intent.node);
   if (!slot || !shard.serf.contains(*slot)) {
     return shard.recent_intents.upsert(hash, IntentKind::join, intent.time, now);
+  }
+  // The intent may have overtaken the alive message. With its time, the row would report a new
+  // leave.
+  if (shard.serf.status(*slot) == MemberStatus::left) {
+    return intent.time > shard.serf.status_time(*slot) &&
+           shard.recent_intents.upsert(hash, IntentKind::join, intent.time, now);
   }
   const RowDigest digest(shard, *slot);
   const MemberStatus before = shard.serf.status(*slot);

@@ -16,7 +16,7 @@ constexpr std::string_view payload_too_large = "payload exceeds the recipient's 
 constexpr std::string_view inbox_full = "recipient's inbox is full";
 
 std::size_t message_header_bytes_max(const EngineOptions& options) {
-  return options.plain_memberlist() ? 0 : application_header_bytes + application_name_bytes_max;
+  return options.plain_memberlist() ? 0 : application_header_bytes(application_name_bytes_max);
 }
 
 PayloadPool::Limits inbox_limits(const EngineOptions& options) {
@@ -54,7 +54,7 @@ std::string_view MessageInbox::deliver_message(Instant now, events::Message mess
                                                PayloadBlock& block) {
   if (shard_.options.messages.bytes_max == 0) return messages_disabled;
   if (!shard_.options.plain_memberlist()) {
-    const auto decoded = decode_application_message(message.payload.subspan(1));
+    const auto decoded = read_message<ApplicationMessage>(message.payload);
     if (!decoded) return "message is malformed";
     // Another member may have taken over the address.
     if (!shard_.hosted.has(NameHash{decoded->to})) return "message is addressed to another member";

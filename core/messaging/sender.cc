@@ -15,7 +15,7 @@ constexpr std::size_t user_header_bytes_max = 32;
 
 std::size_t plain_message_bytes_max(const EngineOptions& options) {
   if (options.messages.bytes_max == 0 || !options.swim.streams) return 0;
-  return user_header_bytes_max + application_header_bytes + options.name.size() +
+  return user_header_bytes_max + application_header_bytes(options.name.size()) +
          options.messages.bytes_max;
 }
 
@@ -50,13 +50,14 @@ std::size_t MessageSender::footprint(const EngineOptions& options) {
 
 std::size_t MessageSender::header_bytes() const {
   return shard_.options.plain_memberlist() ? 0
-                                           : application_header_bytes + shard_.options.name.size();
+                                           : application_header_bytes(shard_.options.name.size());
 }
 
 void MessageSender::write_body(NameHash to, Bytes payload, Writer& out) const {
   if (shard_.options.plain_memberlist()) return out.put(payload);
-  encode(ApplicationMessage{.to = to_number(to), .from = shard_.options.name, .payload = payload},
-         out);
+  write_fields(
+      ApplicationMessage{.to = to_number(to), .from = shard_.options.name, .payload = payload},
+      out);
 }
 
 void MessageSender::send(Instant now, std::uint64_t request_id,

@@ -50,11 +50,10 @@ struct DeliveryRecord {
   StopRule rule;
   GossipProgress progress;
   EventSource source = EventSource::gossip;
-  std::uint8_t copies = 0;   // full copies received
-  std::uint8_t ids = 0;      // announcements of its id received
-  std::uint8_t served = 0;   // copies sent on request
-  bool requested = false;    // a peer has requested it since the last round
-  std::uint32_t listed = 0;  // serial number of the last peer event list that named this event
+  std::uint8_t copies = 0;  // full copies received
+  std::uint8_t ids = 0;     // announcements of its id received
+  std::uint8_t served = 0;  // copies sent on request
+  bool requested = false;   // a peer has requested it since the last round
 };
 inline void count_up(std::uint8_t& count, std::uint32_t more = 1) {
   count = static_cast<std::uint8_t>(std::min<std::uint32_t>(255, count + more));

@@ -36,7 +36,8 @@ Outcome SerfMembers::updated(Slot slot) const {
 
 Outcome SerfMembers::leave_intent(Slot slot, LamportTime time, LeaveOptions options) {
   CHECK(contains(slot));
-  if (!is_new(time, status_time(slot))) return {};
+  if (!is_new(time, status_time(slot)) && !(options.wins_tie && time == status_time(slot)))
+    return {};
   if (options.is_self && options.self_alive) return {.event = std::nullopt, .refute = true};
 
   status_time_[index_of(slot)] = time;

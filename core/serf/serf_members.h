@@ -61,6 +61,7 @@ class SerfMembers {
     // The local member is neither leaving nor left, so it refutes leave intents about itself.
     bool self_alive = false;
     bool prune = false;
+    bool wins_tie = false;  // it also applies at the time of the current status
   };
   // The slot must hold a member; for unknown names use RecentIntents.
   Outcome leave_intent(Slot slot, LamportTime time, LeaveOptions options);

@@ -23,8 +23,7 @@ void WantList::remove(std::uint32_t at) {
   entries_[at] = entries_[size_];
 }
 
-void WantList::add(EventId id, const Announcer& announcer, Instant due, EventSource source,
-                   std::uint32_t version) {
+void WantList::add(EventId id, const Announcer& announcer, Instant due, std::uint32_t version) {
   const std::uint32_t at = find(id);
   if (at < size_) {
     Entry& entry = entries_[at];
@@ -41,28 +40,24 @@ void WantList::add(EventId id, const Announcer& announcer, Instant due, EventSou
     }
     entry.announcer = announcer;
     entry.version = std::max(entry.version, version);
-    if (source == EventSource::requested) entry.source = source;
     return;
   }
   if (size_ == events_max) {
     const std::uint32_t gone = next_victim_++ % events_max;
     ids_[gone] = id;
-    entries_[gone] = {
-        .announcer = announcer, .due = due, .requests = 0, .version = version, .source = source};
+    entries_[gone] = {.announcer = announcer, .due = due, .requests = 0, .version = version};
     return;
   }
   ids_[size_] = id;
-  entries_[size_] = {
-      .announcer = announcer, .due = due, .requests = 0, .version = version, .source = source};
+  entries_[size_] = {.announcer = announcer, .due = due, .requests = 0, .version = version};
   ++size_;
 }
 
-std::optional<EventSource> WantList::forget(EventId id, std::uint32_t version) {
+bool WantList::forget(EventId id, std::uint32_t version) {
   const std::uint32_t at = find(id);
-  if (at == size_ || version < entries_[at].version) return std::nullopt;
-  const EventSource source = entries_[at].source;
+  if (at == size_ || version < entries_[at].version) return false;
   remove(at);
-  return source;
+  return true;
 }
 
 std::size_t WantList::take_due(Instant now, Instant again, Announcer& announcer,

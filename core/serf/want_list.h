@@ -11,7 +11,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <span>
 
 #include "core/base/arena.h"
@@ -47,14 +46,10 @@ class WantList {
   //
   // A full list overwrites its entries round-robin. An event that was already requested is still
   // accepted after its entry is overwritten.
-  //
-  // `source` is `repaired` if the id came from an event list and `requested` otherwise. An entry
-  // that is added with both keeps `requested`.
-  void add(EventId id, const Announcer& announcer, Instant due,
-           EventSource source = EventSource::requested, std::uint32_t version = 0);
-  // Removes the entry once the event has arrived or can never be accepted. Returns its source, or
-  // nullopt if there is no entry. Does nothing if `version` is older than the announced version.
-  std::optional<EventSource> forget(EventId id, std::uint32_t version = 0);
+  void add(EventId id, const Announcer& announcer, Instant due, std::uint32_t version = 0);
+  // Removes the entry once the event has arrived or can never be accepted. Returns false if there
+  // is no entry. Does nothing if `version` is older than the announced version.
+  bool forget(EventId id, std::uint32_t version = 0);
 
   // Picks one announcer with due entries, writes up to ids.size() of their ids, and returns the
   // count, or 0 if nothing is due. The entries count as requested and are due again at `again`.
@@ -72,7 +67,6 @@ class WantList {
     Instant due;
     std::uint32_t requests;
     std::uint32_t version;
-    EventSource source;
   };
   std::uint32_t find(EventId id) const;
   void remove(std::uint32_t at);

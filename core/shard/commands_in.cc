@@ -29,6 +29,7 @@ struct CommandVisitor {
   void operator()(const commands::Announce&) {
     announce_members(*components.membership, now, request_id);
   }
+  void operator()(const commands::Establish&) { establish(*components.sync, now, request_id); }
   void operator()(const commands::Leave&) { leave_all(*components.membership, now, request_id); }
   void operator()(const commands::ForceLeave& command) {
     force_leave(*components.membership, now, request_id, command);

@@ -81,7 +81,6 @@ struct ExtensionVisitor {
   Instant now;
   const Endpoint& from;
   SyncCookie cookie;
-  std::size_t bytes;
 
   void operator()(const DirectMessageFrame& message) {
     apply_direct_message(shard, now, from, cookie, message);
@@ -95,8 +94,13 @@ struct ExtensionVisitor {
   void operator()(const ClockSync& message) {
     apply_clock_sync(*components.sync, now, from, cookie, message);
   }
+  void operator()(const ComparisonMessage& message) {
+    if (message.set == ComparisonMessage::Set::heads)
+      return components.logs.comparison().on_message(now, {from, cookie}, message);
+    apply_event_message(*components.event_gossip, now, from, cookie, message);
+  }
   void operator()(const auto& message) {
-    apply_event_message(*components.event_gossip, now, from, cookie, message, bytes);
+    apply_event_message(*components.event_gossip, now, from, cookie, message);
   }
 };
 
@@ -110,8 +114,7 @@ void apply_extension(ShardState& shard, Components& components, Instant now, Byt
                        {.endpoint = from, .error = decoded.error()}, shard.counters);
     return;
   }
-  std::visit(ExtensionVisitor{shard, components, now, from, decoded->cookie, message.size()},
-             decoded->body);
+  std::visit(ExtensionVisitor{shard, components, now, from, decoded->cookie}, decoded->body);
 }
 
 }  // namespace
@@ -300,13 +303,6 @@ void dispatch_messages(ShardState& shard, Components& components, Instant now,
   route_to_owners(shard, components, now, messages, from);
 }
 
-// Direct messages are exempt from the limit on extension bytes. Their requests are zero-padded to
-// the size of the response, so they legitimately compress well.
-bool is_direct_message(Bytes message) {
-  constexpr std::size_t kind = ExtensionBody(DirectMessageFrame{}).index();
-  return message.size() > 1 && std::to_integer<std::size_t>(message[1]) == kind;
-}
-
 // Anti-amplification: drops the requests that exceed the allowance for a datagram of `bytes` bytes.
 // Compacts `messages` in place and returns the number kept.
 std::size_t limit_amplification(std::span<Bytes> messages, std::size_t bytes,
@@ -320,7 +316,9 @@ std::size_t limit_amplification(std::span<Bytes> messages, std::size_t bytes,
         type == static_cast<std::uint8_t>(MessageType::indirect_ping)) {
       surplus = ++pings > pings_max || message.size() > ping_expansion_max * bytes;
     } else if (type == sync_message_type || type == extension_message_type) {
-      if (type == extension_message_type && !is_direct_message(message)) id_bytes += message.size();
+      // Direct requests are zero-padded to the size of the response, so they compress well.
+      if (type == extension_message_type && !is_extension<DirectMessageFrame>(message))
+        id_bytes += message.size();
       surplus = ++exchanges > exchanges_max + bytes / bytes_per_exchange ||
                 id_bytes > id_expansion_max * bytes + id_bytes_allowance;
     } else if (serf && is_serf(message, SerfType::query)) {

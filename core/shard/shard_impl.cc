@@ -89,6 +89,7 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   UserEventQueue::Taken user_events = user_events_.take(now, budget);
   const Commands commands = take_commands(now, budget);
   shard_.overload.full_polls = rx.size() >= rx_burst_size ? shard_.overload.full_polls + 1 : 0;
+  const std::uint32_t loads = table_loads(shard_);
   const bool more_shard_messages = apply_shard_messages(shard_, components_, now, budget);
   const auto [taken, log_messages] = apply_packets(shard_, components_, now, rx, budget);
   // Flow control bounds the backlog of the sender logs, so it must not suspend failure detection.
@@ -111,6 +112,7 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   const SenderLogs::PollEnd logs = components_.logs.end_poll(now);
   deliver_user_events(*components_.event_gossip, now);
   finish_broadcasts(*components_.membership, now);
+  report_join_progress(*components_.sync, now, more_shard_messages ? 0 : loads);
   report_pending_stats(*components_.stats, now);
   arm_gossip(*components_.gossip, now);
   shard_.publish();

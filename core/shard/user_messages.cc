@@ -39,14 +39,8 @@ void apply_user_message(ShardState& shard, Components& components, Instant now, 
     case SerfType::user_event: {
       const Decoded<UserEvent> event = decode_user_event(body, shard.decode_scratch);
       if (!event) return report_fault(shard, now, event.error(), from);
-      if (!apply_user_event(*components.event_gossip, now, *event, EventSource::gossip)) return;
-      if (!is_serf_copy(shard, *event))
-        return spread_event(*components.event_gossip, now, *event, message, false);
-      // The queue updates the age in a copy's last bytes. If a forged copy ended with its payload,
-      // each relay would create a new event.
-      if (&event->parts.back() == &message.back()) return broadcast_serf_copy(shard, message);
-      ++shard.counters.messages_dropped;
-      return;
+      return receive_user_event(*components.event_gossip, now, *event, message,
+                                EventSource::gossip);
     }
     case SerfType::query: {
       const Decoded<Query> query = decode_query(body, shard.decode_scratch);

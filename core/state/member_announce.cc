@@ -41,10 +41,7 @@ Bytes full_message(ShardState& shard, Bytes queued) {
 }
 
 MemberIdBatch::MemberIdBatch(ShardState& shard, CompoundBuilder& builder)
-    : shard_(shard),
-      builder_(builder),
-      has_serf_peers_(cluster_has_serf_peers(shard)),
-      out_(buffer_) {
+    : builder_(builder), has_serf_peers_(cluster_has_serf_peers(shard)), out_(buffer_) {
   begin();
 }
 
@@ -63,8 +60,8 @@ std::size_t MemberIdBatch::add(Bytes queued) {
   Scratch scratch;  // stays unused for messages that this node has encoded
   const Decoded<Alive> alive = decode_alive(queued.subspan(1), scratch);
   CHECK(alive);
-  put_member_id({.name = to_number(hash_name(alive->node)), .incarnation = alive->incarnation},
-                out_);
+  write_fields(
+      MemberId{.name = to_number(hash_name(alive->node)), .incarnation = alive->incarnation}, out_);
   if (has_serf_peers_) return queued.size() + compound_part_overhead_bytes;
   return out_.size() - before + (first ? compound_part_overhead_bytes : 0);
 }

@@ -40,7 +40,6 @@ class MemberIdBatch {
  private:
   void begin();
 
-  ShardState& shard_;
   CompoundBuilder& builder_;
   bool has_serf_peers_;
   std::array<std::byte, extension_header_bytes + member_ids_bytes_max> buffer_;

@@ -26,6 +26,8 @@
 
 namespace starling {
 
+struct PublishedHead;
+
 struct alignas(cache_line_bytes) ShardView {
   std::atomic<std::uint32_t> nodes{0};                // listed members that the shard owns
   std::atomic<std::uint32_t> live_others{0};          // alive or suspect members on other nodes
@@ -56,6 +58,11 @@ struct alignas(cache_line_bytes) ShardView {
   // The digest of the shard's rows, stored in the shard's memory; nullptr if digests are disabled.
   // Set once, before the shards run.
   std::atomic<const DigestTable*> digest{nullptr};
+  // The shard's log heads, likewise, and the number in use; see events/head_comparison.h.
+  std::atomic<const PublishedHead*> heads{nullptr};
+  std::atomic<std::uint32_t> head_count{0};
+  // If its log table is full, the time before which it refuses the head of a new log.
+  std::atomic<Instant::rep> heads_from{INT64_MIN};
 };
 
 // The values that the sender logs of all shards share (core/events/state.h). Any shard may write.
@@ -66,8 +73,7 @@ struct alignas(cache_line_bytes) SharedLogView {
   // See core/events/custody.h.
   std::atomic<std::uint32_t> logs_in_custody{0};
   std::atomic<bool> departing{false};
-  // checksums of the log heads
-  alignas(cache_line_bytes) std::array<std::atomic<std::uint32_t>, log_buckets> buckets{};
+  alignas(cache_line_bytes) std::atomic<std::uint64_t> checksum{0};  // of the log heads
 };
 
 class NodeView {
@@ -89,6 +95,7 @@ class NodeView {
   std::optional<SerfEndpoints> serf_endpoints;  // set before the shards run
   std::atomic<EnvelopeTime> cluster_time{};     // see ClusterClock
   std::atomic<bool> table_loading{false};       // JoinEvidence::table_loading of shard 0
+  std::atomic<std::uint32_t> table_loads{0};    // JoinEvidence::loads of shard 0
 
   ShardView& shard(ShardId id) { return shards_[static_cast<std::size_t>(id)]; }
   std::uint32_t nodes() const { return sum(&ShardView::nodes); }

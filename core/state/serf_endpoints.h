@@ -33,30 +33,24 @@ class SerfEndpoints {
   }
 
   bool empty() const { return size_.load(std::memory_order_relaxed) == 0; }
-  bool contains(const Endpoint& peer) const {
-    if (empty()) return false;
-    const Place place = place_of(peer);
-    bool full = true;
-    for (std::uint32_t& entry : place.bucket) {
-      const std::uint32_t stored = std::atomic_ref(entry).load(std::memory_order_relaxed);
-      if (stored == place.fingerprint) return true;
-      full &= stored != 0;
-    }
-    return full && !place.front;
+  bool contains(const Endpoint& peer) const { return !empty() && place_of(peer).contains(); }
+  void prefetch(const Endpoint& peer) const {
+    __builtin_prefetch(&bucket_of(buckets_, hash_of(peer)));
   }
   void add(const Endpoint& peer) {
-    // Another shard may fill the front bucket in between.
-    while (!contains(peer)) {
+    // Another shard may fill the bucket in between.
+    for (;;) {
       const Place place = place_of(peer);
-      if (replace(place.bucket, 0, place.fingerprint))
-        size_.fetch_add(1, std::memory_order_relaxed);
+      if (place.contains()) return;
+      if (replace(place.bucket, 0, place.fingerprint)) break;
     }
+    size_.fetch_add(1, std::memory_order_relaxed);
   }
   void remove(const Endpoint& peer) {
     if (empty()) return;
     const Place place = place_of(peer);
     // A full bucket stays full, because it also stands for the endpoints that did not fit.
-    if (!place.front && !replace(place.bucket, 0, 0)) return;
+    if (!place.front && !place.has_space) return;
     while (replace(place.bucket, place.fingerprint, place.front ? tombstone : 0))
       size_.fetch_sub(1, std::memory_order_relaxed);
   }
@@ -66,7 +60,9 @@ class SerfEndpoints {
   struct Place {
     Fingerprints& bucket;
     std::uint32_t fingerprint;
-    bool front = false;
+    bool front, found = false, has_space = false;
+
+    bool contains() const { return found || !has_space; }
   };
   // Marks a removed front entry. Freeing it would hide the bucket's endpoints in the main table.
   static constexpr std::uint32_t tombstone = 1;
@@ -75,15 +71,30 @@ class SerfEndpoints {
   }
   // With members_max endpoints, five buckets in a million are full.
   static std::size_t bucket_count(std::uint32_t members_max) { return members_max / 4 + 16; }
-  Place place_of(const Endpoint& peer) const {
-    const std::uint64_t hash = hash_bytes(unmapped(peer.address).bytes(), peer.port);
-    const std::uint32_t fingerprint = std::max(static_cast<std::uint32_t>(hash), tombstone + 1);
-    if (!front_.empty()) {
-      Fingerprints& bucket = front_[static_cast<std::size_t>((hash >> 32) * front_.size() >> 32)];
-      if (replace(bucket, 0, 0) || replace(bucket, fingerprint, fingerprint))
-        return {bucket, fingerprint, true};
+  static std::uint64_t hash_of(const Endpoint& peer) {
+    return hash_bytes(unmapped(peer.address).bytes(), peer.port);
+  }
+  static Fingerprints& bucket_of(std::span<Fingerprints> table, std::uint64_t hash) {
+    return table[static_cast<std::size_t>((hash >> 32) * table.size() >> 32)];
+  }
+  // Reads one bucket without a branch, because the position of an entry is unpredictable.
+  Place search(bool front, std::uint64_t hash) const {
+    Place place{bucket_of(front ? front_ : buckets_, hash),
+                std::max(static_cast<std::uint32_t>(hash), tombstone + 1), front};
+#pragma GCC unroll 16
+    for (std::uint32_t& entry : place.bucket) {
+      const std::uint32_t stored = std::atomic_ref(entry).load(std::memory_order_relaxed);
+      place.found |= stored == place.fingerprint;
+      place.has_space |= stored == 0;
     }
-    return {buckets_[static_cast<std::size_t>((hash >> 32) * buckets_.size() >> 32)], fingerprint};
+    return place;
+  }
+  Place place_of(const Endpoint& peer) const {
+    const std::uint64_t hash = hash_of(peer);
+    if (!front_.empty()) {
+      if (const Place place = search(true, hash); place.found || place.has_space) return place;
+    }
+    return search(false, hash);
   }
   // Replaces the first entry that equals `from`. Returns false if there is none.
   static bool replace(Fingerprints& bucket, std::uint32_t from, std::uint32_t to) {
@@ -91,7 +102,7 @@ class SerfEndpoints {
       const std::atomic_ref entry(stored);
       std::uint32_t expected = from;
       return entry.load(std::memory_order_relaxed) == from &&
-             (from == to || entry.compare_exchange_strong(expected, to, std::memory_order_relaxed));
+             entry.compare_exchange_strong(expected, to, std::memory_order_relaxed);
     });
   }
 

@@ -152,6 +152,7 @@ struct ShardState {
   NodeView* view;
   ShardQueues queues;
   JoinEvidence join_evidence;
+  UnknownProber unknown_prober;
   Counters counters;
   Reporter report;
   ShardListener* listener = nullptr;            // must be set before the first member is added

@@ -70,7 +70,8 @@ Stats stats_of(const StatsState& collector) {
   const SerfMembers::Counts counts = shard.serf.counts();
   Stats stats;
   stats.counters = shard.counters;
-  stats.join = shard.join_evidence;
+  stats.table_loading = shard.join_evidence.table_loading;
+  stats.unknown_prober = shard.unknown_prober;
   stats.counters.intents_evicted = shard.recent_intents.evictions();
   stats.members = counts.total;
   stats.members_alive = counts.alive;

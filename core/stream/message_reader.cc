@@ -130,7 +130,7 @@ void MessageReader::read_liveness_hello(Bytes& chunk, InboundSink& sink) {
   std::ranges::copy(part, liveness_.begin() + static_cast<std::ptrdiff_t>(liveness_bytes_));
   liveness_bytes_ += part.size();
   if (liveness_bytes_ < liveness_.size()) return;
-  const auto message = decode_liveness_hello(liveness_);
+  const auto message = read_message<LivenessHello>(liveness_);
   if (!message) return fail(message.error());
   settle(sink.on_liveness_hello(*message));
 }

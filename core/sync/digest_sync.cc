@@ -44,23 +44,41 @@ void end_join(SyncState& sync, Instant now, CommandResult result) {
   const auto join = std::exchange(sync.digest_sync->joins, std::nullopt);
   if (!join) return;
   if (result == CommandResult::ok && join->announce) announce_joins(sync.membership, now);
+  report_join_progress(sync, now);  // ahead of the completion
   sync.shard.report.done(now, join->request_id, result);
 }
 
-// A node is not ready without the table, so it does not wait for the next tick.
-void continue_loading(SyncState& sync, Instant now) {
-  if (!sync.shard.join_evidence.table_loading) return;
-  if (const std::optional<Slot> peer = random_peer(sync.shard))
-    continue_with_digests(sync, now, sync.shard.members.endpoint(*peer));
+bool is_asking(const SyncState& sync, const Endpoint& peer) {
+  return std::ranges::any_of(sync.digest_sync->summary_requests, [&](const auto& request) {
+    return request.used && request.tries_left > 0 && request.cause == SummaryCause::periodic &&
+           request.peer == peer;
+  });
+}
+
+// Returns a random peer that is not being asked already. A gateway counts once, so that its members
+// cannot hide the other peers. The peer list is shuffled.
+Endpoint next_load_source(SyncState& sync) {
+  ShardState& shard = sync.shard;
+  const std::span<const Slot> peers = shard.peers.all();
+  const std::size_t first = peers.empty() ? 0 : shard.rng.below(shard.peers.size());
+  for (std::size_t i = 0; i < peers.size(); ++i) {
+    const Slot slot = peers[(first + i) % peers.size()];
+    const std::uint8_t abilities = shard.members.versions(slot).abilities;
+    const bool is_hosted = (abilities & (ability_logs | ability_log_relay)) == ability_logs;
+    if (!is_hosted && !shard.is_self(slot) && shard.members.state(slot) == MemberState::alive &&
+        !is_asking(sync, shard.members.endpoint(slot)))
+      return shard.members.endpoint(slot);
+  }
+  return sync.table_load.source;
 }
 
 bool has_root(const ShardState& shard, const DigestSummary& summary) {
   return shard.view->root() == Root{summary.root, summary.count};
 }
 
-// Reconciles the recent events. Calls alternate between two methods. An id list repairs events that
-// fit in a datagram. An events-only push/pull also repairs larger events; it is skipped if neither
-// node's event checksum has changed since the previous one.
+// Reconciles the recent events. Calls alternate between two methods. A comparison repairs events
+// that fit in a datagram. An events-only push/pull also repairs larger events; it is skipped if
+// neither node's event checksum has changed since the previous one.
 void exchange_events(SyncState& sync, Instant now, const Endpoint& peer, std::uint32_t theirs) {
   // A join that ignores old events needs the peer's event clock first, and a push/pull carries it.
   if (is_ignoring_old_events(sync.event_gossip))
@@ -69,10 +87,15 @@ void exchange_events(SyncState& sync, Instant now, const Endpoint& peer, std::ui
   const std::uint32_t ours = sync.shard.events.digest();
   set_past_known(sync.event_gossip);  // Serf would have run a push/pull by now
   last.listed = !last.listed;
-  if (last.listed) return send_event_list(sync.event_gossip, now, peer);
+  if (last.listed) return compare_events_with(sync.event_gossip, peer);
   if (last.ours == ours && last.theirs == theirs) return;
   last = {.ours = ours, .theirs = theirs};
   dial_push_pull(sync, now, peer, {.events_only = true});
+}
+
+void invite_source(ShardState& shard, const PullSource& source) {
+  if (!source.invited && !has_root(shard, source.summary))
+    send_sync(shard, source.peer, {.cookie = source.summary.cookie, .body = PullInvitation{}});
 }
 
 // Pulls the peer's table, unless it is equal or another pull is running.
@@ -80,6 +103,8 @@ void reconcile_tables(SyncState& sync, Instant now, const PullSource& source) {
   if (sync.digest_sync->running) return;
   if (!has_root(sync.shard, source.summary)) {
     ++sync.shard.counters.syncs_started;
+    // The peer may lack as much of a gateway's table, and need not wait for this pull.
+    if (sync.shard.hosted.size() > partial_nodes_max) invite_source(sync.shard, source);
     return begin_pull(sync, now, source);
   }
   ++sync.shard.counters.syncs_equal;
@@ -190,9 +215,10 @@ void join_by_digests(SyncState& sync, Instant now, const DigestSyncState::Summar
   ShardState& shard = sync.shard;
   const DigestSummary& theirs = *request.digest_summary;
   if (!request.dial.ignore_old && theirs.events != shard.events.digest()) {
-    send_event_list(sync.event_gossip, now, request.peer);
+    compare_events_with(sync.event_gossip, request.peer);
   }
   sync.digest_sync->joins = request.dial;
+  note_join_by_pull(sync, request.peer, theirs);
   reconcile_tables(sync, now,
                    {request.peer, theirs, now - (request.due - shard.options.swim.probe_timeout)});
 }
@@ -227,8 +253,9 @@ void finish_summary_request(SyncState& sync, Instant now, DigestSyncState::Summa
   if (cause != SummaryCause::periodic) return;
   if (!shard.join_evidence.table_loading || sync.digest_sync->running)
     return full_push_pull(sync, now, requested_at, request.peer);
-  // The peer may be a Serf member, or reachable only by TCP.
-  dial_push_pull(sync, now, request.peer, {.partial = true, .without_digests = true});
+  // The peer may be a Serf member, or reachable only by TCP. The request has no rows, because a
+  // peer that has restarted would take them for the whole table.
+  dial_push_pull(sync, now, request.peer, {.without_digests = true, .events_only = true});
   if (now < request.due) return;
   // The peer may also have failed, so the transfer continues with another one.
   if (std::ranges::any_of(sync.digest_sync->summary_requests,
@@ -239,6 +266,11 @@ void finish_summary_request(SyncState& sync, Instant now, DigestSyncState::Summa
 
 }  // namespace
 
+void continue_loading(SyncState& sync, Instant now) {
+  if (!sync.shard.join_evidence.table_loading) return;
+  continue_with_digests(sync, now, next_load_source(sync));
+}
+
 void on_pull_ended(SyncState& sync, Instant now, const DigestSyncState::Running& pull) {
   ShardState& shard = sync.shard;
   const PullSource& source = pull.source;
@@ -248,8 +280,7 @@ void on_pull_ended(SyncState& sync, Instant now, const DigestSyncState::Running&
                      shard.counters);
   if (pull.completed) note_table_pulled(sync, source.summary);
   end_join(sync, now, pull.completed ? CommandResult::ok : CommandResult::timed_out);
-  if (!source.invited && !has_root(shard, source.summary))
-    send_sync(shard, source.peer, {.cookie = source.summary.cookie, .body = PullInvitation{}});
+  invite_source(shard, source);
   // Datagrams may be blocked where a stream still works.
   if (!pull.completed && shard.nodes() <= push_pull_fallback_max)
     full_push_pull(sync, now, now, source.peer);
@@ -365,11 +396,7 @@ void continue_with_digests(SyncState& sync, Instant now, const Endpoint& peer) {
   // No tx buffers are available while stream events are handled. The timer sends the ping, as if it
   // were retrying a lost one. A seed that is busy with joins may respond late for many seconds.
   const std::uint8_t tries = shard.join_evidence.table_loading ? 60 : 4;
-  const auto is_open = [&](const DigestSyncState::SummaryRequest& request) {
-    return request.used && request.tries_left > 0 && request.cause == SummaryCause::periodic &&
-           request.peer == peer;
-  };
-  if (std::ranges::any_of(sync.digest_sync->summary_requests, is_open)) return;
+  if (is_asking(sync, peer)) return;
   if (add_summary_request(sync,
                           {.cause = SummaryCause::periodic, .tries_left = tries, .peer = peer},
                           now) != nullptr) {

@@ -42,5 +42,7 @@ bool apply_join_clocks(SyncState& sync, Instant now, SyncCookie cookie, const Cl
 // Continues after a push/pull with a starling peer, which transfers only part of a large table.
 // Requests the peer's digest summary and fetches the rest with a pull.
 void continue_with_digests(SyncState& sync, Instant now, const Endpoint& peer);
+// Does that with a random peer while the table loads, because the node is not ready without it.
+void continue_loading(SyncState& sync, Instant now);
 
 }  // namespace starling

@@ -1,8 +1,8 @@
 #include "core/sync/join_evidence.h"
 
 #include "core/base/endpoint.h"
+#include "core/state/route.h"
 #include "core/swim/rules.h"
-#include "core/sync/local_state.h"
 
 namespace starling {
 
@@ -12,10 +12,50 @@ namespace {
 // loaded after pulls from this many random members in a row, none of which has added a row.
 constexpr std::uint32_t loading_peers_max = 32;
 
+// A table with a minority of a cluster's members belongs to a node that has restarted, or has yet
+// to learn of that cluster.
+bool is_minority(std::uint64_t rows, std::uint64_t cluster) {
+  return rows < cluster / 2;
+}
+
 void set_table_loading(ShardState& shard, bool loading) {
   shard.join_evidence.table_loading = loading;
   // Pairs with the load in own_digest_summary().
   shard.view->table_loading.store(loading, std::memory_order_relaxed);
+}
+
+// Returns true if this node needs the peer's table of `cluster` rows before it answers for them.
+bool needs_table(const SyncState& sync, const Session& session, std::uint64_t cluster) {
+  // Rows from earlier attempts that failed do not count.
+  if (session.dial.enter_time) return is_minority(sync.table_load.loaded_rows, cluster);
+  return !sync.established && is_minority(session.evidence.rows_before, cluster);
+}
+
+void begin_load(SyncState& sync, const Endpoint& source, std::uint64_t cluster) {
+  if (!sync.shard.digests || sync.shard.join_evidence.table_loading) return;
+  set_table_loading(sync.shard, true);
+  // A running pull is from a peer that may know nothing of the larger cluster.
+  if (sync.digest_sync->running) sync.digest_sync->running->source.summary.loading = true;
+  sync.table_load = {.source = source, .cluster = cluster};
+}
+
+void note_omitted_rows(SyncState& sync, const Session& session) {
+  const PushPullHeader& header = session.header;
+  const std::uint64_t cluster = static_cast<std::uint64_t>(header.nodes) + header.omitted;
+  if (header.omitted > 0 && needs_table(sync, session, cluster))
+    begin_load(sync, session.peer, cluster);
+}
+
+// Records that the table has all `rows` of a loaded peer. `grown` is true if most of them are new.
+void complete_load(SyncState& sync, std::uint64_t rows, bool grown) {
+  ShardState& shard = sync.shard;
+  JoinEvidence& evidence = shard.join_evidence;
+  sync.table_load.loaded_rows = std::max(sync.table_load.loaded_rows, rows);
+  if (!grown && (evidence.loads > 0 || !evidence.table_received)) return;
+  set_table_loading(shard, false);
+  // Pairs with the load in table_loads().
+  shard.view->table_loads.store(++evidence.loads, std::memory_order_release);
+  post_all(shard, sync_messages::Wake{});
 }
 
 bool is_same_socket(const Endpoint& one, const Endpoint& other) {
@@ -25,23 +65,17 @@ bool is_same_socket(const Endpoint& one, const Endpoint& other) {
 }  // namespace
 
 void note_state_header(SyncState& sync, Session& session) {
-  ShardState& shard = sync.shard;
-  session.evidence = {};
-  const PushPullHeader& header = session.header;
-  const bool sample = shard.digests && header.digests && header.nodes >= partial_nodes_max;
-  if (!sample || shard.join_evidence.table_loading) return;
-  // Established members receive samples too, for example when they reconnect to a failed peer.
-  const bool first_join = session.dial.enter_time && !sync.table_load.completed;
-  if (!first_join && header.nodes / 2 < shard.nodes()) return;
-  set_table_loading(shard, true);
-  // A running pull is from a peer that may know nothing of the larger cluster.
-  if (sync.digest_sync->running) sync.digest_sync->running->source.summary.loading = true;
-  sync.table_load = {.source = session.peer};
+  session.evidence = {.rows_before = sync.shard.nodes()};
 }
 
-void note_state_row(ShardState& shard, Session& session, const NodeState& row) {
+void note_state_row(SyncState& sync, Session& session, const NodeState& row) {
+  ShardState& shard = sync.shard;
   const Endpoint at{IpAddress(row.address), row.port != 0 ? row.port : shard.options.bind_port()};
-  if (session.nodes_merged == 1) session.evidence.first_at = at;
+  if (session.nodes_merged == 1) {
+    session.evidence.first_at = at;
+    note_omitted_rows(sync, session);
+  }
+  session.evidence.starling_responder |= row.abilities != 0 && is_same_socket(at, session.peer);
   if (shard.join_evidence.listed && shard.join_evidence.table_received) return;
   const Hosted* const self = shard.hosted.find(row.name);
   if (self == nullptr) {
@@ -55,15 +89,29 @@ void note_state_row(ShardState& shard, Session& session, const NodeState& row) {
   }
 }
 
-void note_state_end(ShardState& shard, const Session& session) {
+void note_row_dropped(SyncState& sync, Session& session) {
+  session.header.omitted = std::max(session.header.omitted, 1U);
+  note_omitted_rows(sync, session);
+}
+
+void note_state_end(SyncState& sync, const Session& session) {
   if (session.merge_refused) return;
-  shard.join_evidence.table_received |= session.evidence.has_peer;
-  if (session.dial.without_digests && !session.header.digests &&
-      session.header.nodes >= shard.nodes() - shard.nodes() / 100) {
-    set_table_loading(shard, false);
-  }
+  JoinEvidence& evidence = sync.shard.join_evidence;
+  evidence.table_received |= session.evidence.has_peer;
+  // A starling peer sends its key only to a node with digests. Others recognize it by its row.
+  evidence.joined_serf_peer |= session.dial.enter_time && session.evidence.has_peer &&
+                               !session.header.digests &&
+                               (sync.shard.digests || !session.evidence.starling_responder);
   // A node that dials one of its own addresses receives its own table, which proves nothing.
-  shard.join_evidence.listed |= session.evidence.has_self && session.evidence.has_responder;
+  evidence.listed |= session.evidence.has_self && session.evidence.has_responder;
+  const auto rows = static_cast<std::uint32_t>(session.nodes_merged);
+  if (!evidence.table_loading) {
+    complete_load(
+        sync, session.evidence.has_peer ? rows : 0,
+        is_minority(session.evidence.rows_before, rows) && needs_table(sync, session, rows));
+  } else if (session.dial.without_digests) {
+    note_table_pulled(sync, {.count = rows, .loading = session.header.omitted > 0});
+  }
 }
 
 bool load_from_requester(SyncState& sync, const Session& session) {
@@ -74,16 +122,43 @@ bool load_from_requester(SyncState& sync, const Session& session) {
   return true;
 }
 
+void note_join_by_pull(SyncState& sync, const Endpoint& peer, const DigestSummary& theirs) {
+  if (is_minority(sync.table_load.loaded_rows, theirs.count)) begin_load(sync, peer, theirs.count);
+}
+
 void note_table_pulled(SyncState& sync, const DigestSummary& theirs) {
   ShardState& shard = sync.shard;
   TableLoad& load = sync.table_load;
   const std::uint32_t rows = shard.view->root().count;
   load.loading_peers = std::exchange(load.rows, rows) < rows ? 0 : load.loading_peers + 1;
-  // A peer with a much smaller table has restarted, or has yet to learn of this cluster.
-  if ((theirs.loading || theirs.count < rows / 2) && load.loading_peers < loading_peers_max) return;
-  shard.join_evidence.table_received |= rows > shard.hosted.size();
-  set_table_loading(shard, false);
-  load.completed = rows >= partial_nodes_max;
+  const std::uint32_t others = rows - std::min(rows, shard.hosted.size());
+  const bool loaded =
+      !theirs.loading && !is_minority(theirs.count, std::max<std::uint64_t>(others, load.cluster));
+  if (!loaded && load.loading_peers < loading_peers_max) return;
+  shard.join_evidence.table_received |= others > 0;
+  complete_load(sync, rows, shard.join_evidence.table_loading);
+}
+
+void establish(SyncState& sync, Instant now, std::uint64_t request_id) {
+  sync.established = true;
+  sync.shard.report.done(now, request_id, CommandResult::ok);
+}
+
+std::uint32_t table_loads(const ShardState& shard) {
+  // Pairs with the store in complete_load(), which follows the rows that shard 0 has forwarded.
+  return shard.view->table_loads.load(std::memory_order_acquire);
+}
+
+void report_join_progress(SyncState& sync, Instant now, std::uint32_t loads_applied) {
+  ShardState& shard = sync.shard;
+  events::JoinProgress progress = sync.join_reported;
+  progress.evidence = shard.join_evidence;
+  // Only shard 0 counts loads in its evidence, and it has applied its rows by then.
+  if (!shard.report.waits())
+    progress.loads_reported =
+        std::max({progress.loads_reported, loads_applied, shard.join_evidence.loads});
+  if (progress != sync.join_reported && shard.report.offer(now, progress))
+    sync.join_reported = progress;
 }
 
 }  // namespace starling

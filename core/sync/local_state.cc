@@ -272,15 +272,18 @@ Bytes build_push_pull(SyncState& sync, const LocalStateOptions& contents, Mutabl
   if (!body.ok()) return {};
 
   const std::size_t nodes = parts.count(&LocalStatePart::node_count);
-  // Without digests, a response still sets the flag if the requester must not take it as complete.
-  const bool incomplete = nodes < shard.nodes() || shard.join_evidence.table_loading;
-  const bool digests = !contents.without_digests || (contents.response && incomplete);
+  const std::size_t at_least = nodes + (shard.join_evidence.table_loading ? 1 : 0);
+  const std::size_t omitted =
+      contents.events_only ? 0 : std::max<std::size_t>(shard.nodes(), at_least) - nodes;
+  // Without digests, a response still has the key if the requester must not take it as complete.
+  const bool digests = !contents.without_digests || (contents.response && omitted > 0);
   std::array<std::byte, header_reserve_bytes> header_bytes;
   Writer header(header_bytes);
   encode(PushPullHeader{.nodes = static_cast<std::int64_t>(nodes),
                         .user_state_bytes = static_cast<std::int64_t>(body.size() - nodes_bytes),
                         .join = contents.join,
-                        .digests = shard.digests && digests},
+                        .digests = shard.digests && digests,
+                        .omitted = static_cast<std::uint32_t>(omitted)},
          header, SignedStyle::unsigned_form);
   CHECK(header.ok());
   const std::size_t start = header_reserve_bytes - header.size();

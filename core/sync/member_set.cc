@@ -4,6 +4,7 @@
 
 #include "core/state/row_digest.h"
 #include "core/swim/versions.h"
+#include "core/sync/merge.h"
 
 namespace starling {
 namespace {
@@ -130,10 +131,7 @@ void MemberSet::apply(const SyncRecord& record, NameHash hash) {
     apply_join_intent(sync_.membership, now_, {.time = record.status_time, .node = record.name});
     return;
   }
-  // As for a push/pull state, the leave intent's time is the status time plus one.
-  if (to_number(record.status_time) == UINT64_MAX) return;
-  const LamportTime after{to_number(record.status_time) + 1};
-  apply_leave_intent(sync_.membership, now_, {.time = after, .node = record.name, .prune = false});
+  apply_listed_leave(sync_, now_, {record.name, hash, record.status_time});
 }
 
 void MemberSet::apply_live(const SyncRecord& record, NameHash hash) {

@@ -52,7 +52,7 @@ bool MergeSink::on_node(const NodeState& state) {
   if (!session_.versions.compatible()) session_.merge_refused = true;
   if (session_.merge_refused || !admits(state)) return true;
   ++session_.nodes_merged;
-  note_state_row(shard_, session_, state);
+  note_state_row(sync_, session_, state);
   const NameHash hash = hash_name(state.name);
   if (!shard_.owns(hash)) {
     pass_on(state);
@@ -119,8 +119,9 @@ void MergeSink::pass_on(const NodeState& state) {
     ++shard_.counters.messages_dropped;
     return;
   }
-  post(shard_, shard_.buckets.owner(hash_name(state.name)),
-       sync_messages::Merged{.message = out.written()});
+  if (!post(shard_, shard_.buckets.owner(hash_name(state.name)),
+            sync_messages::Merged{.message = out.written()}))
+    note_row_dropped(sync_, session_);
 }
 
 bool MergeSink::on_user_state(Bytes part) {
@@ -242,9 +243,17 @@ void apply_listed_status(SyncState& sync, Instant now, std::uint32_t epoch,
     apply_join_intent(sync.membership, now, {.time = status.time, .node = status.name});
     return;
   }
+  apply_listed_leave(sync, now, status);
+}
+
+void apply_listed_leave(SyncState& sync, Instant now, const ListedStatus& status) {
   if (to_number(status.time) == UINT64_MAX) return;
-  const LamportTime after{to_number(status.time) + 1};
-  apply_leave_intent(sync.membership, now, {.time = after, .node = status.name, .prune = false});
+  // The leave may have arrived earlier as a join with the same time. Serf therefore adds 1, but a
+  // late state can then override the member's next join. A refutation must exceed Serf's result.
+  const bool is_own = sync.shard.hosted.find(status.name) != nullptr;
+  apply_leave_intent(
+      sync.membership, now,
+      {.time = LamportTime{to_number(status.time) + (is_own ? 1 : 0)}, .node = status.name}, true);
 }
 
 void MergeSink::on_event(const UserEvent& event) {

@@ -57,5 +57,7 @@ struct ListedStatus {
 };
 void apply_listed_status(SyncState& sync, Instant now, std::uint32_t epoch,
                          const ListedStatus& status);
+// Applies the status time of a member that a peer lists as left.
+void apply_listed_leave(SyncState& sync, Instant now, const ListedStatus& status);
 
 }  // namespace starling

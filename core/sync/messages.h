@@ -112,8 +112,12 @@ struct ServeLeft {
   static constexpr bool low_priority = true;
 };
 
-using Any = std::variant<Merged, LeftListed, StatusListed, PeerRequest, Peer, DigestDiffers, Dial,
-                         LocalStateRequest, LocalState, PullStart, PullEnd, AskLeft, ServeLeft>;
+// Makes a shard poll. If the queue drops it, the shard has other messages to read.
+struct Wake {};
+
+using Any =
+    std::variant<Merged, LeftListed, StatusListed, PeerRequest, Peer, DigestDiffers, Dial,
+                 LocalStateRequest, LocalState, PullStart, PullEnd, AskLeft, ServeLeft, Wake>;
 using Codec = ChannelRecords<Channel::sync, Any>;
 Codec records_of(const auto& message);
 

@@ -69,7 +69,7 @@ void repair_events(SyncState& sync, Instant now) {
 }
 
 void repair_events_from(SyncState& sync, Instant now, std::string_view name, const Endpoint& peer) {
-  if (repair_without_stream(sync.event_gossip, now, name, peer)) return;
+  if (repair_without_stream(sync.event_gossip, name, peer)) return;
   // A Serf peer responds with all members, which is cheap only in a small cluster. In a large
   // cluster, ping first to learn whether the peer is a starling peer.
   if (sync.shard.nodes() <= small_cluster_max) {

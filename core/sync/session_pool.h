@@ -35,11 +35,13 @@ struct DialOptions {
 
 // What the rows of one push/pull state show; see join_evidence.h.
 struct StateEvidence {
-  bool has_peer = false;       // a member that is not hosted here
-  bool has_responder = false;  // such a member at the address that this node dialed
-  bool has_self = false;       // a hosted member, live and at its own address
-  Slot first = no_slot;        // the first row, which is the sender if it is new or sends a sample
-  Endpoint first_at;           // the gossip address of that row, whichever shard owns it
+  std::uint32_t rows_before = 0;    // in the local table
+  bool has_peer = false;            // a member that is not hosted here
+  bool has_responder = false;       // such a member at the address that this node dialed
+  bool starling_responder = false;  // the row with that address has abilities
+  bool has_self = false;            // a hosted member, live and at its own address
+  Slot first = no_slot;    // the first row, which is the sender if it is new or sends a sample
+  Endpoint first_at = {};  // the gossip address of that row, whichever shard owns it
 };
 
 struct Session {

@@ -45,9 +45,10 @@ struct LocalStateGather {
 // The transfer of a table that is too large for one push/pull; see join_evidence.h.
 struct TableLoad {
   Endpoint source;                  // the peer that sent the sample
+  std::uint64_t cluster = 0;        // the rows in its table
   std::uint32_t rows = 0;           // in the table after the last comparison
   std::uint32_t loading_peers = 0;  // consecutive comparisons that have added no row
-  bool completed = false;           // this node has had a complete large table
+  std::uint64_t loaded_rows = 0;  // the largest table of a loaded peer that this node has received
 };
 
 struct SyncState {
@@ -62,6 +63,8 @@ struct SyncState {
   Sessions sessions;
   Merging merging;
   TableLoad table_load;
+  bool established = false;  // see commands::Establish
+  events::JoinProgress join_reported{.shard = std::to_underlying(shard.id)};
   LocalStateGather local_state_gather;
   std::optional<DigestSyncState> digest_sync;  // empty if ShardState::digests is
 

@@ -217,7 +217,7 @@ void serve(SyncState& sync, Instant now, Session& session) {
     if (session.merge_refused) report_refused_merge(shard, now, session);
     shard.payload_listener->on_payload_end(now, sync.sessions.payload_of(session));
     ++shard.counters.push_pulls_served;
-    note_state_end(shard, session);
+    note_state_end(sync, session);
     if (load_from_requester(sync, session))
       continue_with_digests(sync, now, sync.table_load.source);
     shard.report.trace(now, TraceKind::push_pull_served,
@@ -282,17 +282,17 @@ void conclude(SyncState& sync, Instant now, Session& session) {
     return fail(sync, now, session, {.result = CommandResult::not_admitted}, StreamOp::Kind::close);
   shard.payload_listener->on_payload_end(now, sync.sessions.payload_of(session));
   ++shard.counters.push_pulls_succeeded;
-  note_state_end(shard, session);
+  note_state_end(sync, session);
   count_ended_push_pull(shard, now, session);
   shard.report.trace(now, TraceKind::push_pull_sent,
                      {.endpoint = session.peer, .number = session.nodes_merged}, shard.counters);
   if (session.dial.announce) announce_joins(sync.membership, now);
-  // Starling peers send only part of a large table, and digests transfer the rest. The local table
-  // may currently hold nothing more than that part.
-  const std::int64_t nodes = std::max<std::int64_t>(session.header.nodes, shard.nodes());
-  if (session.header.digests && session.header.nodes > 0 && nodes >= partial_nodes_max) {
-    continue_with_digests(sync, now, session.peer);
+  if (session.dial.without_digests) {
+    continue_loading(sync, now);
+  } else if (session.header.omitted > 0 || (session.header.digests && session.dial.partial)) {
+    continue_with_digests(sync, now, session.peer);  // one side has sent only a sample
   }
+  report_join_progress(sync, now);  // ahead of the completion
   shard.report.done(now, session.dial.request_id, CommandResult::ok);
   end(sync, session, StreamOp::Kind::close);
 }

@@ -78,6 +78,7 @@ struct SyncMessageVisitor {
   void operator()(const sync_messages::PullEnd& incoming) {
     on_pull_end(sync, now, from, incoming);
   }
+  void operator()(const sync_messages::Wake&) {}
   void operator()(const sync_messages::AskLeft& incoming) { request_left_members(sync, incoming); }
   void operator()(const sync_messages::ServeLeft& incoming) {
     serve_left_members(sync, now, incoming);

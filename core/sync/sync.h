@@ -84,6 +84,17 @@ std::size_t sessions_footprint(const EngineOptions& options);
 void apply_clock_sync(SyncState& sync, Instant now, const Endpoint& from, SyncCookie cookie,
                       const ClockSync& message);
 
+// ---- join_evidence.cc ---------------------------------------------------------------------------
+
+// Executes commands::Establish.
+void establish(SyncState& sync, Instant now, std::uint64_t request_id);
+// Returns JoinEvidence::loads of shard 0. The rows of those loads are in this shard's table or
+// queues.
+std::uint32_t table_loads(const ShardState& shard);
+// Reports events::JoinProgress if it has changed. `loads_applied` is 0, or a result of
+// table_loads() after which the shard has emptied its queues.
+void report_join_progress(SyncState& sync, Instant now, std::uint32_t loads_applied = 0);
+
 // ---- member_pull.cc -----------------------------------------------------------------------------
 
 // Handles a message of wire/sync.h, including its type byte, on the shard that route_of() selects.

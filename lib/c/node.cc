@@ -342,7 +342,7 @@ void Node::on_user_event(const events::User& user) {
                    .payload = std::string(as_text(user.payload))};
   event.set_signer(member_->context().gate.signer());
   if (user.coalesce) event.fields.flags |= STARLING_EVENT_COALESCE;
-  if (const auto stamp = decode_stamp(user.stamp); stamp && stamp->kind <= StampKind::time) {
+  if (const auto stamp = read_message<Stamp>(user.stamp); stamp && stamp->kind <= StampKind::time) {
     event.fields.flags |= STARLING_EVENT_UNORDERED;
     event.fields.order = static_cast<starling_order>(stamp->kind);
     event.fields.timestamp_us = stamp->timestamp;
@@ -353,7 +353,7 @@ void Node::on_user_event(const events::User& user) {
 }
 
 void Node::report_batch(const events::User& user) {
-  const Decoded<BatchStamp> stamp = decode_batch_stamp(user.stamp);
+  const Decoded<BatchStamp> stamp = read_message<BatchStamp>(user.stamp);
   const Decoded<Batch> batch = decode_batch(user.payload);
   if (!stamp || !batch) {
     return member_->context().log.refused("batch").warn("Dropped a malformed batch of events");

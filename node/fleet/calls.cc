@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "node/fleet/fields.h"
+#include "wire/fields.h"
 
 namespace starling::fleet {
 
@@ -134,7 +134,7 @@ bool CallServer::on_message(const std::shared_ptr<Reply>& reply, std::string_vie
     return true;
   }
   if (part != CallPart::consumed) return true;
-  const std::uint64_t consumed = decode_fields<std::uint64_t>(body).value_or(0);
+  const std::uint64_t consumed = read_message<std::uint64_t>(body).value_or(0);
   // An honest client cannot consume unsent bytes, so its backlog stays near the window.
   if (consumed < Reply::window_bytes / 4 || consumed > reply->unconsumed_ ||
       reply->channel_->unsent_bytes() > 8 * Reply::window_bytes)

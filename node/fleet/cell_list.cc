@@ -24,7 +24,7 @@ void CellList::fetch(Done done) {
 void CellList::start() {
   if (topology_.connected()) return finish(topology_.cells());
   const auto add = [this](Bytes response) {
-    if (auto cell = decode_fields<CellInfo>(response)) received_.push_back(std::move(*cell));
+    if (auto cell = read_message<CellInfo>(response)) received_.push_back(std::move(*cell));
   };
   const auto end = [this](std::string_view error) {
     Result result = std::exchange(received_, {});

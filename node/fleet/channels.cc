@@ -25,7 +25,7 @@ Channels::Channels(member::Member& cell, std::uint64_t seed)
     : cell_(cell), rng_(seed), flush_(cell.context(), [this] { flush_due(); }) {
   cell_.direct().read({DirectMessageKind::channel_frame},
                       [this](const ReplyTo& from, Bytes message) {
-                        if (const auto frame = order::decode_frame(message.subspan(1)))
+                        if (const auto frame = read_message<order::Frame>(message.subspan(1)))
                           receive(from, *frame);
                       });
 }
@@ -50,7 +50,7 @@ std::shared_ptr<Channel> Channels::open(const Endpoint& to, ChannelKind kind) {
 }
 
 std::shared_ptr<Channel> Channels::accept(const ReplyTo& from, const order::Frame& frame) {
-  const auto listener = listeners_.find(ChannelKind{std::to_underlying(frame.group)});
+  const auto listener = listeners_.find(static_cast<ChannelKind>(frame.group.low));
   if (listener == listeners_.end()) return nullptr;
   if (channels_.size() >= channels_max) {
     cell_.context().log.refused("limit:fleet_channels").warn("fleet: Refused a channel");
@@ -89,7 +89,7 @@ void Channels::send(const ReplyTo& to, const order::Frame& frame) {
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
   out.u8(std::to_underlying(DirectMessageKind::channel_frame));
-  order::encode_frame(frame, out);
+  write_fields(frame, out);
   cell_.direct().reply(to, out.written());
 }
 
@@ -137,7 +137,7 @@ void Channels::flush(Instant now, Channel& channel) {
   const Instant due = connection.flush(now, [&](order::Frame frame) {
     frame.connection = channel.key_.first;
     frame.from_server = channel.key_.second;
-    frame.group = decltype(frame.group){std::to_underlying(channel.kind_)};
+    frame.group = {.low = std::to_underlying(channel.kind_)};
     frame.opening = !frame.from_server && !connection.any_acked();
     channel.written_at_ = now;
     send(channel.peer_, frame);

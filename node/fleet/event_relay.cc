@@ -32,7 +32,7 @@ commands::UserEvent carrier_of(commands::UserEvent event, std::string_view stamp
 std::string EventRelay::Stored::stamp_at(Instant now) const {
   EventStamp current = stamp;
   current.age = now - sent();
-  return encode_event_stamp(current) + inner_stamp;
+  return encode_fields(current) + inner_stamp;
 }
 
 std::string EventRelay::Stored::message_at(Instant now) const {
@@ -124,11 +124,12 @@ bool EventRelay::submit(const commands::UserEvent& event,
   const int flags = (event.auxiliary ? fleet_flag_auxiliary : 0) |
                     (event.coalesce ? fleet_flag_coalesce : 0) |
                     (event.for_serf || !event.auxiliary ? fleet_flag_for_serf : 0);
-  std::string stamp = encode_event_stamp({.flags = static_cast<std::uint8_t>(flags),
-                                          .sender = to_number(hash_name(topology_.cell().name())),
-                                          .run = run.id,
-                                          .number = run.sent + 1,
-                                          .interval = now() - run.last_sent});
+  std::string stamp =
+      encode_fields(EventStamp{.flags = static_cast<std::uint8_t>(flags),
+                               .sender = to_number(hash_name(topology_.cell().name())),
+                               .run = run.id,
+                               .number = run.sent + 1,
+                               .interval = now() - run.last_sent});
   stamp += as_text(event.stamp);
   const commands::UserEvent carrier = carrier_of(event, stamp, topology_.options().serf);
   if (!context_.commands.user_events().submit(carrier, sender)) return false;
@@ -164,7 +165,7 @@ Duration EventRelay::spend(std::size_t bytes) {
 
 void EventRelay::receive(const events::User& copy, std::optional<Cluster> from) {
   Reader in(copy.stamp);
-  EventStamp stamp = read_event_stamp(in);
+  EventStamp stamp = read_fields<EventStamp>(in);
   const Bytes inner_stamp = in.rest();
   if (!in.ok() || (!inner_stamp.empty() && stamp_kind(inner_stamp) >= StampKind::fleet)) return;
   // A new agent cannot know which of the earlier events its cell has received.

@@ -70,7 +70,7 @@ void FeedServer::accept(std::shared_ptr<Channel> channel, std::size_t clients_ma
 }
 
 bool FeedServer::read_request(ClientId id, Bytes message) {
-  auto keys = decode_fields<std::vector<std::string>>(message);
+  auto keys = read_message<std::vector<std::string>>(message);
   if (!keys || keys->size() > subscriptions_max) return false;
   for (const std::string& subscription : *keys) {
     const auto [key, value] = split_subscription(subscription);
@@ -84,7 +84,7 @@ bool FeedServer::read_request(ClientId id, Bytes message) {
 
 bool FeedServer::read_credit(ClientId id, Bytes message) {
   Client& client = clients_.at(id);
-  const auto bytes = decode_fields<std::uint32_t>(message);
+  const auto bytes = read_message<std::uint32_t>(message);
   if (!bytes || client.credit_bytes > INT32_MAX) return false;
   client.credit_bytes += *bytes;
   client.flush();

@@ -1,22 +1,12 @@
-// The messages and tags that connect cells. Integers are big-endian, and a text is a varint length
-// and its bytes. Pure functions; decoded views point into the input.
-//
-//   endpoint:  address text, port u16
-//   contacts:  kind u8; for each contact, its fields
-//   row:       RowKind::row, name text, status u8;
-//              unless the status is `none`: endpoint, 7 versions u8, tags text
-//   stamp:     StampKind::fleet, flags u8, sender u64, run u64, number u64,
-//              age and interval in milliseconds u32
-//
-// The other messages are lists of fields in the order of their struct; see encode_fields().
+// The messages and tags that connect cells. Pure functions; decoded views point into the input.
 #pragma once
 
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "node/fleet/fields.h"
 #include "node/member/mirror/mirror.h"
+#include "wire/direct_message.h"
 #include "wire/stamp.h"
 
 namespace starling::fleet {
@@ -32,10 +22,15 @@ struct Contact {
   std::string name, cell;
   Endpoint gossip;    // its address in its cell, which receives fleet messages
   Endpoint backbone;  // its address on the backbone
-  static auto fields(auto& self) {
-    return std::tie(self.name, self.cell, self.gossip, self.backbone);
-  }
   friend bool operator==(const Contact&, const Contact&) = default;
+
+  static constexpr const char* label = "contact";
+  static void fields(auto& self, auto&& field) {
+    field("name", self.name);
+    field("cell", self.cell);
+    field("gossip", self.gossip);
+    field("backbone", self.backbone);
+  }
 };
 // Further tags on the backbone.
 inline constexpr const char* gossip_tag = "at";        // encode_fields() of Contact::gossip
@@ -46,45 +41,99 @@ std::optional<Contact> contact_of(const member::MemberView& row);
 struct CellSummary {
   bool serf = false;  // see FleetOptions::serf
   std::uint64_t alive = 0, failed = 0;
-  static auto fields(auto& self) { return std::tie(self.serf, self.alive, self.failed); }
+
+  static constexpr const char* label = "cell_summary";
+  static void fields(auto& self, auto&& field) {
+    field("serf", self.serf);
+    field("alive", self.alive, field::Varint{});
+    field("failed", self.failed, field::Varint{});
+  }
 };
 
 struct CellInfo {
   std::string name, zone;
   CellSummary summary;
   std::vector<Endpoint> bridges;  // gossip addresses, by rank; empty if the cell is unreachable
-  static auto fields(auto& self) {
-    return std::tie(self.name, self.zone, self.summary, self.bridges);
+
+  static constexpr const char* label = "cell_info";
+  static void fields(auto& self, auto&& field) {
+    field("name", self.name);
+    field("zone", self.zone);
+    field("summary", self.summary);
+    field("bridges", self.bridges);
   }
 };
 
-// Encodes as many of the first contacts as fit in a direct message.
-std::string encode_contacts(const std::vector<Contact>& contacts);
-Decoded<std::vector<Contact>> decode_contacts(Bytes message);
+struct Contacts {
+  Packed<Contact> contacts;
+
+  static constexpr const char* label = "contacts";
+  static void fields(auto& self, auto&& field) {
+    field("kind", DirectMessageKind::contacts, field::Constant{});
+    field("contacts", self.contacts, field::Records{});
+  }
+};
 
 // The first byte of a message on a feed.
 enum class RowKind : std::uint8_t { row = 1, end_of_snapshot = 2 };
 // Re-encoding can lengthen the 512 bytes of a member's tags.
 inline constexpr std::size_t row_tags_bytes_max = 1024;
 // A row with the status `none` removes the member.
-std::string encode_row(const member::MemberView& row);
-Decoded<member::MemberView> decode_row(Bytes message);
+struct FeedRow : member::MemberView {
+  static constexpr const char* label = "row";
+  static void fields(auto& self, auto&& field) {
+    field("kind", RowKind::row, field::Constant{});
+    field("name", self.name, field::Sized{.max = 1024});
+    field("status", self.status);
+    field("endpoint", self.endpoint, field::Address{.required = false});
+    field("protocol_min", self.versions.protocol_min);
+    field("protocol_max", self.versions.protocol_max);
+    field("protocol_current", self.versions.protocol_current);
+    field("delegate_min", self.versions.delegate_min);
+    field("delegate_max", self.versions.delegate_max);
+    field("delegate_current", self.versions.delegate_current);
+    field("abilities", self.versions.abilities);
+    field("tags", self.tags, field::Sized{.max = row_tags_bytes_max});
+  }
+  bool valid() const;
+};
+inline std::string encode_row(const member::MemberView& row) {
+  return encode_fields(FeedRow{row});
+}
 
 // Returns an event that carries `row`. It refers to the row's name and to `meta`, which it sets.
 events::Member event_of(const member::MemberView& row, std::optional<MemberEventKind> change,
                         std::string& meta);
 
-// Identifies a fleet-wide event in every cluster that it crosses. Durations saturate at 49 days.
+// Identifies a fleet-wide event in every cluster that it crosses.
 struct EventStamp {
+  // Saturates at 49 days.
+  struct Milliseconds {
+    static constexpr const char* text = "u32 of milliseconds";
+    void write(Duration time, auto& out) const {
+      field::Number{.bytes = 4}.write(
+          std::clamp<std::int64_t>(time / std::chrono::milliseconds(1), 0, UINT32_MAX), out);
+    }
+    void read(Reader& in, Duration& time) const { time = std::chrono::milliseconds(in.u32()); }
+  };
+
   std::uint8_t flags = 0;    // fleet_flag_*
   std::uint64_t sender = 0;  // hash_name() of the original sender
   std::uint64_t run = 0;     // random; identifies one run of its process
   std::uint64_t number = 0;  // counts the run's events from 1
   Duration age{};            // the time for which agents have held the event
   Duration interval{};       // the time between the previous event and this one
+
+  static constexpr const char* label = "fleet_stamp";
+  static void fields(auto& self, auto&& field) {
+    field("kind", StampKind::fleet, field::Constant{});
+    field("flags", self.flags);
+    field("sender", self.sender);
+    field("run", self.run);
+    field("number", self.number);
+    field("age", self.age, Milliseconds{});
+    field("interval", self.interval, Milliseconds{});
+  }
 };
-std::string encode_event_stamp(const EventStamp& stamp);
-// Records an error in `in`.
-EventStamp read_event_stamp(Reader& in);
 
 }  // namespace starling::fleet

@@ -53,7 +53,7 @@ std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& 
                     .accept_timeout = timeout + std::min(attempts, timeout),
                     .on_response =
                         [placement](Bytes response) {
-                          *placement = decode_fields<Placement>(response).value_or(Placement{});
+                          *placement = read_message<Placement>(response).value_or(Placement{});
                         },
                     .on_end =
                         [placement, done = std::move(done)](std::string_view error) {
@@ -75,7 +75,7 @@ PlacementServer::PlacementServer(Topology& topology, Channels& channels, CellLis
                    [this] { return topology_.has_cell() && cells_.waiting() < recent_cells_max; },
                .handler =
                    [this](Bytes message, const std::shared_ptr<Reply>& reply) {
-                     const auto request = decode_fields<PlacementRequest>(message);
+                     const auto request = read_message<PlacementRequest>(message);
                      if (!request || request->cell_size == 0 || request->zone.size() > 512 ||
                          !is_valid_cell_name(request->cell.empty() ? request->zone : request->cell))
                        return reply->finish("invalid request");

@@ -16,8 +16,14 @@ struct PlacementRequest {
   bool serf = false;
   std::uint32_t cell_size = 0;
   Endpoint gossip;
-  static auto fields(auto& self) {
-    return std::tie(self.cell, self.zone, self.serf, self.cell_size, self.gossip);
+
+  static constexpr const char* label = "placement_request";
+  static void fields(auto& self, auto&& field) {
+    field("cell", self.cell);
+    field("zone", self.zone);
+    field("serf", self.serf);
+    field("cell_size", self.cell_size);
+    field("gossip", self.gossip);
   }
 };
 
@@ -25,8 +31,13 @@ struct Placement {
   std::string cell, seed_cell;
   std::uint64_t alive = 0;        // in the cell; 0 if it is new or unreachable
   std::vector<Endpoint> members;  // to join. For a new cell, they include the requester.
-  static auto fields(auto& self) {
-    return std::tie(self.cell, self.seed_cell, self.alive, self.members);
+
+  static constexpr const char* label = "placement";
+  static void fields(auto& self, auto&& field) {
+    field("cell", self.cell);
+    field("seed_cell", self.seed_cell);
+    field("alive", self.alive);
+    field("members", self.members);
   }
 };
 

@@ -95,7 +95,7 @@ CallServer::Options RequestServer::options_for(ChannelKind kind) {
           .available = [this] { return topology_.connected() && topology_.has_cell_table(); },
           .handler =
               [this](Bytes message, const std::shared_ptr<Reply>& reply) {
-                auto request = decode_fields<Request>(message);
+                auto request = read_message<Request>(message);
                 request ? serve(std::move(*request), reply) : reply->finish("invalid request");
               }};
 }

@@ -12,29 +12,53 @@ struct CellQuery {
   member::QueryParams params;
   std::int64_t timeout_ns = 0;
   std::uint32_t result_bytes_max = 0;  // the bridge only counts further results
-  static auto fields(auto& self) {
-    return std::tie(self.params.name, self.params.payload, self.params.nodes, self.params.tags,
-                    self.params.want_acks, self.params.relay_factor, self.timeout_ns,
-                    self.result_bytes_max);
+
+  static constexpr const char* label = "cell_query";
+  static void fields(auto& self, auto&& field) {
+    field("name", self.params.name);
+    field("payload", self.params.payload);
+    field("nodes", self.params.nodes);
+    field("tags", self.params.tags);
+    field("want_acks", self.params.want_acks);
+    field("relay_factor", self.params.relay_factor);
+    field("timeout_ns", self.timeout_ns);
+    field("result_bytes_max", self.result_bytes_max);
   }
 };
 struct CellQueryResult {
   bool ack = false;
   std::string from, payload;
-  static auto fields(auto& self) { return std::tie(self.ack, self.from, self.payload); }
+
+  static constexpr const char* label = "cell_query_result";
+  static void fields(auto& self, auto&& field) {
+    field("ack", self.ack);
+    field("from", self.from);
+    field("payload", self.payload);
+  }
 };
 
 struct CellKeyRequest {
   std::string change;    // to_text(member::KeyChange), or empty to list the keys
   std::string argument;  // as for member::KeyManager
-  static auto fields(auto& self) { return std::tie(self.change, self.argument); }
+
+  static constexpr const char* label = "cell_key_request";
+  static void fields(auto& self, auto&& field) {
+    field("change", self.change);
+    field("argument", self.argument);
+  }
 };
 struct CellKeyResult {
   std::uint32_t members = 0, responses = 0, failures = 0;
   std::map<std::string, std::uint32_t> keys;  // only fingerprints leave a cell
   member::Tags messages;                      // of the first few members
-  static auto fields(auto& self) {
-    return std::tie(self.members, self.responses, self.failures, self.keys, self.messages);
+
+  static constexpr const char* label = "cell_key_result";
+  static void fields(auto& self, auto&& field) {
+    field("members", self.members);
+    field("responses", self.responses);
+    field("failures", self.failures);
+    field("keys", self.keys);
+    field("messages", self.messages);
   }
 };
 
@@ -44,7 +68,13 @@ struct CellForceLeave {
   std::string name;
   bool prune = false;
   bool on_backbone = false;  // apply it to the backbone instead of the cell
-  static auto fields(auto& self) { return std::tie(self.name, self.prune, self.on_backbone); }
+
+  static constexpr const char* label = "cell_force_leave";
+  static void fields(auto& self, auto&& field) {
+    field("name", self.name);
+    field("prune", self.prune);
+    field("on_backbone", self.on_backbone);
+  }
 };
 
 // Executes `request` in the cell of `member`.

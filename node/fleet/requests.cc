@@ -63,7 +63,7 @@ member::QueryTicket Requests::send_query(const member::QueryParams& params,
                                          member::QueryCallbacks callbacks, Done asked) {
   const Id id = ++last_id_;
   const auto add = [callbacks](Bytes response) {
-    const auto result = decode_fields<CellQueryResult>(response);
+    const auto result = read_message<CellQueryResult>(response);
     if (result && result->ack && callbacks.on_ack) callbacks.on_ack(result->from);
     if (result && !result->ack && callbacks.on_response)
       callbacks.on_response(result->from, result->payload);
@@ -137,7 +137,7 @@ void Requests::request_remote_keys(const CellKeyRequest& request,
   const auto total = std::make_shared<member::KeyOutcome>(std::move(local));
   const auto failed_cells = std::make_shared<std::size_t>();
   const auto add = [this, total](Bytes response) {
-    if (const auto result = decode_fields<CellKeyResult>(response))
+    if (const auto result = read_message<CellKeyResult>(response))
       add_key_result(*result, topology_.cell().keys().keyring(), *total);
   };
   const auto fail = [total, failed_cells](std::string_view cell, std::string_view error) {

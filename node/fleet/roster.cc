@@ -43,7 +43,7 @@ std::string Roster::loading() const {
 std::optional<Endpoint> Roster::address_of(std::string_view name) const {
   const auto found = rows_.find(name);
   if (found == rows_.end()) return std::nullopt;
-  const auto contact = contact_of(*decode_row(as_bytes(found->second)));
+  const auto contact = contact_of(*read_message<FeedRow>(as_bytes(found->second)));
   if (!contact || contact->cell == topology_.options().cell) return std::nullopt;
   return contact->gossip;
 }
@@ -109,13 +109,13 @@ bool Roster::take(const events::User& event) {
 
 void Roster::receive(Bytes encoded) {
   if (topology_.connected() || encoded.size() > Call::message_bytes_max) return;
-  if (auto rows = decode_fields<Rows>(encoded)) apply(std::move(*rows));
+  if (auto rows = read_message<Rows>(encoded)) apply(std::move(*rows));
 }
 
 void Roster::apply(Rows rows) {
   loaded_ = true;
   std::erase_if(rows, [](const auto& entry) {
-    const auto row = decode_row(as_bytes(entry.second));
+    const auto row = read_message<FeedRow>(as_bytes(entry.second));
     return !row || row->name != entry.first;
   });
   Rows before = std::exchange(rows_, std::move(rows));
@@ -128,7 +128,7 @@ void Roster::apply(Rows rows) {
 }
 
 void Roster::report(const std::string& encoded_row, MemberEventKind change) {
-  member::MemberView row = *decode_row(as_bytes(encoded_row));
+  member::MemberView row = *read_message<FeedRow>(as_bytes(encoded_row));
   const FleetOptions& options = topology_.options();
   if (options.sequencer || find_tag(row.tags, cell_tag) == options.cell) return;
   if (change == MemberEventKind::reap) row.status = MemberStatus::left;
@@ -141,7 +141,7 @@ void Roster::sort_directories() {
   const FleetOptions& options = topology_.options();
   std::map<std::pair<bool, std::uint64_t>, Endpoint> sorted;
   for (const auto& [name, encoded] : rows_) {
-    const member::MemberView row = *decode_row(as_bytes(encoded));
+    const member::MemberView row = *read_message<FeedRow>(as_bytes(encoded));
     const auto contact = contact_of(row);
     if (!contact || row.status != MemberStatus::alive || !find_tag(row.tags, directory_tag))
       continue;

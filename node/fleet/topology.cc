@@ -81,13 +81,15 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
                                                                     Bytes request) {
     const std::vector<Contact> contacts = from.proven ? current_contacts() : std::vector<Contact>();
     if (contacts.empty() && request.size() > 1) return;
-    cell_.direct().reply(from, as_bytes(encode_contacts(contacts)));
+    cell_.direct().reply(from,
+                         as_bytes(encode_fitting(Contacts{}, contacts, direct_message_bytes_max)));
   });
   cell_.direct().read({DirectMessageKind::contacts}, [this](const ReplyTo& from, Bytes message) {
-    auto contacts = decode_contacts(message);
-    if (!contacts || !from.proven) return;
-    if (contacts->empty()) return cell_.direct().reply(from, repeated_contacts_request);
-    on_contacts(std::move(*contacts));
+    const auto response = read_message<Contacts>(message);
+    if (!response || !from.proven) return;
+    if (response->contacts.raw.empty())
+      return cell_.direct().reply(from, repeated_contacts_request);
+    on_contacts(response->contacts.to_vector());
   });
   tick_.after(std::chrono::milliseconds(rng_.below(1000)));
 }
@@ -219,7 +221,7 @@ std::vector<CellInfo> Topology::cells() {
                      .zone = std::string(find_tag(row.tags, zone_tag).value_or("")),
                      .summary = cell == options_.cell
                                     ? summarize()
-                                    : decode_fields<CellSummary>(summary).value_or(CellSummary{})});
+                                    : read_message<CellSummary>(summary).value_or(CellSummary{})});
     }
     const auto contact = contact_of(row);
     if (contact && !failed && all.back().bridges.size() < bridges_per_cell)
@@ -505,7 +507,8 @@ std::optional<Contact> Topology::random_contact() {
 
 std::optional<std::vector<Endpoint>> Topology::backbone_peers() {
   const bool joins = (backbone_ != nullptr || bridge_rank()) && !(connected() && has_cell_table());
-  if (!has_cell() || (joins && !has_waited_for_fleet())) return std::nullopt;
+  const bool lacks_cells = !loaded_ && knows_other_cells();
+  if (!has_cell() || (joins && (lacks_cells || !has_waited_for_fleet()))) return std::nullopt;
   std::vector<Endpoint> peers;
   if (backbone_ == nullptr) return peers;
   member::MembersMirror::Walk walk;

@@ -234,7 +234,7 @@ void View::apply_message(Feed& feed, Bytes message) {
     feed.loaded = feed.current = true;
     return connect_.after({});
   }
-  const Decoded<member::MemberView> row = decode_row(message);
+  const Decoded<member::MemberView> row = read_message<FeedRow>(message);
   if (!row) {
     context_.log.refused("feed row").warn("fleet: Received an invalid row, reloading the feed");
     return disconnect(feed, feed_retry_delay);
@@ -267,7 +267,7 @@ void View::apply(Source source, member::MemberView row) {
   const auto rival = member::is_live_status(row.status) ? hidden_.end() : hidden_.find(row.name);
   if (rival == hidden_.end()) return store(source, row, index);
   const HiddenRow hidden = hidden_.extract(rival).mapped();
-  if (const auto decoded = decode_row(as_bytes(hidden.row)))
+  if (const auto decoded = read_message<FeedRow>(as_bytes(hidden.row)))
     return store(hidden.source, *decoded, index);
   store(source, row, index);
 }

@@ -8,7 +8,7 @@ namespace {
 
 constexpr std::uint16_t deleted_length = UINT16_MAX;
 constexpr std::uint16_t lifetime_bit = 1U << 14;
-static_assert(MapPull::page_header_bytes + 1 + 1 + 8 + 2 + map_entry_bytes_max <=
+static_assert(KvMessage::page_header_bytes + 1 + 1 + 8 + 2 + map_entry_bytes_max <=
               direct_message_bytes_max);
 
 std::string_view take_short_text(Reader& in, const char* field) {

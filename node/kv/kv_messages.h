@@ -28,13 +28,15 @@ struct MapEntries {
 // time at which that life began, so the older of two histories has the lower id.
 enum class HistoryId : std::uint64_t { none = 0 };
 
-// The furthest source from which a replica has yet to load. Append only.
+// The furthest source from which a replica has yet to load.
 enum class Awaits : std::uint8_t {
-  nothing = 0,  // it is loaded
-  peers = 1,    // the replicas of its cell or cluster
-  file = 2,     // a stale file
-  cells = 3,    // other cells
-  members = 4,  // it does not yet know its sources
+  nothing = 0,      // it is loaded
+  peers = 1,        // the replicas of its cell or cluster
+  remote_file = 2,  // a stale file in another cell
+  cell_file = 3,    // a stale file of another member of its cell
+  file = 4,         // its own stale file
+  cells = 5,        // other cells
+  members = 6,      // it does not yet know its sources
 };
 
 struct MapSummary {
@@ -45,51 +47,40 @@ struct MapSummary {
 
   static void fields(auto& self, auto&& field) {
     field("awaits", self.awaits, field::Number{.max = std::to_underlying(Awaits::members)});
-    field("total", self.total, field::Number{});
-    field("history", self.history, field::Number{});
+    field("total", self.total);
+    field("history", self.history);
     field("token", self.token, field::Trailing{});
   }
 };
 // Requests a MapState, which has the same size and may therefore go to an unverified address.
 struct MapProbe : MapSummary {
-  static constexpr const char* name = "probe";
+  static constexpr const char* label = "probe";
 };
 // The probe of a replica that departs. Only one that stays responds.
 struct MapOffer : MapSummary {
-  static constexpr const char* name = "offer";
+  static constexpr const char* label = "offer";
 };
 struct MapState : MapSummary {
-  static constexpr const char* name = "state";
+  static constexpr const char* label = "state";
 };
 // Asks the recipient to pull from the sender, and to report MapTaken if there is a token.
 struct MapInvitation : MapSummary {
-  static constexpr const char* name = "invitation";
+  static constexpr const char* label = "invitation";
 };
 
 // The sender stays, and has each entry of the invitation's sender or a later one.
 struct MapTaken {
   std::uint32_t token = 0;
 
-  static constexpr const char* name = "taken";
-  static void fields(auto& self, auto&& field) { field("token", self.token, field::Number{}); }
-};
-
-struct MapPull {
-  static constexpr std::size_t page_header_bytes = 14;  // of a KvMessage, before the entries
-  std::uint32_t id = 0;
-  std::variant<SumsRequest, SumsResponse, PageRequest, PageResponse> body;
-
-  static constexpr const char* name = "pull";
-  static void fields(auto& self, auto&& field) {
-    field("id", self.id, field::Number{});
-    field("step", self.body, field::OneOf{});
-  }
+  static constexpr const char* label = "taken";
+  static void fields(auto& self, auto&& field) { field("token", self.token); }
 };
 
 struct KvMessage {
-  std::variant<MapProbe, MapOffer, MapState, MapInvitation, MapTaken, MapPull> body;
+  static constexpr std::size_t page_header_bytes = 14;  // before the entries
+  std::variant<MapProbe, MapOffer, MapState, MapInvitation, MapTaken, PullStep> body;
 
-  static constexpr const char* name = "kv";
+  static constexpr const char* label = "kv";
   static void fields(auto& self, auto&& field) {
     field("kind", self.body,
           field::OneOf{.first = std::to_underlying(DirectMessageKind::kv_probe)});

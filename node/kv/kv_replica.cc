@@ -162,6 +162,15 @@ void KvReplica::become_ready(Timestamp clock) {
   delegate_->on_ready();
 }
 
+Awaits KvReplica::Loading::awaits_next() const {
+  Awaits next = Awaits::nothing;
+  for (const auto& [token, theirs] : pulled) {
+    if (theirs.awaits == Awaits::file) return Awaits::cell_file;
+    if (theirs.awaits == Awaits::cell_file) next = Awaits::remote_file;
+  }
+  return next;
+}
+
 void KvReplica::continue_loading(Timestamp clock) {
   const std::optional<Holders> holders = delegate_->holders();
   std::vector<ReplyTo>& missing = loading_->missing;
@@ -172,6 +181,7 @@ void KvReplica::continue_loading(Timestamp clock) {
                      : file_                    ? Awaits::file
                                                 : Awaits::peers;
   if (!holders) return;
+  loading_->awaits = std::min(loading_->awaits, loading_->limit);
   for (const Endpoint& at : holders->local) missing.push_back({.at = at});
   for (const Endpoint& at : holders->remote) missing.push_back({.at = at, .fleet = true});
   // A holder that has left may have handed its entries to one that this replica has already pulled.
@@ -180,7 +190,19 @@ void KvReplica::continue_loading(Timestamp clock) {
   std::erase_if(missing, [this](const ReplyTo& holder) {
     return loading_->pulled.contains(token_of_holder(holder));
   });
-  if (missing.empty()) return become_ready(clock);
+  if (missing.empty()) {
+    // If most holders have entries from the future, the wrong clock is this one.
+    int ahead = 0;
+    for (const auto& [token, theirs] : loading_->pulled) ahead += theirs.ahead;
+    loading_->clock_is_behind = ahead > 0;
+    if (loading_->clock_is_behind) return loading_->pulled.clear();
+    const Awaits next = loading_->awaits_next();
+    if (file_ || next == Awaits::nothing) return become_ready(clock);
+    // The holder of a stale file has waited for this bridge, which now waits for that file.
+    loading_->awaits = loading_->limit = next;
+    std::erase_if(loading_->pulled,
+                  [next](const auto& holder) { return holder.second.awaits > next; });
+  }
   for (std::size_t i = 0; i < std::min(missing.size(), holders_asked_max); ++i) {
     std::swap(missing[i], missing[i + rng_.below(missing.size() - i)]);
     send(missing[i], {MapProbe{summary(token_of_holder(missing[i]))}});
@@ -189,6 +211,7 @@ void KvReplica::continue_loading(Timestamp clock) {
 
 std::string KvReplica::waits_for() const {
   if (!loading_) return {};
+  if (loading_->clock_is_behind) return "its peers have entries from the future; check the clocks";
   if (pull_.running()) return "it is pulling from a peer";
   if (loading_->missing.empty()) return "the agent has not joined its cluster";
   return "no loaded peer has responded; check that UDP reaches all members: replicas_missing=" +
@@ -325,7 +348,8 @@ void KvReplica::compare(Time time) {
 
 // The pause depends on the outcome of the last comparison.
 Duration KvReplica::pause_after_request() {
-  if (loading_) return members_ > 1 ? quick_ask_interval : ask_interval;
+  if (loading_)
+    return members_ > 1 && !loading_->clock_is_behind ? quick_ask_interval : ask_interval;
   failed_requests_ = !answered_ || (differs_ && !learnt_) ? failed_requests_ + 1 : 0;
   if (!answered_ && failed_requests_ <= failed_requests_free) return quick_ask_interval;
   if (!differs_ && map_.total() == 0) return ask_interval * pause_intervals_empty;
@@ -358,8 +382,13 @@ void KvReplica::send(const std::optional<ReplyTo>& to, const KvMessage& message)
 void KvReplica::apply(const ReplyTo& from, const MapProbe& probe, Time time) {
   MapState state{summary(probe.token)};
   // For other cells, a bridge stands for its own cell, so it must have pulled that first.
-  if (loading_ && from.fleet && !std::ranges::all_of(loading_->missing, &ReplyTo::fleet))
-    state.awaits = Awaits::members;
+  if (from.fleet && state.awaits == Awaits::cells) {
+    if (loading_->clock_is_behind || !std::ranges::all_of(loading_->missing, &ReplyTo::fleet)) {
+      state.awaits = Awaits::members;
+    } else if (file_ || loading_->awaits_next() == Awaits::cell_file) {
+      state.awaits = Awaits::cell_file;
+    }
+  }
   if (budget_.allowance(time.now) > 0) send(from, {state});
 }
 
@@ -387,7 +416,7 @@ void KvReplica::apply(const ReplyTo&, const MapTaken& taken, Time) {
   if (departure_ && taken.token == departure_->token) departure_->taken = true;
 }
 
-void KvReplica::apply(const ReplyTo& from, const MapPull& step, Time time) {
+void KvReplica::apply(const ReplyTo& from, const PullStep& step, Time time) {
   MapSet set(map_, [this, clock = time.clock](Bytes entries) {
     const std::uint64_t before = counters_.entries_in;
     const bool valid = merge_all(entries, clock);
@@ -405,10 +434,10 @@ void KvReplica::apply(const ReplyTo& from, const MapPull& step, Time time) {
           if (departure_) departure_->invited_until = time.now + stall_time() / 2;
           if (budget_.allowance(time.now) < direct_message_bytes_max) return;
           if constexpr (std::is_same_v<Body, SumsRequest>) {
-            send(from, {MapPull{step.id, SumsResponse{set.sums(body)}}});
+            send(from, {PullStep{step.id, SumsResponse{set.sums(body)}}});
           } else {
             MapSet::PageBuffer buffer;
-            send(from, {MapPull{step.id, set.page(body, buffer)}});
+            send(from, {PullStep{step.id, set.page(body, buffer)}});
           }
         }
       },
@@ -428,6 +457,7 @@ void KvReplica::pull_from(Source source, Time time) {
   }
   source.heard_at = time.now;
   source.rejected_before = rejected_;
+  source.timestamps_rejected_before = counters_.timestamps_rejected;
   if (theirs.total == map_.total()) return on_pulled(source, time);
   if (pull_.running() && time.now < source_.heard_at + stall_time()) return;
   source_ = source;
@@ -445,7 +475,7 @@ void KvReplica::continue_pull(Time time) {
   while (const auto request = pull_.next_request(time.now, MapSet(map_))) {
     std::visit(
         [&](const auto& body) {
-          send(source_.peer, {MapPull{request->id, body}});
+          send(source_.peer, {PullStep{request->id, body}});
         },
         request->body);
   }
@@ -470,13 +500,14 @@ void KvReplica::on_pulled(const Source& source, Time time) {
     }
   }
   if (!loading_) return;
-  if (theirs.awaits == Awaits::nothing && !file_) return become_ready(time.clock);
+  const bool from_future = counters_.timestamps_rejected > source.timestamps_rejected_before;
+  if (theirs.awaits == Awaits::nothing && !file_ && !from_future) return become_ready(time.clock);
   if (theirs.awaits > loading_->awaits) return;
   const auto is_source = [&](const ReplyTo& holder) {
     return token_of_holder(holder) == theirs.token;
   };
   if (std::erase_if(loading_->missing, is_source) == 0) return;
-  loading_->pulled.insert(theirs.token);
+  loading_->pulled[theirs.token] = {theirs.awaits, from_future ? 1 : theirs.total != 0 ? -1 : 0};
   ask_at_ = std::min(ask_at_, time.now + quick_ask_interval / 10);
 }
 

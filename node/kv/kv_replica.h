@@ -25,6 +25,7 @@
 // Sans-I/O; used by the application's thread. After any call, next_deadline() may be earlier.
 #pragma once
 
+#include <map>
 #include <set>
 
 #include "core/api/commands.h"
@@ -112,6 +113,10 @@ class KvReplica {
   bool ready() const { return !loading_; }
   // Returns what the replica waits for, or "" if it is ready.
   std::string waits_for() const;
+  // Returns the replicas that it has yet to pull from.
+  std::span<const ReplyTo> missing() const {
+    return loading_ ? loading_->missing : std::span<const ReplyTo>();
+  }
   // Returns true if the broadcasts of all writes have completed.
   bool drained() const { return unsent_.empty() && broadcasts_ == 0; }
   // Returns true if the sender log lacks a write, because no peer had a store or its broadcast has
@@ -149,6 +154,7 @@ class KvReplica {
     bool invited = false;
     Instant heard_at{};
     std::uint64_t rejected_before = 0;  // rejected_ at the start
+    std::uint64_t timestamps_rejected_before = 0;
   };
 
   void advance(Instant now);
@@ -172,7 +178,7 @@ class KvReplica {
   void apply(const ReplyTo& from, const MapState& state, Time time);
   void apply(const ReplyTo& from, const MapInvitation& invitation, Time time);
   void apply(const ReplyTo& from, const MapTaken& taken, Time time);
-  void apply(const ReplyTo& from, const MapPull& step, Time time);
+  void apply(const ReplyTo& from, const PullStep& step, Time time);
   Duration stall_time() const;
   void pull_from(Source source, Time time);
   void continue_pull(Time time);
@@ -189,9 +195,18 @@ class KvReplica {
   Counters counters_;
 
   struct Loading {
+    struct Pulled {
+      Awaits awaits;
+      int ahead;  // 1: the local clock rejects some of its entries; -1: none; 0: it is empty
+    };
     Awaits awaits = Awaits::members;
-    std::set<std::uint32_t> pulled;  // the tokens of the holders that count
-    std::vector<ReplyTo> missing;    // the other holders, in the last round
+    Awaits limit = Awaits::cells;            // of `awaits`; falls each time that all holders count
+    std::map<std::uint32_t, Pulled> pulled;  // the holders that count, by token
+    std::vector<ReplyTo> missing;            // the other holders, in the last round
+    bool clock_is_behind = false;            // in the last complete round
+
+    // Returns what the holders that count leave to await: a stale file is one step further away.
+    Awaits awaits_next() const;
   };
   std::optional<Loading> loading_;
 

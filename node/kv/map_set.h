@@ -10,7 +10,7 @@ namespace starling::kv {
 
 class MapSet final : public PulledSet {
  public:
-  using PageBuffer = std::array<std::byte, direct_message_bytes_max - MapPull::page_header_bytes>;
+  using PageBuffer = std::array<std::byte, direct_message_bytes_max - KvMessage::page_header_bytes>;
 
   // `merge` receives each page, and returns false if it is malformed.
   explicit MapSet(const LwwMap& map, std::function<bool(Bytes)> merge = {})

@@ -26,7 +26,7 @@ Member::Member(Engine& engine, const EngineOptions& engine_options, MembersMirro
       context_(host, engine.commands(), engine_options.capacity.command_ring_bytes),
       direct_(context_),
       paths_(context_, direct_),
-      standing_(context_, direct_, [this] { on_peer_lists_failed(); }),
+      standing_(context_, direct_, mirror, [this] { on_peer_lists_failed(); }),
       queries_(context_, mirror,
                {.own_name = name_,
                 .protocol = engine_options.versions.delegate_current,
@@ -45,7 +45,7 @@ Member::Member(Engine& engine, const EngineOptions& engine_options, MembersMirro
              .response_bytes_max = engine_options.serf.query_response_bytes_max,
              .key_queries = options.key_queries,
              .plaintext = !engine_options.verify_incoming || !engine_options.verify_outgoing}),
-      join_monitor_(context_, mirror, engine_options.swim.probe_interval),
+      join_monitor_(context_, mirror, engine_options),
       joiner_(context_, join_monitor_, engine_options),
       join_loop_(context_, joiner_, engine_options.advertise) {}
 
@@ -95,6 +95,7 @@ void Member::route(const Event& event) {
   }
   if (context_.commands.take(event)) return;
   if (const auto* row = event.as<events::Member>()) return apply(event, *row);
+  if (const auto* join = event.as<events::JoinProgress>()) return join_monitor_.on_progress(*join);
   if (const auto* message = event.as<events::DirectMessage>()) {
     if (direct_.take(*message)) return;
   } else if (const auto* gap = event.as<events::Gap>()) {
@@ -160,7 +161,7 @@ void Member::apply(const Event& event, const events::Member& row) {
   for (Service* service : services_) service->on_member(row);
   queries_.on_member(row.name, is_live_status(before));
   conflicts_.on_member(event.at, row);
-  if (row.change == MemberEventKind::join && row.name != name_) join_monitor_.on_peer();
+  join_monitor_.on_member();
   if (row.change == MemberEventKind::reap && before == MemberStatus::failed && has_logs(earlier))
     lost_abilities_ = lost_abilities_.value_or(UINT8_MAX) & earlier.versions.abilities;
   // A peer that joins shows that this member is not cut off.
@@ -245,11 +246,6 @@ bool Member::lists_peer(const std::function<bool(const MemberView&)>& matches) c
   for (MembersMirror::Walk walk; mirror_.visit_more(walk, rows_per_step, visit) && !found;) {
   }
   return found;
-}
-
-bool Member::lists_serf_peer() const {
-  return lists_peer(
-      [](const MemberView& row) { return is_live_status(row.status) && !has_logs(row); });
 }
 
 }  // namespace starling::member

@@ -116,8 +116,6 @@ class Member {
   //
   // After a leave, only the custody of a staying peer counts as an ack. Otherwise any ack does.
   void finish_events(std::function<void(Handover)> done);
-  // Returns true if a live member of another node is no starling member. Scans the mirror.
-  bool lists_serf_peer() const;
   // Returns the result for data that no peer has acked. Only starling peers count that do not
   // leave and have none of the abilities in `without`. Scans the mirror.
   Handover without_ack(std::uint8_t without = 0) const;

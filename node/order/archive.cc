@@ -46,7 +46,7 @@ std::expected<Archive, std::string> Archive::load(std::vector<Journal::Record> r
       archive.remember(entry, position);
     });
     for (Reader in(record->commits); in.left() > 0;) {
-      const Commit commit = read_commit(in);
+      const Commit commit = read_fields<Commit>(in);
       archive.consumers_.erase(std::string(commit.name));
       if (!commit.position) continue;
       archive.consumers_.emplace(commit.name, Committed{*commit.position, raw.number});
@@ -130,7 +130,7 @@ std::uint64_t Archive::complete_record(Buffer& record, Names names, std::size_t 
   std::size_t bytes = bytes_ + record.size() + record_overhead_bytes;
   for (auto old = records_.begin(); old != records_.end() && bytes > retention_bytes; ++old) {
     for (Reader in(old->commits); in.left() > 0;) {
-      const auto known = consumers_.find(read_commit(in).name);
+      const auto known = consumers_.find(read_fields<Commit>(in).name);
       if (known != consumers_.end() && known->second.record == needed) names.insert(known->first);
     }
     bytes -= cost_of(*old);
@@ -145,7 +145,7 @@ std::uint64_t Archive::complete_record(Buffer& record, Names names, std::size_t 
       known->second.record = next_number();
       commit.position = known->second.position;
     }
-    append_commit(commit, record);
+    append_fields(commit, record);
   }
   return needed;
 }

@@ -46,7 +46,7 @@ void Client::on_frame(const ReplyTo& from, const Frame& frame) {
 
 void Client::finish_calls(const OnEnd& on_end) {
   while (const std::optional<Bytes> message = connection_ ? connection_->read() : std::nullopt) {
-    const Decoded<Response> response = decode_response(*message);
+    const Decoded<Response> response = read_message<Response>(*message);
     if (!response) {
       state_.reject("response", "malformed");
     } else if (const auto found = calls_.find(response->number); found != calls_.end()) {
@@ -77,7 +77,7 @@ void Client::send_frame(Frame frame) {
   frame.opening = !connection_->any_acked();
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
-  encode_frame(frame, out);
+  write_fields(frame, out);
   if (server_) return state_.reply(*server_, out.written());
   state_.send(leader_, out.written());
 }
@@ -90,7 +90,7 @@ void Client::write_calls(const Group& group) {
     Writer header(buffer);
     const Duration age = state_.now.at - call.age_from.value_or(state_.now.at);
     const auto age_us = static_cast<std::uint64_t>(age / std::chrono::microseconds(1));
-    encode_request({call.kind, at->first, group.head, call.sent_after, age_us}, header);
+    write_fields(Request{call.kind, at->first, group.head, call.sent_after, age_us}, header);
     connection_->write(header.written(), call.body);
     call.sent_after = call.sent_after.value_or(group.head);
     written_ = at->first;

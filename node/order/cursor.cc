@@ -1,10 +1,11 @@
 #include "node/order/cursor.h"
 
+#include <openssl/sha.h>
+
 #include <array>
 #include <charconv>
-#include <utility>
 
-#include "core/base/hash.h"
+#include "wire/base/check.h"
 
 namespace starling::order {
 
@@ -12,9 +13,9 @@ namespace {
 
 constexpr std::size_t cursor_groups_max = 257;  // OrderState::groups_max, and the local log
 
-void append_number(std::uint64_t number, int base, std::string& out) {
+void append_number(std::uint64_t number, std::string& out) {
   std::array<char, 20> digits;
-  out.append(digits.data(), std::to_chars(digits.begin(), digits.end(), number, base).ptr);
+  out.append(digits.data(), std::to_chars(digits.begin(), digits.end(), number).ptr);
 }
 
 template <class Number>
@@ -27,9 +28,11 @@ bool parse_id(std::string_view text, Cursor& cursor) {
   GroupId group = GroupId::all;
   if (const std::size_t at = text.find('@'); at != std::string_view::npos) {
     const std::string_view name = text.substr(at + 1);
-    std::uint32_t number = std::to_underlying(GroupId::local);
-    if (name != "local" && !parse_number(name, 16, number)) return false;
-    group = GroupId{number};
+    group = GroupId::local;
+    if (name != "local" &&
+        !(name.size() == 32 && parse_number(name.substr(0, 16), 16, group.high) &&
+          parse_number(name.substr(16), 16, group.low)))
+      return false;
     text = text.substr(0, at);
   }
   const std::size_t dash = text.find('-');
@@ -43,18 +46,24 @@ bool parse_id(std::string_view text, Cursor& cursor) {
 
 GroupId group_of(std::string_view topics) {
   if (topics == "all") return GroupId::all;
-  return GroupId{static_cast<std::uint32_t>(hash_bytes(as_bytes(topics), 0) % 0xffff'fffe + 1)};
+  std::array<unsigned char, SHA256_DIGEST_LENGTH> hash;
+  CHECK(SHA256(reinterpret_cast<const unsigned char*>(topics.data()), topics.size(), hash.data()) !=
+        nullptr);
+  Reader in(std::as_bytes(std::span(hash)));
+  return {in.u64(), in.u64()};
 }
 
 void append_id(GroupId group, Position position, std::string& out) {
-  append_number(position.epoch, 10, out);
+  append_number(position.epoch, out);
   out += '-';
-  append_number(position.counter, 10, out);
+  append_number(position.counter, out);
   if (group == GroupId::local) {
     out += "@local";
   } else if (group != GroupId::all) {
     out += '@';
-    append_number(std::to_underlying(group), 16, out);
+    for (const std::uint64_t half : {group.high, group.low}) {
+      for (int shift = 60; shift >= 0; shift -= 4) out += "0123456789abcdef"[half >> shift & 15];
+    }
   }
 }
 

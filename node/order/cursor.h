@@ -15,13 +15,26 @@
 
 namespace starling::order {
 
-// A hash of a topic list.
-enum class GroupId : std::uint32_t {
-  all = 0,
+// The first half of the SHA-256 hash of a topic list. The hash is cryptographic, because a
+// sequencer with the id of another list could act for topics that the policy denies it.
+struct GroupId {
+  std::uint64_t high = 0, low = 0;
+  friend auto operator<=>(const GroupId&, const GroupId&) = default;
+
+  static const GroupId all;
   // Not a group: one member's own log of FIFO, causal and time order events. Its epoch identifies
   // the member's run. Written `@local`.
-  local = 0xffff'ffff,
+  static const GroupId local;
+
+  static constexpr const char* label = "group_id";
+  static void fields(auto& self, auto&& field) {
+    field("high", self.high, field::Varint{});
+    field("low", self.low, field::Varint{});
+  }
 };
+inline constexpr GroupId GroupId::all{};
+inline constexpr GroupId GroupId::local{UINT64_MAX, UINT64_MAX};
+
 // `topics` is a sorted topic list, as the `sequencer` tag has it.
 GroupId group_of(std::string_view topics);
 

@@ -83,6 +83,13 @@ class Directory {
     std::uint64_t since = 0;
     // The value of `since` for a sequencer that has restarted, and so deposes no active one.
     static constexpr std::uint64_t restarted = UINT64_MAX;
+
+    static constexpr const char* label = "failed_sequencer";
+    static void fields(auto& self, auto&& field) {
+      field("name", self.name, field::Sized{.max = sender_bytes_max});
+      field("topics", self.topics, field::Sized{.max = topic_list_bytes_max});
+      field("since", self.since);
+    }
   };
   // Failed sequencers that this member has observed itself and that share a prefix with `topics`.
   std::vector<Failed> failed(const TopicList& topics, Instant now) const;

@@ -47,10 +47,8 @@ void Election::on_sequencer_change(std::string_view name, const Directory::Chang
 
 void Election::query_peers() {
   queried_at_ = state_.now.at;
-  std::array<std::byte, direct_message_bytes_max> buffer;
-  Writer out(buffer);
-  encode_failed_request(sequencer_.topics_text(), out);
-  for (int i = 0; i < query_fanout; ++i) state_.host.send_to_random_peer(out.written());
+  const std::string request = encode_fields(FailedRequest{sequencer_.topics_text()});
+  for (int i = 0; i < query_fanout; ++i) state_.host.send_to_random_peer(as_bytes(request));
 }
 
 void Election::on_failed(const std::vector<Directory::Failed>& failed) {

@@ -44,9 +44,7 @@ Buffer HoldbackQueue::take_dependencies() {
     all.resize(dependencies_max);
   }
   Buffer buffer;
-  append_encoded(buffer, all.size() * dependency_bytes_max, [&](Writer& out) {
-    for (const Dependency& dependency : all) put_dependency(dependency, out);
-  });
+  for (const Dependency& dependency : all) append_fields(dependency, buffer);
   return buffer;
 }
 
@@ -74,9 +72,7 @@ void HoldbackQueue::add(const Stamp& stamp, const events::User& event) {
     return;
   }
   Held held{.event = std::move(local), .number = stamp.number, .received_at = state_.now.at};
-  for (Reader in(stamp.dependencies); in.left() > 0;) {
-    held.dependencies.push_back(read_dependency(in));
-  }
+  held.dependencies = stamp.dependencies.to_vector();
   hold(event.sender, std::move(held));
 }
 

@@ -1,11 +1,12 @@
 // The messages between members and sequencers, and the format of a journal record.
 //
-// The notation is that of wire/stamp.h; a position is two varints. Decoding returns views into the
+// Decoding returns views into the
 // input. Values and pure functions.
 #pragma once
 
 #include <vector>
 
+#include "node/order/api.h"
 #include "node/order/directory.h"
 #include "node/order/journal.h"
 #include "wire/direct_message.h"
@@ -45,28 +46,61 @@ struct Frame {
   std::uint64_t also_acked = 0;  // bit i: packet ack + i has been received
   std::uint64_t packet = 0;      // the number of `data`
   Bytes data;                    // empty in a pure ack
+
+  static constexpr const char* label = "frame";
+  static void fields(auto& self, auto&& field) {
+    field("from_server", self.from_server,
+          field::Number{.offset = std::to_underlying(DirectMessageKind::client_frame)});
+    field("group", self.group);
+    field("connection", self.connection);
+    field("opening|reset", std::tie(self.opening, self.reset), field::Flags{});
+    field("ack", self.ack, field::Varint{});
+    field("also_acked", self.also_acked);
+    field("packet", self.packet, field::Varint{});
+    field("data", self.data, field::Items{});
+  }
 };
 // A full frame fits in one datagram of the default size, with encryption and 40 bytes of labels.
-inline constexpr std::size_t frame_data_bytes_max = 1'100;
-static_assert(frame_data_bytes_max + 42 <= direct_message_bytes_max);
-void encode_frame(const Frame& frame, Writer& out);
-Decoded<Frame> decode_frame(Bytes message);
+inline constexpr std::size_t frame_data_bytes_max = 1'084;
+static_assert(frame_data_bytes_max + 58 <= direct_message_bytes_max);
 
 // Informs a leader that a member has seen a higher epoch than the leader's.
 struct HeadNotice {
   GroupId group{};
   Position head;
+
+  static constexpr const char* label = "head_notice";
+  static void fields(auto& self, auto&& field) {
+    field("kind", DirectMessageKind::head_notice, field::Constant{});
+    field("group", self.group);
+    field("head", self.head);
+  }
 };
-void encode_head_notice(const HeadNotice& notice, Writer& out);
-Decoded<HeadNotice> decode_head_notice(Bytes message);
 
 // A request for the failed sequencers that share a prefix with `topics`. It is padded to the full
 // size of a direct message, so that no response amplifies it.
-void encode_failed_request(std::string_view topics, Writer& out);
-Decoded<std::string_view> decode_failed_request(Bytes message);
-// Encodes as many sequencers as fit.
-void encode_failed(const std::vector<Directory::Failed>& failed, Writer& out);
-Decoded<std::vector<Directory::Failed>> decode_failed(Bytes message);
+struct FailedRequest {
+  std::string_view topics;
+  std::size_t padding() const {
+    return direct_message_bytes_max - (topics.size() < 128 ? 2 : 3) - topics.size();
+  }
+
+  static constexpr const char* label = "failed_request";
+  static void fields(auto& self, auto&& field) {
+    field("kind", DirectMessageKind::failed_request, field::Constant{});
+    field("topics", self.topics, field::Sized{.max = topic_list_bytes_max});
+    field("padding", self.padding(), field::Padding{});
+  }
+};
+struct FailedResponse {
+  Packed<Directory::Failed> sequencers;
+
+  static constexpr const char* label = "failed";
+  static void fields(auto& self, auto&& field) {
+    field("kind", DirectMessageKind::failed, field::Constant{});
+    field("sequencers", self.sequencers, field::Records{});
+  }
+};
 
 // ---- messages on a connection -------------------------------------------------------------------
 
@@ -79,6 +113,16 @@ struct Request {
   std::optional<Position> retry_after = {};
   std::uint64_t age_us = 0;  // for Fetch::Start::age: the time since the subscription
   Bytes body = {};           // a BatchEntry, a Commit or a Fetch
+
+  static constexpr const char* label = "sequencer_request";
+  static void fields(auto& self, auto&& field) {
+    field("kind", self.kind, field::Number{.min = 1, .max = std::to_underlying(Kind::fetch)});
+    field("number", self.number, field::Varint{});
+    field("head", self.head);
+    field("retry_after", self.retry_after);
+    field("age_us", self.age_us, field::Varint{});
+    field("body", self.body, field::Items{});
+  }
 };
 struct Response {
   enum class Status : std::uint8_t {
@@ -95,21 +139,30 @@ struct Response {
   Status status = Status::ok;
   Position position = {};
   Bytes body = {};  // for a fetch: a sized BatchStamp, then a Fetched
+
+  static constexpr const char* label = "sequencer_response";
+  static void fields(auto& self, auto&& field) {
+    field("number", self.number, field::Varint{});
+    field("status", self.status,
+          field::Number{.max = std::to_underlying(Status::unknown_consumer)});
+    field("position", self.position);
+    field("body", self.body, field::Items{});
+  }
 };
-// The encoders omit the body, which follows without a length.
+// The size of a Request or Response without its body.
 inline constexpr std::size_t message_header_bytes_max = 72;
-void encode_request(const Request& request, Writer& out);
-Decoded<Request> decode_request(Bytes message);
-void encode_response(const Response& response, Writer& out);
-Decoded<Response> decode_response(Bytes message);
 
 // The position of a durable consumer.
 struct Commit {
   std::string_view name;
   std::optional<Position> position;  // nullopt deletes the name
+
+  static constexpr const char* label = "commit";
+  static void fields(auto& self, auto&& field) {
+    field("name", self.name, field::Sized{.max = consumer_name_bytes_max});
+    field("position", self.position);
+  }
 };
-void append_commit(const Commit& commit, Buffer& out);
-Commit read_commit(Reader& in);
 
 // A read of the journal.
 struct Fetch {
@@ -120,18 +173,32 @@ struct Fetch {
   Position after = {};
   std::string_view topic;  // the reader's; a loss of only other topics is no gap
   std::string_view name;   // a known consumer's position replaces the start; a new one commits it
+
+  static constexpr const char* label = "fetch";
+  static void fields(auto& self, auto&& field) {
+    field("start", self.start, field::Number{.max = std::to_underlying(Start::stored)});
+    field("after", self.after);
+    field("topic", self.topic, field::Sized{.max = topic_bytes_max});
+    field("name", self.name, field::Sized{.max = consumer_name_bytes_max});
+  }
 };
-void append_fetch(const Fetch& fetch, Buffer& out);
-Decoded<Fetch> decode_fetch(Bytes body);
 
 struct Fetched {
+  static constexpr std::size_t batches_max = 8'192;
   std::optional<Position> gap_after = {};  // set if events between it and `start` are gone
   std::uint64_t missed = 0;                // see Delivery::missed
   Position start, head;
   std::vector<Bytes> batches = {};  // consecutive; the first contains `start`
+
+  static constexpr const char* label = "fetched";
+  static void fields(auto& self, auto&& field) {
+    field("gap_after", self.gap_after);
+    field("missed", self.missed, field::Varint{});
+    field("start", self.start);
+    field("head", self.head);
+    field("batches", self.batches, field::List{batches_max});
+  }
 };
-void append_fetched(const Fetched& fetched, Buffer& out);
-Decoded<Fetched> decode_fetched(Bytes body);
 
 // ---- journal records ----------------------------------------------------------------------------
 
@@ -139,7 +206,7 @@ Decoded<Fetched> decode_fetched(Bytes body);
 inline constexpr std::size_t record_header_bytes = 4 + batch_header_bytes;
 struct JournalRecord {
   StoredBatch stored;
-  Bytes commits;  // valid for read_commit()
+  Bytes commits;  // valid Commit records
 };
 Decoded<JournalRecord> decode_record(Journal::Content content);
 

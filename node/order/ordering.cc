@@ -50,7 +50,6 @@ class Ordering::Impl {
   }
 
   void count_peer(const events::Member& member);
-  std::optional<std::string> colliding_list(std::string_view list) const;
   void on_batch(const events::User& event);
   void on_stamped(const events::User& event);
   void dispatch(const ReplyTo& from, Bytes message);
@@ -105,21 +104,9 @@ void Ordering::Impl::count_peer(const events::Member& member) {
   if (sequencer && kind == Peer::live && before != kind) sequencer->on_peer_joined();
 }
 
-// Returns the other topic list that has the group id of `list`. The id is a short hash, so a
-// sequencer could otherwise act for topics that the policy denies it. This member's own list takes
-// precedence, and then the first one received.
-std::optional<std::string> Ordering::Impl::colliding_list(std::string_view list) const {
-  const GroupId id = group_of(list);
-  const Group* const group = state.find_group(id);
-  if (group == nullptr && !sequencer) return std::nullopt;
-  std::string known = list_text(group != nullptr ? group->topics : sequencer->topics());
-  if (known == list || group_of(known) != id) return std::nullopt;
-  return known;
-}
-
 // A rejected batch is not lost: the next valid one shows the hole, and the member fetches it.
 void Ordering::Impl::on_batch(const events::User& event) {
-  const Decoded<BatchStamp> stamp = decode_batch_stamp(event.stamp);
+  const Decoded<BatchStamp> stamp = read_message<BatchStamp>(event.stamp);
   if (!stamp || stamp->leader.empty()) return state.reject("batch", "malformed");
   const auto reject = [&](std::string_view why) {
     state.reject("sequencer=" + in_quotes(stamp->leader) + " topics=" + in_quotes(stamp->topics),
@@ -131,9 +118,6 @@ void Ordering::Impl::on_batch(const events::User& event) {
   const auto storage = std::make_shared<const Buffer>(event.payload.begin(), event.payload.end());
   const Decoded<Batch> batch = decode_batch(*storage);
   if (!batch) return reject("malformed");
-  if (const auto other = colliding_list(stamp->topics)) {
-    return reject("the list " + in_quotes(*other) + " has the same group id; change one of them");
-  }
   const GroupId id = group_of(stamp->topics);
   if (!state.groups.contains(id)) {
     // A repeated batch may be old. The leader's own follows at once.
@@ -154,7 +138,7 @@ void Ordering::Impl::on_batch(const events::User& event) {
     group.next_notice = state.now.at + notice_interval;
     std::array<std::byte, message_header_bytes_max> buffer;
     Writer out(buffer);
-    encode_head_notice({id, group.head}, out);
+    write_fields(HeadNotice{id, group.head}, out);
     if (state.rng.next() % (state.live_peers + 1) < notice_senders) {
       state.send(stamp->leader, out.written());
     }
@@ -170,7 +154,7 @@ void Ordering::Impl::on_batch(const events::User& event) {
 }
 
 void Ordering::Impl::on_stamped(const events::User& event) {
-  const Decoded<Stamp> stamp = decode_stamp(event.stamp);
+  const Decoded<Stamp> stamp = read_message<Stamp>(event.stamp);
   if (!stamp) return state.reject("name=" + in_quotes(event.name), "malformed");
   if (stamp->kind <= StampKind::time) return holdback.add(*stamp, event);
   if (stamp->kind == StampKind::withdrawn) return log.withdraw(stamp->run, stamp->timestamp);
@@ -187,22 +171,20 @@ void Ordering::Impl::on_stamped(const events::User& event) {
 
 // Requests may come from any address. A response counts only if it echoes this node's cookie.
 void Ordering::Impl::dispatch(const ReplyTo& from, Bytes message) {
-  if (const Decoded<Frame> frame = decode_frame(message)) {
+  if (const Decoded<Frame> frame = read_message<Frame>(message)) {
     if (frame->from_server) {
       publisher.on_frame(from, *frame);
       subscribers.on_frame(from, *frame);
     } else if (sequencer) {
       sequencer->on_frame(from, *frame);
     }
-  } else if (const Decoded<HeadNotice> notice = decode_head_notice(message)) {
+  } else if (const Decoded<HeadNotice> notice = read_message<HeadNotice>(message)) {
     if (sequencer) sequencer->on_head_notice(*notice);
-  } else if (const Decoded<std::string_view> list = decode_failed_request(message)) {
-    std::array<std::byte, direct_message_bytes_max> buffer;
-    Writer out(buffer);
-    encode_failed(state.directory.failed(parse_topic_list(*list), state.now.at), out);
-    state.reply(from, out.written());
-  } else if (const auto failed = decode_failed(message)) {
-    if (election && from.proven) election->on_failed(*failed);
+  } else if (const auto request = read_message<FailedRequest>(message)) {
+    const auto known = state.directory.failed(parse_topic_list(request->topics), state.now.at);
+    state.reply(from, as_bytes(encode_fitting(FailedResponse{}, known, direct_message_bytes_max)));
+  } else if (const auto failed = read_message<FailedResponse>(message)) {
+    if (election && from.proven) election->on_failed(failed->sequencers.to_vector());
   }
 }
 

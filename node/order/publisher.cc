@@ -84,7 +84,7 @@ std::expected<void, std::string> Publisher::publish(Publication event,
     broadcast({.kind = StampKind{std::to_underlying(event.order)},
                .topic = event.topic,
                .timestamp = timestamp,
-               .dependencies = dependencies},
+               .dependencies = {dependencies}},
               event.name, event.payload,
               {.listener = std::move(listener),
                .tag = tag,
@@ -92,11 +92,6 @@ std::expected<void, std::string> Publisher::publish(Publication event,
     return {};
   }
   const std::optional<GroupId> owner = state_.directory.owner(event.topic, state_.now.at);
-  const Group* const group = owner ? state_.find_group(*owner) : nullptr;
-  if (group != nullptr && !matched_prefix_length(group->topics, event.topic)) {
-    return std::unexpected("the sequencer's topic list has the same group id as " +
-                           in_quotes(list_text(group->topics)) + "; change one of them");
-  }
   const Duration timeout =
       event.timeout > Duration::zero() ? std::min(event.timeout, timeout_max) : default_timeout;
   Client::Call call{.deadline = state_.now.at + timeout,
@@ -148,7 +143,7 @@ std::expected<void, std::string> Publisher::commit(std::string_view name,
                       .deadline = state_.now.at + timeout,
                       .listener = outcomes,
                       .tag = tag};
-    append_commit({name, position}, call.body);
+    append_fields(Commit{name, position}, call.body);
     add_call(group, ++last_number_, std::move(call));
   }
   return {};
@@ -160,8 +155,7 @@ void Publisher::broadcast(Stamp stamp, std::string_view name, Bytes payload,
   stamp.run = state_.run;
   if (stamp.kind <= StampKind::causal) stamp.number = ++last_fifo_number_;
   stamp_.clear();
-  append_encoded(stamp_, stamp_bytes_max + stamp.dependencies.size(),
-                 [&](Writer& out) { encode_stamp(stamp, out); });
+  append_fields(stamp, stamp_);
   state_.broadcast({.name = name,
                     .payload = payload,
                     .stamp = stamp_,

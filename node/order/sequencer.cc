@@ -16,6 +16,7 @@ constexpr std::size_t record_reserve_bytes = 192u << 10;
 // The sequencer reads no requests while this much waits for the journal or for the broadcast.
 constexpr std::size_t unfinished_bytes_max = 2u << 20;
 constexpr std::size_t fetch_bytes_max = 256u << 10;
+static_assert(fetch_bytes_max / batch_header_bytes < Fetched::batches_max);
 // Bytes that one connection may read in a turn, and may have unsent before it reads more.
 constexpr std::size_t turn_bytes = 128u << 10;
 // A connection needs one of a few permits to buffer more than its client's normal window.
@@ -185,7 +186,7 @@ Buffer Sequencer::stamp_for(TokenKeys::Purpose purpose, Bytes content, bool repe
   stamp.key = token.key;
   stamp.token = token.view();
   Buffer buffer;
-  append_encoded(buffer, stamp_bytes_max, [&](Writer& out) { encode_batch_stamp(stamp, out); });
+  append_fields(stamp, buffer);
   return buffer;
 }
 
@@ -241,7 +242,7 @@ void Sequencer::send_frame(const ReplyTo& to, std::uint64_t connection, Frame fr
   frame.connection = connection;
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
-  encode_frame(frame, out);
+  write_fields(frame, out);
   state_.reply(to, out.written());
 }
 
@@ -296,7 +297,7 @@ void Sequencer::read_requests() {
 
 // Returns false if the request is malformed.
 bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
-  const Decoded<Request> request = decode_request(message);
+  const Decoded<Request> request = read_message<Request>(message);
   if (!request) return false;
   witness(request->head);
   Reply reply{.connection = connection, .response = {}};
@@ -307,7 +308,7 @@ bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
     if (!in.ok() || in.left() > 0) return false;
     reply.response = submit(*request, entry);
   } else if (request->kind == Request::Kind::commit) {
-    const Commit commit = read_commit(in);
+    const Commit commit = read_fields<Commit>(in);
     if (!in.ok() || commit.name.empty()) return false;
     if (archive_->commit(commit)) {
       consumer = commit.name;
@@ -315,7 +316,7 @@ bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
       reply.response.status = Response::Status::too_many_consumers;
     }
   } else {
-    const Decoded<Fetch> fetch = decode_fetch(request->body);
+    const Decoded<Fetch> fetch = read_message<Fetch>(request->body);
     if (!fetch) return false;
     reply.response.number = request->number;
     const std::chrono::microseconds age(std::min(request->age_us, age_max_us));
@@ -333,7 +334,7 @@ bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
       send_reply(reply);
       return true;
     }
-    append_fetch(*fetch, reply.fetch);
+    append_fields(*fetch, reply.fetch);
     // A deposed leader lacks the newest events and commits. A read that depends on their absence
     // therefore waits for an append, which only the journal's writer can complete.
     peer.fetching = !fetch->name.empty() || fetch->start == Fetch::Start::age ||
@@ -413,7 +414,8 @@ void Sequencer::send_reply(const Reply& reply) {
     found->second.fetching = false;
     Buffer content;
     const Archive::TimeWindow window = window_since(reply.subscribed_at);
-    append_fetched(archive_->read(*decode_fetch(reply.fetch), window, fetch_bytes_max), content);
+    append_fields(archive_->read(*read_message<Fetch>(reply.fetch), window, fetch_bytes_max),
+                  content);
     const Buffer stamp = stamp_for(TokenKeys::Purpose::fetch, content, false);
     append_encoded(body, 2 * stamp_bytes_max + content.size(), [&](Writer& out) {
       put_sized(stamp, out);
@@ -422,7 +424,7 @@ void Sequencer::send_reply(const Reply& reply) {
   }
   std::array<std::byte, message_header_bytes_max> buffer;
   Writer header(buffer);
-  encode_response(reply.response, header);
+  write_fields(reply.response, header);
   found->second.connection.write(header.written(), body);
 }
 

@@ -45,13 +45,13 @@ void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::
   }
 
   Reader in(response.body);
-  const Decoded<BatchStamp> stamp = decode_batch_stamp(read_sized(in, stamp_bytes_max));
+  const Decoded<BatchStamp> stamp = read_message<BatchStamp>(read_sized(in, stamp_bytes_max));
   if (!stamp || stamp->topics != list_text(state_.groups.at(group).topics) ||
       !state_.has_valid_token(TokenKeys::Purpose::fetch, *stamp, in.rest())) {
     return state_.reject("response", "invalid token");
   }
   const auto storage = std::make_shared<const Buffer>(in.rest().begin(), in.rest().end());
-  const Decoded<Fetched> fetched = decode_fetched(*storage);
+  const Decoded<Fetched> fetched = read_message<Fetched>(*storage);
   if (!fetched) return state_.reject("response", "malformed");
   std::deque<ReceivedBatch> batches;
   Position position = fetched->start;
@@ -257,12 +257,12 @@ void Subscriber::start_fetch(GroupId id, Place& place) {
     return;
   }
   Client::Call call{.kind = Request::Kind::fetch, .age_from = started_at_, .tag = number_};
-  append_fetch(
-      {.start = place.located || place.name == Name::settled ? place.start : Fetch::Start::stored,
-       .after = place.position,
-       .topic = subscription_.topic,
-       .name = place.located ? std::string_view() : subscription_.name},
-      call.body);
+  append_fields(Fetch{.start = place.located || place.name == Name::settled ? place.start
+                                                                            : Fetch::Start::stored,
+                      .after = place.position,
+                      .topic = subscription_.topic,
+                      .name = place.located ? std::string_view() : subscription_.name},
+                call.body);
   place.fetch = ++owner_.last_number_;
   owner_.clients_.try_emplace(id, state_, id).first->second.add(place.fetch, std::move(call));
   ++state_.counters.fetches;

@@ -97,10 +97,7 @@ class Tally {
       ++outcome_.copies;
       count_push(route, data->repair ? Cause::by_probe : Cause::by_rule, 1);
     }
-    // Members send their checksums and greetings regardless of the event.
-    const auto* const summary = std::get_if<LogSummary>(&message);
-    return summary == nullptr || summary->stage == LogSummary::Stage::differs ||
-           summary->has_buckets();
+    return true;
   }
   // Counts an event or id that was sent without a request for the event.
   void count_push(Route route, Cause why, std::size_t count) {
@@ -122,21 +119,20 @@ class Tally {
     expected_[route.back().number()] = Cause::by_rule;
     return true;
   }
-  bool on(Route, const EventChecksum&) {
-    ++outcome_.ids;
-    ++outcome_.pushed;
-    return true;
-  }
-  // Under the stop rule, a checksum mismatch triggers one id list. Any other id list is attributed
-  // to a probe.
-  bool on(Route route, const EventChecksumReply& message) {
-    if (!message.equal) expected_[route.back().number()] = Cause::by_rule;
-    return true;
-  }
-  bool on(Route route, const EventIdList&) {
-    const Cause why = take_cause(route) == Cause::nothing ? Cause::by_probe : Cause::by_rule;
-    by_probe_[index_of(route.to)] = why == Cause::by_probe;
-    expected_[route.back().number()] = why;
+  bool on(Route route, const ComparisonMessage& message) {
+    const bool of_events = message.set == ComparisonMessage::Set::events;
+    if (const auto* const probe = std::get_if<SetProbe>(&message.body)) {
+      outcome_.ids += probe->wants_reply;
+      outcome_.pushed += probe->wants_reply;
+      probed_by_rule_[route.number()] = probe->wants_reply;
+      return of_events;  // members probe the log heads regardless of the event
+    }
+    const auto* const step = std::get_if<PullStep>(&message.body);
+    const auto* const page = step ? std::get_if<PageResponse>(&step->body) : nullptr;
+    if (of_events && page != nullptr && !page->entries.empty()) {
+      ++outcome_.copies;
+      by_probe_[index_of(route.to)] = !probed_by_rule_[route.number()];
+    }
     return true;
   }
   template <class Other>
@@ -148,7 +144,8 @@ class Tally {
   EnvelopeDecoder envelope_decoder_;
   Cipher cipher_{Keyring{}};
   std::array<Bytes, limits.parts_max> parts_;
-  std::unordered_map<std::uint32_t, Cause> expected_;  // by the route of the response
+  std::unordered_map<std::uint32_t, Cause> expected_;       // by the route of the response
+  std::unordered_map<std::uint32_t, bool> probed_by_rule_;  // by route: the last probe
   std::vector<bool> by_probe_;  // by node: a probe caused the last announcement
   Outcome outcome_;
 };

@@ -4,6 +4,8 @@
 #include <cmath>
 
 #include "sim/lab/model_run.h"
+#include "wire/log_messages.h"
+#include "wire/sync.h"
 
 namespace starling::sim::lab {
 namespace {
@@ -84,16 +86,19 @@ void Model::pick_targets(Member member, std::uint32_t limit, std::uint32_t count
   }
 }
 
-std::uint32_t Model::size_of(Kind kind) const {
-  if (kind == Kind::event) return sizes_.event;
+std::uint32_t Model::size_of(const Message& message) const {
+  const Kind kind = message.kind;
+  if (kind == Kind::event) return sizes_.event + (message.pulled ? sizes_.page : 0);
   if (kind == Kind::checksum) return sizes_.checksum;
   if (kind == Kind::equal || kind == Kind::differs) return sizes_.answer;
-  return kind == Kind::list ? sizes_.list : sizes_.id;
+  const std::uint32_t known =
+      experiment_.uses_tree() ? 0 : listed_events * PageRequest::known_bytes;
+  return message.pulled ? sizes_.page_request + known : sizes_.id;
 }
 
 void Model::send(const Message& message, bool pushed) {
   const bool event = message.kind == Kind::event;
-  count_packet(size_of(message.kind) + (pushed && event ? crc_bytes : 0));
+  count_packet(size_of(message) + (pushed && event ? crc_bytes : 0));
   if (pushed) ++outcome_.pushed;
   if (event) ++outcome_.copies;
   if (message.kind == Kind::id || message.kind == Kind::checksum) ++outcome_.ids;
@@ -136,13 +141,14 @@ void Model::on_id(const Message& message) {
   State& state = states_[message.to];
   state.announcer = message.from;
   state.found = message.from_probe;
+  state.pulls = message.kind == Kind::repair;
   if (state.requests == 0) send_request(message.to);
 }
 
 void Model::send_request(Member member) {
   State& state = states_[member];
   ++state.requests;
-  send({.to = state.announcer, .from = member, .kind = Kind::request});
+  send({.to = state.announcer, .from = member, .kind = Kind::request, .pulled = state.pulls});
   later(ticks(experiment_.timing.ask_again), member, Kind::ask_again);
 }
 
@@ -155,8 +161,13 @@ void Model::on_ask_again(Member member) {
 void Model::on_request(const Message& message) {
   if (!is(message.to, has)) return;
   State& state = states_[message.to];
-  state.effect = true;
-  send({.to = message.from, .from = message.to, .hop = next_hop(state.progress)});
+  if (experiment_.uses_tree())
+    return respond(message, RepairStep::heads, sizes_.page + std::uint32_t{log_head_bytes});
+  if (!message.pulled) state.effect = true;
+  send({.to = message.from,
+        .from = message.to,
+        .hop = next_hop(state.progress),
+        .pulled = message.pulled});
 }
 
 void Model::on_checksum(const Message& message) {
@@ -166,7 +177,7 @@ void Model::on_checksum(const Message& message) {
 
 void Model::on_difference(const Message& message) {
   states_[message.to].effect = true;
-  send({.to = message.from, .from = message.to, .kind = Kind::list});
+  respond(message, RepairStep::root, sizes_.root);
 }
 
 void Model::on_ping(const Message& message) {
@@ -179,18 +190,19 @@ void Model::on_ping(const Message& message) {
       experiment_.repair && is_starling_peer(message.to) && is_starling_peer(message.from);
   if (!compared || is(message.to, has) == is(message.from, has)) return;
   if (is(message.from, away)) return;
-  if (experiment_.uses_tree()) return respond(message, RepairStep::differs, sizes_.log_summary);
-  send({.to = message.from, .from = message.to, .kind = Kind::list, .from_probe = true});
+  const Message probe{.to = message.to, .from = message.from, .from_probe = true};
+  if (experiment_.uses_tree()) return respond(probe, RepairStep::differs, sizes_.answer);
+  respond(probe, RepairStep::probe, sizes_.checksum);
 }
 
-// Handles an id list. Of the two members, the one that has the event announces it to the other.
-void Model::on_list(const Message& message) {
+// Both members pull, unless the recipient lacks the event. The pull of the other is empty.
+void Model::on_root(const Message& message) {
+  if (is(message.to, has) == is(message.from, has)) return;
   if (is(message.to, has)) {
-    send({.to = message.from,
-          .from = message.to,
-          .kind = Kind::id,
-          .from_probe = message.from_probe});
-  } else if (is(message.from, has)) {
+    count_packet(size_of({.kind = Kind::request, .pulled = true}));
+    count_packet(sizes_.page);
+    respond(message, RepairStep::root, sizes_.root);
+  } else if (states_[message.to].requests == 0) {
     on_id(message);
   }
 }
@@ -338,8 +350,6 @@ void Model::take(const Message& message) {
       return;
     case Kind::differs:
       return on_difference(message);
-    case Kind::list:
-      return on_list(message);
     case Kind::probe:
       return on_probe(message);
     case Kind::ping:
@@ -348,8 +358,8 @@ void Model::take(const Message& message) {
       return on_packet(message);
     case Kind::ack_timeout:
       return on_ack_timeout(message);
-    case Kind::log_repair:
-      return on_log_repair(message);
+    case Kind::repair:
+      return on_repair(message);
     case Kind::round:
       return round(message.to);
     case Kind::gossip:
@@ -469,26 +479,25 @@ void Model::on_ack_timeout(const Message& message) {
 }
 
 void Model::respond(const Message& message, RepairStep step, std::uint32_t bytes) {
-  count_log_packet(bytes);
+  step < RepairStep::request ? count_packet(bytes) : count_log_packet(bytes);
   deliver({.to = message.from,
            .from = message.to,
-           .kind = Kind::log_repair,
-           .step = static_cast<std::uint8_t>(step)});
+           .kind = Kind::repair,
+           .step = static_cast<std::uint8_t>(step),
+           .from_probe = message.from_probe});
 }
 
 // The next comparison replaces an exchange that a loss has interrupted.
-void Model::on_log_repair(const Message& message) {
+void Model::on_repair(const Message& message) {
   const bool has_event = is(message.to, has);
   switch (RepairStep{message.step}) {
-    case RepairStep::differs:
-      return respond(message, RepairStep::buckets, sizes_.log_buckets);
-    case RepairStep::buckets:
-      if (has_event) respond(message, RepairStep::heads, sizes_.log_heads);
-      return respond(message, RepairStep::last_buckets, sizes_.log_buckets);
-    case RepairStep::last_buckets:
-      if (has_event && !is(message.from, has))
-        respond(message, RepairStep::heads, sizes_.log_heads);
+    case RepairStep::probe:
+      if (has_event != is(message.from, has)) respond(message, RepairStep::differs, sizes_.answer);
       return;
+    case RepairStep::differs:
+      return respond(message, RepairStep::root, sizes_.root);
+    case RepairStep::root:
+      return on_root(message);
     case RepairStep::heads:
       if (!has_event) respond(message, RepairStep::request, sizes_.log_request);
       return;

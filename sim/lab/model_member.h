@@ -17,15 +17,14 @@ using Member = std::uint32_t;
 enum class Kind : std::uint8_t {
   event,
   id,
-  request,     // requests the event (IWANT)
-  checksum,    // sent by the rule `digest`
-  equal,       // response: the checksums match
-  differs,     // response: the checksums differ, which triggers a list
-  list,        // all ids that a member has, sent after a checksum mismatch
-  ping,        // carries a checksum, and possibly the event
-  ack,         // carries the event
-  packet,      // carries the event along the tree
-  log_repair,  // one step of the comparison and repair of sender logs
+  request,   // requests the event (IWANT)
+  checksum,  // sent by the rule `digest`
+  equal,     // response: the checksums match
+  differs,   // response: the checksums differ, which starts a comparison
+  ping,      // carries a checksum, and possibly the event
+  ack,       // carries the event
+  packet,    // carries the event along the tree
+  repair,    // one step of a comparison, or of the repair of a sender log
   // Local timers.
   ack_timeout,  // the child in `from` has not acked a packet
   round,
@@ -35,16 +34,17 @@ enum class Kind : std::uint8_t {
   sweep,  // schedules the next slice of probes and applies churn
 };
 
-// The messages of wire/log_messages.h that follow a differing checksum, in their order.
-enum class RepairStep : std::uint8_t { differs, buckets, last_buckets, heads, request, data };
+// The messages that follow a differing checksum, in their order.
+enum class RepairStep : std::uint8_t { probe, differs, root, heads, request, data };
 
 struct Message {
   Member to = 0;
   Member from = 0;
   Kind kind = Kind::event;
   std::uint8_t hop = 0;          // for `event`: the hop count on arrival; in the tree: the depth
-  std::uint8_t step = 0;         // in the tree: the attempt, from 1; for `log_repair`: a RepairStep
-  bool from_probe : 1 = false;   // for `list` and `id`: caused by a probe
+  std::uint8_t step = 0;         // in the tree: the attempt, from 1; for `repair`: a RepairStep
+  bool from_probe : 1 = false;   // for `repair`: caused by a probe
+  bool pulled : 1 = false;       // for `request` and `event`: part of a pull
   bool piggybacked : 1 = false;  // for `ping` and `ack`: the event is piggybacked
 };
 
@@ -53,8 +53,9 @@ struct State {
   std::uint8_t gossiped = 0;             // transmissions from memberlist's queue
   std::uint8_t requests = 0;             // consecutive requests; 0: none is pending
   std::uint8_t equal = 0;                // peers with the same checksum in this round
-  bool effect = false;                   // a peer lacked the event in this round
-  bool found = false;                    // a probe caused the request
+  bool effect : 1 = false;               // a peer lacked the event in this round
+  bool found : 1 = false;                // a probe caused the request
+  bool pulls : 1 = false;                // its requests are those of a pull
   std::uint8_t depth = tree_leaf_depth;  // the lowest depth at which the member has relayed
   Member announcer = 0;                  // the peer that last announced the event
 };

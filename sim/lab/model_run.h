@@ -38,7 +38,7 @@ class Model {
 
   bool over() const;
   void take(const Message& message);
-  std::uint32_t size_of(Kind kind) const;
+  std::uint32_t size_of(const Message& message) const;
   // `pushed` is true for a message that was not requested.
   void send(const Message& message, bool pushed = false);
   void deliver(const Message& message) {
@@ -60,7 +60,7 @@ class Model {
   void on_difference(const Message& message);
   void on_probe(const Message& message);
   void on_ping(const Message& message);
-  void on_list(const Message& message);
+  void on_root(const Message& message);
 
   void count_packet(std::uint32_t bytes) {
     ++outcome_.packets;
@@ -72,7 +72,7 @@ class Model {
   void on_packet(const Message& message);
   void on_ack_timeout(const Message& message);
   void respond(const Message& message, RepairStep step, std::uint32_t bytes);
-  void on_log_repair(const Message& message);
+  void on_repair(const Message& message);
 
   void round(Member member);
   void count_effect(State& state) const;

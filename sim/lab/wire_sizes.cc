@@ -15,7 +15,7 @@ namespace {
 
 template <class Message>
 std::uint32_t extension_size(const Message& message) {
-  std::array<std::byte, 64> buffer;
+  std::array<std::byte, 256> buffer;
   Writer out(buffer);
   encode(SyncCookie{}, message, out);
   return static_cast<std::uint32_t>(out.size());
@@ -53,19 +53,21 @@ std::uint32_t log_data_size(std::uint32_t name_and_payload) {
 
 WireSizes wire_sizes(StopRule rule, std::uint32_t name_and_payload) {
   constexpr std::array one_packet{std::byte{1}};
-  return {.event = event_size(rule, name_and_payload),
-          .id = extension_size(EventIHave{}) + static_cast<std::uint32_t>(short_id_bytes),
-          .checksum = extension_size(EventChecksum{}),
-          .answer = extension_size(EventChecksumReply{}),
-          .list = extension_size(EventIdList{}) +
-                  listed_events * static_cast<std::uint32_t>(event_ref_bytes),
-          .log_data = log_data_size(name_and_payload),
-          .log_ack = log_ack_bytes,
-          .log_summary = log_message_size(LogSummary{}),
-          .log_buckets = log_message_size(LogSummary{.stage = LogSummary::Stage::buckets}),
-          .log_heads = log_message_size(LogHeads{}) + static_cast<std::uint32_t>(log_head_bytes),
-          .log_request = log_message_size(LogRequest{.wanted = one_packet}),
-          .log_status = log_message_size(LogStatus{})};
+  return {
+      .event = event_size(rule, name_and_payload),
+      .id = extension_size(EventIHave{EventIds({}, true)}) +
+            static_cast<std::uint32_t>(short_id_bytes),
+      .checksum = extension_size(ComparisonMessage{.body = SetProbe{}}),
+      .answer = extension_size(ComparisonMessage{.body = SetDiffers{}}),
+      .root = extension_size(ComparisonMessage{.body = SetRoot{}}),
+      .page_request =
+          crc_bytes + extension_size(ComparisonMessage{.body = PullStep{.body = PageRequest{}}}),
+      .page =
+          crc_bytes + extension_size(ComparisonMessage{.body = PullStep{.body = PageResponse{}}}),
+      .log_data = log_data_size(name_and_payload),
+      .log_ack = log_ack_bytes,
+      .log_request = log_message_size(LogRequest{.wanted = one_packet}),
+      .log_status = log_message_size(LogStatus{})};
 }
 
 }  // namespace starling::sim::lab

@@ -21,20 +21,19 @@ struct WireSizes {
   std::uint32_t event = 0;  // includes the stop rule, unless that is the default
   std::uint32_t id = 0;     // an IHAVE or IWANT for one event
   std::uint32_t checksum = 0;
-  std::uint32_t answer = 0;  // the response to a checksum
-  std::uint32_t list = 0;    // a full list of the newest events
+  std::uint32_t answer = 0;        // the response to a checksum
+  std::uint32_t root = 0;          // the checksums of 16 parts
+  std::uint32_t page_request = 0;  // without known entries
+  std::uint32_t page = 0;          // without entries
   // Messages of the sender logs.
   std::uint32_t log_data = 0;  // a packet that holds only the event
   std::uint32_t log_ack = 0;
-  std::uint32_t log_summary = 0;  // without bucket checksums
-  std::uint32_t log_buckets = 0;
-  std::uint32_t log_heads = 0;  // with one head
   std::uint32_t log_request = 0;
   std::uint32_t log_status = 0;
 };
 WireSizes wire_sizes(StopRule rule, std::uint32_t name_and_payload);
 
-// Number of events in a full id list.
-inline constexpr std::uint32_t listed_events = 64;
+// The mean number of earlier events in the part of a new one.
+inline constexpr std::uint32_t listed_events = 16;
 
 }  // namespace starling::sim::lab

@@ -191,10 +191,11 @@ void BroadcastChecker::on_done(Instant at, const events::Done& done, bool knows_
 }
 
 void BroadcastChecker::on_user(Instant at, ProcessId process, const events::User& event) {
+  // A sequencer's Serf copies are auxiliary, and take slots too.
+  newest_time_ = std::max(newest_time_, to_number(event.time));
   if (event.auxiliary) return;
   const auto found = by_name_.find(std::string(event.name));
   if (found == by_name_.end() || sent_[found->second].stamped == event.stamp.empty()) {
-    newest_time_ = std::max(newest_time_, to_number(event.time));
     if (event.sender == 0) return;
     return wrong_.add(Rule::unexpected_event, at, process.node, std::string(event.name));
   }
@@ -208,7 +209,6 @@ void BroadcastChecker::on_user(Instant at, ProcessId process, const events::User
     fault(Rule::event_damaged, ": wrong sender");
   }
   sent.time = to_number(event.time);
-  newest_time_ = std::max(newest_time_, *sent.time);
   Consumer& consumer = consumer_of(process);
   if (consumer.has(found->second)) return fault(Rule::event_twice, "");
   consumer.delivered.resize(sent_.size());

@@ -75,7 +75,11 @@ void KvWorkload::on_exit(NodeId node, Exit how) {
   const Instant saved_until = std::min(
       world_.disk(node).faulty_since() - kv_saving_time,
       how >= Exit::crash ? world_.responsive_until(node) - kv_saving_time : Instant::max());
+  const auto is_peer = [&](NodeId each) { return each != node; };
+  const bool only_serf_stays = std::ranges::none_of(replicas(), is_peer) &&
+                               std::ranges::any_of(world_.running_nodes(), is_peer);
   for (Written& write : written_) {
+    if (only_serf_stays) write.online_at = Instant::max();
     const auto copy = write.copies.find(node);
     if (copy == write.copies.end()) continue;
     const bool own = write.writer == world_.process(node) && !write.shared;
@@ -161,8 +165,10 @@ std::optional<Violation> KvWorkload::check(NodeId node, const Written& write) {
 
 void KvWorkload::expect_loaded(NodeId node, Instant started) {
   if (!world_.host(node)->store) return;
-  for (const Written& write : written_) {
+  for (Written& write : written_) {
     if (write.everywhere_at > started - kv_saving_time) continue;
+    if (write.online_at > started - kv_saving_time && !write.copies.contains(node)) continue;
+    write.online_at = std::min(write.online_at, world_.now());
     if (const auto found = check(node, write); found && found->rule == Rule::write_lost)
       return world_.violate(Rule::ready_without_keys, node, found->text);
   }

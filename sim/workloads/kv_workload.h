@@ -55,6 +55,7 @@ class KvWorkload final : private Client {
     bool shared = false;                     // a second machine has had it
     bool lost = false;                       // with its last copy
     Instant everywhere_at = Instant::max();  // when all running replicas first had it
+    Instant online_at = Instant::min();  // when a replica had it again, after only Serf peers ran
 
     // Returns true if real time decides which of the two writes must win.
     bool is_ordered_with(const Written& other) const {

@@ -132,6 +132,7 @@ struct Checkers::Check {
   void operator()(const events::DirectMessage&) {}
   void operator()(const events::Message&) {}
   void operator()(const events::PeerState&) {}
+  void operator()(const events::JoinProgress&) {}
   void operator()(const events::Gap& event) { checkers.serf_.on_gap(observer, event); }
   void operator()(const events::Trace& event) { checkers.on_trace(now, observer, event); }
 };

@@ -1,5 +1,6 @@
 #include "sim/world/summary.h"
 
+#include "wire/extension.h"
 #include "wire/log_messages.h"
 #include "wire/serf_messages.h"
 
@@ -48,6 +49,20 @@ std::string serf_message(Bytes body) {
          std::to_string(body.size()) + " bytes";
 }
 
+// Returns the kind of a declared message, and those of its nested messages.
+std::string labels_of(const auto& body) {
+  return std::visit(
+      []<class Kind>(const Kind& kind) {
+        std::string text = Kind::label;
+        if constexpr (requires { kind.floor; })
+          text += (kind.set == Kind::Set::heads ? " of heads from " : " of events from ") +
+                  std::to_string(kind.floor);
+        if constexpr (requires { kind.body; }) text += " " + labels_of(kind.body);
+        return text;
+      },
+      body);
+}
+
 // Formats a message of the sender logs. A log appears as the low digits of its run.
 struct LogText {
   static std::string of(std::string_view kind, LogId log) {
@@ -75,12 +90,7 @@ struct LogText {
   std::string operator()(const LogReport& report) const {
     return of("log-report", report.log) + field("delivered", report.delivered);
   }
-  std::string operator()(const LogSummary& summary) const {
-    return "log-summary" + field("stage", static_cast<std::uint64_t>(summary.stage));
-  }
-  std::string operator()(const LogHeads& heads) const {
-    return "log-heads" + field("count", heads.size());
-  }
+  std::string operator()(const LogNotice& notice) const { return of("log-notice", notice.end.log); }
   std::string operator()(const LogOffer& offer) const {
     return of("log-offer", offer.end.log) + field("head", offer.end.head.packet);
   }
@@ -126,6 +136,10 @@ std::string Summary::message(Bytes part) {
   if (part[0] == std::byte{log_message_type}) {
     const Decoded<LogMessage> decoded = decode_log_message(body);
     return decoded ? std::visit(LogText{}, *decoded) : "log message, unreadable";
+  }
+  if (part[0] == std::byte{extension_message_type}) {
+    const Decoded<ExtensionMessage> decoded = decode_extension(body);
+    return decoded ? labels_of(decoded->body) : "extension, unreadable";
   }
   switch (type) {
     case MessageType::ping:

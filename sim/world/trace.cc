@@ -92,6 +92,10 @@ struct EventText {
   std::string operator()(const events::PeerState& event) const {
     return "peer-state of " + std::to_string(event.payload.size()) + " bytes";
   }
+  std::string operator()(const events::JoinProgress& event) const {
+    return event.evidence.table_loading ? "table loading"
+                                        : "table loads " + std::to_string(event.loads_reported);
+  }
   std::string operator()(const events::Trace& event) const {
     std::string text(to_text(event.kind));
     if (!event.name.empty()) text += " " + std::string(event.name);
@@ -120,6 +124,7 @@ struct Numbers {
   Pair operator()(const events::Trace& event) const {
     return {static_cast<std::uint64_t>(event.kind), event.number};
   }
+  Pair operator()(const events::JoinProgress& event) const { return {event.loads_reported, 0}; }
   Pair operator()(const events::Conflict&) const { return {}; }
   Pair operator()(const events::Gap& event) const { return {event.sender, event.count}; }
   Pair operator()(const events::DirectMessage& event) const {

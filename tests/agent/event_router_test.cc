@@ -77,7 +77,7 @@ TEST(EventRouter, StampedEventsPassThroughOrderingFirst) {
   f.metrics.add_sink([&](std::string_view line) { counted += line; }, "host");
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer out(buffer);
-  encode_stamp({.topic = "web", .sender = "b", .run = 1, .number = 1, .timestamp = 5}, out);
+  write_fields(Stamp{.topic = "web", .sender = "b", .run = 1, .number = 1, .timestamp = 5}, out);
   f.route({.what = events::User{.name = "deploy", .stamp = out.written()}});
   f.route({.what = events::User{.name = "auxiliary", .stamp = as_bytes("\x06")}});
   ASSERT_TRUE(f.run_until([&] { return f.ordered.size() == 1; }));

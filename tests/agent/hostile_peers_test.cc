@@ -30,7 +30,7 @@ using namespace std::string_literals;
 template <class Body>
 std::string extension(const Body& body, const std::string& rest = "",
                       SyncCookie cookie = SyncCookie{1}) {
-  std::array<std::byte, 64> buffer;
+  std::array<std::byte, 256> buffer;
   Writer out(buffer);
   encode(cookie, body, out);
   return std::string(as_text(out.written())) + rest;
@@ -158,13 +158,13 @@ TEST(HostilePeers, MalformedDatagramsAreCountedAndLogged) {
       {"a text of four gigabytes", "\x04\x81\xa4Node\xdb\xff\xff\xff\xff"s},
       {"arrays in arrays", "\x04" + many(1000, '\x91')},
       {"an empty extension message", "\x54"},
-      {"an extension message of unknown kind", "\x54\x63" + many(12, '\x00')},
+      {"an extension message of unknown kind", "\x54" + many(12, '\x63')},
       {"an id and a half", extension(EventIHave{}, many(12, 'i'))},
       {"an IWANT with half an id", extension(EventIWant{}, many(4, 'i'))},
-      {"one and a half event references",
-       extension(EventIdList{.to = LamportTime{9}}, many(15, 'm'))},
-      {"a list that ends before it begins", extension(EventIdList{.from = LamportTime{9}})},
-      {"a checksum reply with an invalid boolean", "\x54\x04" + many(4, '\x00') + "\x02"},
+      {"one and a half known entries",
+       extension(ComparisonMessage{.body = PullStep{.body = PageRequest{}}}, many(18, 'm'))},
+      {"a comparison of an unknown set",
+       extension(ComparisonMessage{.set = ComparisonMessage::Set{2}})},
   };
   for (const Case& one : cases) {
     LoneNode node = quiet_node();
@@ -377,25 +377,22 @@ TEST(HostilePeers, EventRequestsWithoutCookieAreNotAmplified) {
   const std::string request = extension(EventIWant{}, ids);
   for (int i = 0; i < 100; ++i) EXPECT_LE(bytes_for(request), request.size());
   EXPECT_GT(bytes_for(request), 0u);
-  EXPECT_EQ(bytes_for(extension(EventChecksumReply{.equal = false})), 0u);
-  EXPECT_LE(bytes_for(extension(EventChecksum{.sum = 1})), extension(EventChecksum{}).size());
+  for (const auto set : {ComparisonMessage::Set::events, ComparisonMessage::Set::heads}) {
+    const auto forged = [&](auto body) {
+      return extension(ComparisonMessage{.set = set, .body = body});
+    };
+    EXPECT_LE(bytes_for(forged(SetProbe{1})), forged(SetProbe{}).size());
+    EXPECT_LE(bytes_for(forged(SetDiffers{})), forged(SetProbe{}).size());
+    EXPECT_EQ(bytes_for(forged(SetRoot{{1}})), 0u);
+    EXPECT_EQ(bytes_for(forged(PullStep{.body = SumsRequest{}})), 0u);
+    EXPECT_EQ(bytes_for(forged(PullStep{.body = PageRequest{}})), 0u);
+  }
 
   const SyncCookie cookie = cookie_of(node);
   node.take_packets();
   node.receive(as_bytes(extension(EventIWant{}, ids, cookie)));
   EXPECT_EQ(node.take_messages(MessageType::user).size(), 32u) << "the rest needs another request";
 
-  // A bogus list triggers the ids that it lacks, a request for each id in it, and the node's own
-  // list.
-  for (std::uint64_t from : {std::uint64_t{0}, std::uint64_t{100}, ~std::uint64_t{0}}) {
-    for (std::uint64_t count : {0, 1, 99}) {
-      std::string refs;
-      for (std::uint64_t i = 0; i < count; ++i) refs += many(2, '\x7f') + id_of_event(from + i);
-      const std::string list =
-          extension(EventIdList{.from = LamportTime{from}, .to = LamportTime{~0ULL}}, refs);
-      EXPECT_LE(bytes_for(list), 18 * list.size() + event_list_bytes_max) << from << ' ' << count;
-    }
-  }
   node.advance(10s);
   EXPECT_TRUE(acks_ping(node, plain));
 }

@@ -1,24 +1,13 @@
-// Fuzzes the decoders of path requests and path reports. A decoded message must survive
-// re-encoding, which must not make it longer.
+// Fuzzes the direct messages that every member answers.
 #include "node/member/direct/path_responder.h"
-#include "tests/fuzz/fuzz.h"
+#include "node/member/direct/peer_standing.h"
+#include "tests/fuzz/round_trip.h"
 
 namespace starling::member {
 namespace {
 
 void check_path_messages(Bytes input) {
-  if (const auto report = decode_path_report(input)) {
-    const std::string encoded = encode_path_report(*report);
-    const auto again = decode_path_report(as_bytes(encoded));
-    CHECK(encoded.size() <= input.size() && again);
-    CHECK(again->id == report->id && again->report == report->report);
-  }
-  if (const auto request = decode_path_request(input)) {
-    const std::string encoded = encode_path_request(*request);
-    const auto again = decode_path_request(as_bytes(encoded));
-    CHECK(encoded.size() <= input.size() && again);
-    CHECK(again->id == request->id && again->member == request->member);
-  }
+  check_round_trips<PathRequestMessage, PathReportMessage, StandingRequest, Standing>(input);
 }
 
 }  // namespace

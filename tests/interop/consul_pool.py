@@ -1,4 +1,5 @@
 """A starling agent in the gossip pool of real Consul, configured as in docs/guides/consul.md, and pools that refuse the agent."""
+import itertools
 import json
 import re
 import shutil
@@ -77,6 +78,14 @@ class Pool:
         """Returns the members that any Consul node has marked as failed, however briefly."""
         return {name for node in self.nodes for name in re.findall(r"EventMemberFailed: (\S+)", node.log())}
 
+    def refute_suspicions(self):
+        """Runs push/pulls between the Consul nodes: one delivers a suspicion, and the next returns its refutation.
+
+        Otherwise a node that is paused or cut off next can miss the gossip, and fail the suspect by its own timeout.
+        """
+        for node, peer in 2 * list(itertools.permutations(self.nodes, 2)):
+            node.api(f"/v1/agent/join/{peer.gossip}", "PUT")
+
     def acquire_lock(self, client):
         session = client.api("/v1/session/create", "PUT")["ID"]
         expect(client.api(f"/v1/kv/{client.name}?acquire={session}", "PUT"), f"{client.name} cannot acquire a lock")
@@ -118,10 +127,12 @@ def consul_paused_servers_and_tcp_only_client_stay_healthy(stage):
         pool.acquire_lock(client)
     for server in pool.servers:
         pause(server)
+        pool.refute_suspicions()
     pool.expect_healthy()
     pause(paused)
     stage.wait("the paused client loses its lock", lambda: (not pool.holds_lock(paused), "held"), 10)
     pool.expect_healthy()
+    pool.refute_suspicions()
 
     rules = "".join(f"ip {side} {tcp_only.address} ip protocol udp drop; " for side in ("saddr", "daddr"))
     pool.space.run("nft", f"table ip faults {{ chain input {{ type filter hook input priority 0; {rules}}}; }}")

@@ -14,12 +14,12 @@ def member_total(agent):
     return int(json.loads(agent.do("info", "-format=json"))["serf"]["members"])
 
 
-def announce(agent, names, incarnation):
+def announce(agent, names, incarnation, first=0):
     """Sends an alive message for each name. The length of a member's tags depends on the incarnation."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as out:
         out.settimeout(60)
         out.connect((agent.address, 7946))
-        for i, name in enumerate(names):
+        for i, name in enumerate(names, first):
             tags = {"serial": (f"{i:08x}" * 64)[: 140 + (i + 120 * incarnation) % 350]}
             out.send(
                 b"\x04"
@@ -37,6 +37,20 @@ def announce(agent, names, incarnation):
             if i % 100 == 99:  # waiting for an ack keeps the socket buffer from overflowing
                 out.send(b"\x00" + pack({"SeqNo": i, "Node": agent.name}))
                 out.recv(2000)
+
+
+def expect_same_members(agent, seed, count):
+    listed, known = (
+        {member["name"] for member in json.loads(each.do("members", "-format=json"))["members"]}
+        for each in (agent, seed)
+    )
+    expect_equal(len(known), count, "the members of the seed")
+    # No process runs the announced members, so the seed suspects one per probe. As in Serf, a push/pull adds no suspect member.
+    expect_equal(
+        [name for name in known - listed if "suspect for" not in seed.do("explain", name)],
+        [],
+        "the members that the agent lacks",
+    )
 
 
 def cpu_ms(process):
@@ -79,6 +93,30 @@ def default_limits_hold_a_cluster(stage, count):
         return f"start {started - began:.2f} s, join {joined - started:.1f} s, {resident} kB anonymous, CPU {busy:.1f} ms/s"
 
 
+@check(300, {"clean": (0,), "lossy": (10,)})
+def join_completes_while_the_table_changes(stage, loss_percent):
+    """The seed has 100,000 members, of which 1,000 change per second. One pull must load them."""
+    names = [f"machine-{i:022}" for i in range(100_000)]
+    with private_network(stage):
+        seed = serving(stage, "seed", "-log-level=warn", profile="wan")
+        announce(seed, names, 1)
+        rule = f"udp sport 7946 udp dport 7946 numgen random mod 100 < {loss_percent} drop"
+        chain = "add table ip t; add chain ip t in { type filter hook input priority 0; }; add rule ip t in "
+        expect_equal(stage.run(["nft", chain + rule]).returncode, 0, "the exit status of nft")
+        agent = serving(stage, "new", "-log-level=warn", f"-retry-join={seed.address}", profile="wan")
+        began = time.monotonic()
+        for tenth in range(1_000):
+            announce(seed, names[tenth * 100 :][:100], 2, first=tenth * 100)
+            time.sleep(max(0, began + tenth / 10 - time.monotonic()))
+            if get(agent, "/readyz")[0] == 200:
+                break
+        seconds = time.monotonic() - began
+        expect_equal(get(agent, "/readyz")[0], 200, "the status of /readyz")
+        expect_same_members(agent, seed, len(names) + 2)
+        expect_equal(json.loads(agent.do("info", "-format=json"))["starling"]["syncs_failed"], "0", "the failed pulls")
+        return f"ready after {seconds:.1f} s"
+
+
 @check(180)
 def large_table_loads_over_tcp_alone(stage):
     with private_network(stage):
@@ -88,16 +126,6 @@ def large_table_loads_over_tcp_alone(stage):
         expect_equal(stage.run(["nft", rule]).returncode, 0, "the exit status of nft")
         agent = serving(stage, "new", "-log-level=warn", f"-retry-join={seed.address}", profile="local")
         expect_readyz(stage, agent, "loading the KV store: no loaded peer has responded; check that UDP", 60)
-        listed, known = (
-            {member["name"] for member in json.loads(each.do("members", "-format=json"))["members"]}
-            for each in (agent, seed)
-        )
-        expect_equal(len(known), 2_002, "the members of the seed")
-        # No process runs the announced members, so the seed suspects one per probe. As in Serf, a push/pull adds no suspect member.
-        expect_equal(
-            [name for name in known - listed if "suspect for" not in seed.do("explain", name)],
-            [],
-            "the members that the agent lacks",
-        )
+        expect_same_members(agent, seed, 2_002)
         stage.run(["nft", "delete table ip t"])
         expect_readyz(stage, agent, "ready")

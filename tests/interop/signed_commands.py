@@ -44,8 +44,8 @@ def serve_entry(agents, key, writer, timestamp, value):
                         return response
                 expect(False, f"{agent.name} does not respond")
 
-            frame, summary = bytes([84, 7, 0, 0, 0, 0]), struct.pack(">BQQ", 4, 1, 0)
-            frame += request(frame + bytes([0, 0, 0, 0, 16]) + summary)[2:6]
+            frame, summary = bytes([84, 0, 0, 0, 0, 5]), struct.pack(">BQQ", 6, 1, 0)
+            frame += request(frame + bytes([0, 0, 0, 0, 16]) + summary)[1:5]
             pull = request(frame + bytes([19]) + summary)[10:15]
             peer.send(frame + pull + bytes([3]) + bytes(8) + entry)
 

@@ -32,6 +32,23 @@ TEST(Cell, JoinLoopRetriesUntilASeedAssignsTheCell) {
   }
 }
 
+TEST(Cell, StoreDoesNotLoadWhileTheOtherCellsAreUnreachable) {
+  NodeCluster cluster;
+  NodeHost& seed = cluster.start(0, in_zone("east", {"n000"}, true));
+  ASSERT_TRUE(cluster.all_ready());
+  ASSERT_TRUE(seed.store->write({.key = "key", .value = "value"}));
+  std::vector<std::uint8_t> sides(2 * NodeCluster::size);
+  sides[NodeCluster::size + 1] = 1;  // the backbone port
+  cluster.world.links().split(0, std::move(sides));
+  const NodeHost& west = cluster.start(1, in_zone("west", {"n000"}));
+  EXPECT_FALSE(
+      cluster.within(5min, [&] { return west.store->replica().ready() && keys_of(west) == 0; }));
+  EXPECT_TRUE(west.node.status().not_ready.contains("backbone port"));
+  cluster.world.links().heal_all();
+  ASSERT_TRUE(cluster.all_ready());
+  EXPECT_EQ(keys_of(west), 1U);
+}
+
 TEST(Cell, SeedsThatStartTogetherFormOneFleet) {
   NodeCluster cluster;
   for (std::size_t number = 0; number < 3; ++number)
@@ -101,13 +118,14 @@ TEST(Cell, LastMemberOfAFleetLeavesWithoutAnError) {
   EXPECT_EQ(cluster.exit(1).text, "");
 }
 
-TEST(Cell, CellWithoutABackboneBecomesReady) {
+TEST(Cell, CellWithoutABackboneOrAStoreBecomesReady) {
   NodeCluster cluster;
   cluster.start(0, in_zone("east", {"n000"}));
   cluster.world.links().split(
       0, {0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0});  // the seed's backbone
-  for (std::size_t number = 1; number < 4; ++number)
-    cluster.start(number, in_zone("west", {"n000"}));
+  NodeSetup west = in_zone("west", {"n000"});
+  west.kv = false;
+  for (std::size_t number = 1; number < 4; ++number) cluster.start(number, west);
   EXPECT_TRUE(cluster.all_ready());
 }
 

@@ -123,6 +123,27 @@ TEST(KnownDefects, SavedEventClockStillDropsAGossipedEvent) {
   GTEST_SKIP() << "expected failure saved-clock-drops-gossip (Resume)";
 }
 
+TEST(KnownDefects, NewMemberStillIgnoresAQueryFromALaggingClock) {
+  NodeCluster cluster;
+  ASSERT_TRUE(cluster.start_all());
+  const auto query_from = [&](std::size_t sender) {
+    cluster.host(sender)->node.send_query({.name = "q"}, Scope::fleet, {}, [](const Error&) {});
+    cluster.run_for(1s);
+  };
+  cluster.exit(2, Exit::stop);
+  cluster.isolate(1);
+  query_from(0);
+  int received = 0;
+  cluster.start(2).event_hook = [&](const Event& each) { received += !!each.as<events::Query>(); };
+  cluster.run_for(1s);
+  cluster.world.links().heal_all();
+  query_from(1);
+  ASSERT_EQ(received, 0) << "remove it from docs/known-issues.md";
+  query_from(1);
+  ASSERT_EQ(received, 1);
+  GTEST_SKIP() << "expected failure lagging-clock-drops-query (Complete queries)";
+}
+
 TEST(NodeStorage, FullOrFrozenDiskIsReportedAndWritingResumes) {
   for (bool sim::Disk::*fault : {&sim::Disk::full, &sim::Disk::frozen}) {
     NodeCluster cluster;

@@ -202,6 +202,10 @@ void LogCluster::transmit(int from, const TxPacket& packet) {
   decoder_.reset();
   const std::size_t count = decoder_.decode_envelope(datagram, {}, cipher_, parts).parts;
   for (const Bytes message : std::span(parts).first(count)) {
+    if (on_comparison && is_extension<ComparisonMessage>(message)) {
+      const auto body = std::get<ComparisonMessage>(decode_extension(message.subspan(1))->body);
+      if (body.set == ComparisonMessage::Set::heads && !on_comparison(from, to, body)) return;
+    }
     if (message.front() != std::byte{log_message_type}) {
       if (on_other_message) on_other_message(from, to, message);
     } else if (on_log_message &&

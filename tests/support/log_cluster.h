@@ -76,6 +76,8 @@ class LogCluster {
 
   // Sees each log message that is sent. Returns false to drop it.
   std::function<bool(int from, int to, const LogMessage& message)> on_log_message;
+  // Likewise for the comparisons of log heads.
+  std::function<bool(int from, int to, const ComparisonMessage& message)> on_comparison;
   // Sees each other message that is sent, including its type byte.
   std::function<void(int from, int to, Bytes message)> on_other_message;
   // Limits a node's application to this many events per millisecond.

@@ -40,6 +40,8 @@ class NodePair {
     // Only the first message of each packet arrives, and not the gossip that pings and acks carry.
     bool gossip_lost = false;
     Duration delay{};  // of datagrams, in addition to 1 ms
+    std::function<void(EngineOptions&)> configure = {};
+    bool events_kept = false;  // otherwise run() discards them
   };
   explicit NodePair(const Options& options)
       : a(options_for("a", 1, options), options.shards_a),
@@ -105,6 +107,7 @@ class NodePair {
     if (given.mapped) options.advertise.address = mapped_into_16(options.advertise.address);
     options.swim.push_pull_interval = given.push_pull_interval;
     options.capacity.members_max = given.members_max;
+    if (given.configure) given.configure(options);
     return options;
   }
   static bool is_leave_intent(const ByteVector& message) {
@@ -117,7 +120,7 @@ class NodePair {
            (link.added_members_respond && to.address == added_members_address);
   }
   void carry(ShardedNode& from, std::uint8_t from_host, ShardedNode& to, std::uint8_t to_host) {
-    from.take_events();
+    if (!link.events_kept) from.take_events();
     const std::size_t shard = to.options().shards - 1;
     auto& queue = in_flight_[from_host - 1];
     for (SentPacket& packet : from.take_packets())

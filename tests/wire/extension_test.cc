@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/support/field_table.h"
 #include "tests/support/vectors.h"
 
 namespace starling::test {
@@ -31,35 +32,28 @@ Message decoded(const ByteVector& bytes) {
 TEST(ExtensionMessages, EncodingMatchesDocumentedLayout) {
   const ByteVector ids = hex("1112131415161718 2122232425262728");
   EXPECT_EQ(encoded(EventIHave{EventIds(ids)}),
-            hex("54 00 01020304 1112131415161718 2122232425262728"));
+            hex("54 01020304 00 00 1112131415161718 2122232425262728"));
   EXPECT_EQ(encoded(EventIWant{EventIds(ids)}),
-            hex("54 01 01020304 1112131415161718 2122232425262728"));
-  EXPECT_EQ(encoded(EventChecksum{.sum = 0x0a0b0c0d}), hex("54 03 01020304 0a0b0c0d"));
-  EXPECT_EQ(encoded(EventChecksumReply{.equal = true}), hex("54 04 01020304 01"));
-  const ByteVector refs = hex("0005 1112131415161718");
-  EXPECT_EQ(encoded(EventIdList{.from = LamportTime{7},
-                                .to = LamportTime{300},
-                                .oldest = LamportTime{3},
-                                .older = 9,
-                                .refs = EventRefs(refs)}),
-            hex("54 02 01020304 0000000000000007 000000000000012c 0000000000000003 00000009 "
-                "0005 1112131415161718"));
+            hex("54 01020304 01 00 1112131415161718 2122232425262728"));
+  EXPECT_EQ(encoded(ComparisonMessage{ComparisonMessage::Set::heads, SyncCookie{5}, 300,
+                                      SetProbe{9, true}}),
+            hex("54 01020304 02 01 00000005 ac02 00 00000009 01"));
 }
 
 TEST(ExtensionMessages, MemberIdIsNameHashAndVarintIncarnation) {
   const ByteVector ids = hex("1112131415161718 07 2122232425262728 ac02");
   const ByteVector members = encoded(MemberIHave{MemberIds(ids)});
-  EXPECT_EQ(members, hex("54 08 01020304 1112131415161718 07 2122232425262728 ac02"));
+  EXPECT_EQ(members, hex("54 01020304 06 1112131415161718 07 2122232425262728 ac02"));
   std::vector<MemberId> read;
   decoded<MemberIHave>(members).ids.for_each([&](const MemberId& id) { read.push_back(id); });
   EXPECT_EQ(read, (std::vector<MemberId>{{0x1112131415161718, Incarnation{7}},
                                          {0x2122232425262728, Incarnation{300}}}));
   const ByteVector iwant = encoded(MemberIWant{MemberIds(ids)});
-  EXPECT_EQ(iwant[1], std::byte{9});
+  EXPECT_EQ(iwant[5], std::byte{7});
   EXPECT_TRUE(is_about_members(members) && is_about_members(iwant));
   EXPECT_FALSE(is_about_members(encoded(EventIHave{})));
-  EXPECT_FALSE(decode_extension(hex("08 01020304 1112131415161718"))) << "no incarnation";
-  EXPECT_FALSE(decode_extension(hex("08 01020304 1112131415161718 ffffffff7f"))) << "over 32 bits";
+  EXPECT_FALSE(decode_extension(hex("01020304 06 1112131415161718"))) << "no incarnation";
+  EXPECT_FALSE(decode_extension(hex("01020304 06 1112131415161718 ffffffff7f"))) << "over 32 bits";
 }
 
 const DeliveryStats sample_stats{
@@ -70,9 +64,9 @@ TEST(ExtensionMessages, TraceResponseIsSameSizeAsRequest) {
   const ByteVector request = encoded(TraceRequest{.id = id, .echo = 7});
   const ByteVector response = encoded(TraceResponse{
       .id = id, .echo = 7, .age = 300, .received = true, .delivery_stats = sample_stats});
-  EXPECT_EQ(request, hex("54 05 01020304 1112131415161718 0000000000000007"
+  EXPECT_EQ(request, hex("54 01020304 03 1112131415161718 0000000000000007"
                          "000000000000000000000000000000"));
-  EXPECT_EQ(response, hex("54 06 01020304 1112131415161718 0000000000000007 000000000000012c"
+  EXPECT_EQ(response, hex("54 01020304 04 1112131415161718 0000000000000007 000000000000012c"
                           "01 02 01 02 03 04 05"));
   EXPECT_EQ(response.size(), request.size());
   EXPECT_EQ(decoded<TraceRequest>(request).echo, 7u);
@@ -83,20 +77,19 @@ TEST(ExtensionMessages, TraceResponseIsSameSizeAsRequest) {
   EXPECT_EQ(trace.delivery_stats, sample_stats);
 }
 
+TEST(ExtensionMessages, AreSpecified) {
+  EXPECT_EQ((missing_field_table<ExtensionMessage, MemberId>()), "");
+}
+
 TEST(ExtensionMessages, RoundTrip) {
   const ByteVector ids = hex("1112131415161718 2122232425262728");
   const ByteVector ihave = encoded(EventIHave{EventIds(ids)});
   const auto message = decoded<EventIHave>(ihave);
   ASSERT_EQ(message.ids.size(), 2u);
   EXPECT_EQ(message.ids[1], EventId{0x2122232425262728});
-  const ByteVector refs = hex("0005 1112131415161718");
-  const ByteVector list =
-      encoded(EventIdList{.from = LamportTime{7}, .to = LamportTime{9}, .refs = EventRefs(refs)});
-  EXPECT_EQ(decoded<EventIdList>(list).refs[0], (EventRef{5, EventId{0x1112131415161718}}));
-  EXPECT_TRUE(decoded<EventChecksumReply>(encoded(EventChecksumReply{.equal = true})).equal);
   const ByteVector frame =
       encoded(DirectMessageFrame{.echoed_cookie = SyncCookie{5}, .content = ids});
-  EXPECT_EQ(frame, hex("54 07 01020304 00000005 1112131415161718 2122232425262728"));
+  EXPECT_EQ(frame, hex("54 01020304 05 00000005 1112131415161718 2122232425262728"));
   EXPECT_EQ(decoded<DirectMessageFrame>(frame).echoed_cookie, SyncCookie{5});
   EXPECT_TRUE(equal(decoded<DirectMessageFrame>(frame).content, ids));
 }
@@ -116,17 +109,15 @@ TEST(EventParts, LongPartRoundTrips) {
 TEST(ExtensionMessages, InvalidInputReportsSpecificFault) {
   const auto fault = [](const char* digits) { return decode_extension(hex(digits)).error(); };
   EXPECT_EQ(fault("").fault, WireFault::truncated);
-  EXPECT_EQ(fault("00 0102").fault, WireFault::truncated);
-  EXPECT_EQ(fault("00 01020304 11").fault, WireFault::truncated) << "half an id";
-  EXPECT_EQ(fault("7f 01020304").fault, WireFault::unsupported);
-  EXPECT_EQ(fault("04 01020304 02").fault, WireFault::out_of_range);
-  EXPECT_EQ(fault("04 01020304 01 00").fault, WireFault::malformed);
-  EXPECT_EQ(fault("02 01020304 0000000000000009 0000000000000007 0000000000000000 00000000").fault,
-            WireFault::out_of_range);
+  EXPECT_EQ(fault("0102").fault, WireFault::truncated);
+  EXPECT_EQ(fault("01020304 00 00 11").fault, WireFault::truncated) << "half an id";
+  EXPECT_EQ(fault("01020304 7f").fault, WireFault::unsupported);
+  EXPECT_EQ(fault("01020304 02 02").fault, WireFault::out_of_range);
+  EXPECT_EQ(fault("01020304 02 00 00000000 00 01 00").fault, WireFault::malformed);
   const std::string many(2 * event_id_bytes * (announced_ids_max + 1), '0');
-  EXPECT_EQ(fault(("00 01020304" + many).c_str()).fault, WireFault::too_large);
-  EXPECT_STREQ(fault("04 01020304 02").field, "equal");
-  const std::string short_request = "05 01020304 1112131415161718 0000000000000007";
+  EXPECT_EQ(fault(("01020304 00 00" + many).c_str()).fault, WireFault::too_large);
+  EXPECT_STREQ(fault("01020304 02 02").field, "set");
+  const std::string short_request = "01020304 03 1112131415161718 0000000000000007";
   EXPECT_EQ(fault(short_request.c_str()).fault, WireFault::truncated);
   EXPECT_EQ(fault((short_request + "000000000000000000000000000001").c_str()).fault,
             WireFault::out_of_range);
@@ -144,17 +135,15 @@ TEST(ExtensionMessages, ShortIdsTakeFourBytesUnlessMixedWithFullIds) {
   EventIds::Buffer buffer;
   std::vector ids{short_id(EventId{0x1112131415161718}), EventId{5}};
   const ByteVector ihave = encoded(EventIHave{EventIds(ids, buffer)});
-  EXPECT_EQ(ihave, hex("54 80 01020304 15161718 00000005"));
+  EXPECT_EQ(ihave, hex("54 01020304 00 15161718 00000005"));
   EXPECT_EQ(decoded<EventIHave>(ihave).ids.size(), 2u);
   EXPECT_EQ(decoded<EventIHave>(ihave).ids[1], EventId{5});
   EXPECT_FALSE(is_about_members(ihave));
-  EXPECT_EQ(encoded(EventIWant{EventIds(ids, buffer)}), hex("54 81 01020304 15161718 00000005"));
+  EXPECT_EQ(encoded(EventIWant{EventIds(ids, buffer)}), hex("54 01020304 01 15161718 00000005"));
   ids[1] = EventId{0x2122232425262728};
   EXPECT_EQ(encoded(EventIHave{EventIds(ids, buffer)}),
-            hex("54 00 01020304 0000000015161718 2122232425262728"));
-  EXPECT_FALSE(decode_extension(hex("80 01020304 111213")));
-  EXPECT_FALSE(decode_extension(hex("83 01020304 11121314")))
-      << "the short-id flag is valid only for IHAVE and IWANT";
+            hex("54 01020304 00 00 0000000015161718 2122232425262728"));
+  EXPECT_FALSE(decode_extension(hex("01020304 00 111213")));
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/support/field_table.h"
 #include "tests/support/vectors.h"
 
 namespace starling::test {
@@ -19,16 +20,22 @@ TEST(LivenessHello, EncodingMatchesDocumentedLayout) {
   const LivenessHello message{.target = 0x0102030405060708, .from = 0x1112131415161718};
   const ByteVector bytes = encoded_liveness_hello(message);
   EXPECT_EQ(bytes, from_hex("5501020304050607081112131415161718"));
-  EXPECT_EQ(decode_liveness_hello(Bytes(bytes).subspan(1)), message);
+  EXPECT_EQ(read_message<LivenessHello>(Bytes(bytes).subspan(1)), message);
 }
 
 TEST(LivenessHello, RejectsWrongLength) {
   const ByteVector bytes = encoded_liveness_hello({});
   const Bytes body = Bytes(bytes).subspan(1);
   for (std::size_t size = 0; size < body.size(); ++size) {
-    EXPECT_EQ(decode_liveness_hello(body.first(size)).error().fault, WireFault::truncated) << size;
+    EXPECT_EQ(read_message<LivenessHello>(body.first(size)).error().fault, WireFault::truncated)
+        << size;
   }
-  EXPECT_EQ(decode_liveness_hello(bytes).error().fault, WireFault::malformed) << "one extra byte";
+  EXPECT_EQ(read_message<LivenessHello>(bytes).error().fault, WireFault::malformed)
+      << "one extra byte";
+}
+
+TEST(LivenessHello, MatchesItsSpecification) {
+  EXPECT_EQ((test::missing_field_table<LivenessHello>()), "");
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <vector>
+#include "tests/support/field_table.h"
 
 namespace starling {
 namespace {
@@ -24,16 +25,12 @@ Decoded<LogMessage> decode_log_bytes(Bytes message) {
 
 // One message of each kind, with a distinct value in each field.
 std::vector<LogMessage> sample_log_messages() {
-  LogSummary buckets{LogSummary::Stage::buckets, sample_log.sender, SyncCookie{3}, SyncCookie{4},
-                     5};
-  buckets.buckets.back() = 6;
   return {LogData{sample_log, 1, {u48_max, 2}, 0, 0, 3, true, false, true, 4, 5, 6, 7, 8, 9, {}},
           LogAck{sample_log, 1, 2, u48_max, 3},
           LogRequest{sample_log, 1, SyncCookie{2}, 3, u48_max, {}},
           LogStatus{sample_log, 1, SyncCookie{2}, 3, {4, 5}, {6, u48_max}},
           LogReport{sample_log, 1, u48_max, true},
-          buckets,
-          LogHeads{SyncCookie{1}, {}},
+          LogNotice{{sample_log, 1, {2, 3}, 4}, SyncCookie{5}},
           LogOffer{{sample_log, 1, {2, 3}, 4}, SyncCookie{5}},
           LogReceipt{sample_log, SyncCookie{1}, 2, u48_max}};
 }
@@ -76,40 +73,27 @@ TEST(LogMessages, DataWithStartsOutsideItsBytesIsRejected) {
   EXPECT_TRUE(valid(0, 3)) << "an auxiliary event starts";
 }
 
-TEST(LogMessages, InvalidKindStageBitmapOrSurplusIsRejected) {
+TEST(LogMessages, InvalidKindBitmapOrSurplusIsRejected) {
   EXPECT_EQ(decode_log_message(as_bytes("\77")).error().fault, WireFault::unsupported);
-  EXPECT_EQ(decode_log_bytes(log_bytes(LogSummary{.stage = LogSummary::Stage{63}})).error().fault,
-            WireFault::unsupported);
   const std::vector<std::byte> wanted(LogRequest::wanted_bytes_max + 1);
   EXPECT_TRUE(decode_log_bytes(log_bytes(LogRequest{.wanted = Bytes(wanted).subspan(1)})));
   EXPECT_EQ(decode_log_bytes(log_bytes(LogRequest{.wanted = wanted})).error().fault,
             WireFault::too_large);
-  EXPECT_EQ(decode_log_bytes(log_bytes(LogHeads{.raw = as_bytes("x")})).error().fault,
-            WireFault::malformed);
+  std::vector<std::byte> surplus = log_bytes(LogAck{});
+  surplus.emplace_back();
+  EXPECT_EQ(decode_log_bytes(surplus).error().fault, WireFault::malformed);
 }
 
-TEST(LogMessages, AppendedHeadsAreDecoded) {
-  std::array<std::byte, 256> buffer;
-  Writer out(buffer);
-  encode_log_message(LogHeads{}, out);
-  put_log_head({}, out);
-  put_log_head({.log = sample_log, .epoch = 1, .head = {2, 3}, .age_ms = 4}, out);
-  const auto heads = std::get<LogHeads>(decode_log_bytes(out.written()).value());
-  ASSERT_EQ(heads.size(), 2u);
-  EXPECT_EQ(heads[1].log, sample_log);
-  EXPECT_EQ(heads[1].epoch, 1u);
-  EXPECT_EQ(heads[1].head, (LogPosition{2, 3}));
-  EXPECT_EQ(heads[1].age_ms, 4u);
-  EXPECT_FALSE(read_log_head(heads.raw));
-}
-
-TEST(LogMessages, SubjectIsTheSenderExceptForHeads) {
+TEST(LogMessages, SubjectIsTheSender) {
   for (const LogMessage& message : sample_log_messages()) {
     const std::vector<std::byte> bytes = log_bytes(message);
-    EXPECT_EQ(log_message_subject(bytes).value_or(0),
-              std::holds_alternative<LogHeads>(message) ? 0 : sample_log.sender);
+    EXPECT_EQ(log_message_subject(bytes), sample_log.sender);
     EXPECT_FALSE(log_message_subject(Bytes(bytes).first(5)));
   }
+}
+
+TEST(LogMessages, MatchesItsSpecification) {
+  EXPECT_EQ((test::missing_field_table<LogMessage, LogId, LogPosition, LogHead>()), "");
 }
 
 }  // namespace

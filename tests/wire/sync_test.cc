@@ -40,6 +40,7 @@ TEST(SyncMessage, ErrorNamesTheField) {
 
 TEST(SyncMessage, IsSpecified) {
   EXPECT_EQ(test::missing_field_table<SyncMessage>(), "");
+  EXPECT_EQ(test::missing_field_table<DigestSummary>(), "");
 }
 
 }  // namespace

@@ -7,15 +7,6 @@ namespace {
 
 constexpr std::size_t answer_header_bytes = 12;
 
-struct DnsLookup {
-  std::string question, agent, client_address;
-  std::uint16_t bytes_max = 0;
-  bool stream = false;
-  static auto fields(auto& self) {
-    return std::tie(self.question, self.agent, self.client_address, self.bytes_max, self.stream);
-  }
-};
-
 DnsOutcome outcome_of(Bytes answer) {
   return static_cast<DnsOutcome>(answer[3] & std::byte{0xf});
 }
@@ -27,8 +18,8 @@ bool has_records(Bytes answer) {
 // Ignores the id, the case of the name and the EDNS options, which resolvers randomize.
 std::string cache_key(const DnsQuestion& question, DnsLookup lookup) {
   lookup.question = to_lower(question.name);
-  return fleet::encode_fields(std::tuple(lookup, question.type, question.of_class, question.flags,
-                                         question.answer_bytes_max.value_or(0)));
+  return encode_fields(std::tuple(lookup, question.type, question.of_class, question.flags,
+                                  question.answer_bytes_max.value_or(0)));
 }
 
 // Copies the id and the name's case from `packet` into a cached answer.
@@ -97,7 +88,7 @@ void DnsForwarder::answer(DnsAnswers& local, Bytes packet, const DnsAnswers::Req
     done(std::move(*result));
   };
   *entry = directories_.call({.kind = fleet::ChannelKind::dns_lookup,
-                              .request = fleet::encode_fields(lookup),
+                              .request = encode_fields(lookup),
                               .response_timeout = Directories::accept_timeout,
                               .on_response = add,
                               .on_end = end});
@@ -120,7 +111,7 @@ void DnsForwarder::evict(std::list<Cached>::iterator entry) {
 
 fleet::CallServer::Options dns_lookups(DnsAnswers& answers) {
   const auto serve = [&answers](Bytes message, const std::shared_ptr<fleet::Reply>& reply) {
-    const auto lookup = fleet::decode_fields<DnsLookup>(message);
+    const auto lookup = read_message<DnsLookup>(message);
     if (!lookup || lookup->bytes_max < 512 || lookup->client_address.size() > 16)
       return reply->finish("invalid request");
     reply->send(as_text(answers.answer(as_bytes(lookup->question),

@@ -10,6 +10,22 @@
 
 namespace starling::agent {
 
+// The request of a call to a directory, whose response is a DNS message.
+struct DnsLookup {
+  std::string question, agent, client_address;
+  std::uint16_t bytes_max = 0;
+  bool stream = false;
+
+  static constexpr const char* label = "dns_lookup";
+  static void fields(auto& self, auto&& field) {
+    field("question", self.question);
+    field("agent", self.agent);
+    field("client_address", self.client_address);
+    field("bytes_max", self.bytes_max);
+    field("stream", self.stream);
+  }
+};
+
 class DnsForwarder {
  public:
   static constexpr std::size_t cache_bytes_max = 1U << 20;  // the oldest answers are evicted

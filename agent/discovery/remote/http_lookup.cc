@@ -14,19 +14,6 @@ constexpr std::array<std::string_view, 7> directory_routes{
 constexpr std::array<std::string_view, 3> directory_types{json_type, "application/x-ndjson",
                                                           EventStreams::content_type};
 
-struct HttpLookup {
-  HttpRequest request;
-  static auto fields(auto& self) {
-    return std::tie(self.request.path, self.request.arguments, self.request.accept);
-  }
-};
-struct HttpLookupHead {
-  unsigned status = 0;
-  std::string type;
-  bool stale = false;
-  static auto fields(auto& self) { return std::tie(self.status, self.type, self.stale); }
-};
-
 bool is_directory_route(const HttpRoute& route) {
   return route.method == "GET" && std::ranges::count(directory_routes, route.path) > 0;
 }
@@ -49,7 +36,7 @@ HttpResponse response_of(std::unique_ptr<RemoteBody> body) {
     return http_busy(error);
   }
   const auto head =
-      fleet::decode_fields<HttpLookupHead>(as_bytes(*body->head())).value_or(HttpLookupHead{});
+      read_message<HttpLookupHead>(as_bytes(*body->head())).value_or(HttpLookupHead{});
   const auto type = std::ranges::find(directory_types, head.type);
   if (type == directory_types.end() || head.status < 200 || head.status > 599)
     return http_error(502, "invalid response from a directory");
@@ -127,9 +114,8 @@ void HttpForwarder::forward(const HttpRequest& request, HttpDone done) {
   std::vector<Endpoint> servers;
   if (continues && last_directory_) servers.push_back(*last_directory_);
   const auto entry = pending_.insert(
-      pending_.end(),
-      std::make_unique<RemoteBody>(directories_, fleet::ChannelKind::http_lookup,
-                                   fleet::encode_fields(HttpLookup{request}), servers));
+      pending_.end(), std::make_unique<RemoteBody>(directories_, fleet::ChannelKind::http_lookup,
+                                                   encode_fields(HttpLookup{request}), servers));
   (*entry)->on_wake([this, entry, done = std::move(done)] {
     std::unique_ptr<RemoteBody> body = std::move(*entry);
     pending_.erase(entry);
@@ -156,7 +142,7 @@ void HttpForwarder::forward_stream(const HttpRequest& request, const HttpHandler
 fleet::CallServer::Options http_lookups(Context& context, const HttpRoutes& routes) {
   const auto serve = [&context, &routes](Bytes message,
                                          const std::shared_ptr<fleet::Reply>& reply) {
-    auto lookup = fleet::decode_fields<HttpLookup>(message);
+    auto lookup = read_message<HttpLookup>(message);
     if (!lookup) return reply->finish("invalid request");
     HttpRequest request = with_topics(std::move(lookup->request), true);
     request.method = "GET";
@@ -171,7 +157,7 @@ fleet::CallServer::Options http_lookups(Context& context, const HttpRoutes& rout
           response.headers, [](const auto& header) { return header.first == "Starling-Stale"; });
       const HttpLookupHead head{response.status, std::string(response.type), stale};
       send_body(context, *open,
-                {fleet::encode_fields(head), std::move(response.body), std::move(response.rest)});
+                {encode_fields(head), std::move(response.body), std::move(response.rest)});
     });
   };
   return {.kind = fleet::ChannelKind::http_lookup, .calls_max = 128, .handler = serve};

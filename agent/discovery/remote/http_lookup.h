@@ -9,6 +9,30 @@
 
 namespace starling::agent {
 
+// The request of a call to a directory, and its first response. The others carry the body.
+struct HttpLookup {
+  HttpRequest request;
+
+  static constexpr const char* label = "http_lookup";
+  static void fields(auto& self, auto&& field) {
+    field("path", self.request.path);
+    field("arguments", self.request.arguments);
+    field("accept", self.request.accept);
+  }
+};
+struct HttpLookupHead {
+  unsigned status = 0;
+  std::string type;
+  bool stale = false;
+
+  static constexpr const char* label = "http_lookup_head";
+  static void fields(auto& self, auto&& field) {
+    field("status", self.status);
+    field("type", self.type);
+    field("stale", self.stale);
+  }
+};
+
 class HttpForwarder {
  public:
   // Wraps the handlers in `routes`. They still serve requests with ?scope=cell, for a member of

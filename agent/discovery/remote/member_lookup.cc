@@ -59,13 +59,13 @@ std::unique_ptr<ChunkSource> look_up_members(Directories& directories,
   }
   return std::make_unique<RemoteBody>(
       directories, fleet::ChannelKind::member_lookup,
-      fleet::encode_fields(MemberLookup{request.name, request.status, request.tags}));
+      encode_fields(MemberLookup{request.name, request.status, request.tags}));
 }
 
 fleet::CallServer::Options member_lookups(Context& context, Backend& backend) {
   const auto serve = [&context, &backend](Bytes message,
                                           const std::shared_ptr<fleet::Reply>& reply) {
-    const auto request = fleet::decode_fields<MemberLookup>(message);
+    const auto request = read_message<MemberLookup>(message);
     if (!request) return reply->finish("invalid request");
     const auto& [name, status, tags] = *request;
     auto filter =

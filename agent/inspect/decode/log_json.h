@@ -10,6 +10,5 @@ namespace starling::agent::decode {
 // Expects the bytes after the type byte. A data packet lists the events that start in it. An event
 // that continues in the next packet is shown only by its size.
 DescribedMessage log_message_json(Bytes body);
-Json log_head_json(const LogHead& head);
 
 }  // namespace starling::agent::decode

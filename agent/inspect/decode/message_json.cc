@@ -1,12 +1,16 @@
 #include "agent/inspect/decode/message_json.h"
 
-#include <array>
-#include <cstdio>
 #include <variant>
 
+#include "agent/inspect/decode/fields_json.h"
 #include "agent/inspect/decode/log_json.h"
 #include "agent/inspect/decode/serf_json.h"
-#include "wire/extension.h"
+#include "node/fleet/messages.h"
+#include "node/kv/kv_messages.h"
+#include "node/member/direct/path_responder.h"
+#include "node/member/direct/peer_standing.h"
+#include "node/order/messages.h"
+#include "wire/application_message.h"
 #include "wire/liveness.h"
 #include "wire/push_pull.h"
 #include "wire/sync.h"
@@ -113,6 +117,8 @@ DescribedMessage describe(const Decoded<Message>& message) {
 
 DescribedMessage describe_user(Bytes payload) {
   Json described{{"type", "user"}};
+  if (add_any_of<ApplicationMessage>(payload, described["payload"]))
+    return {std::move(described), {}};
   auto decoded = user_payload_json(payload);
   if (!decoded) {
     described["payload"] = payload_value(payload);
@@ -223,135 +229,36 @@ DescribedMessage unsupported() {
 
 // ---- starling's own messages: digest sync, extensions and liveness ------------------------------
 
-// Adds the declared fields of a message (wire/fields.h). A list is shown as its length.
-template <class Message>
-void add_fields(const Message& message, Json& shown) {
-  Message::fields(message, [&]<class Format>(const char* name, const auto& value, Format format) {
-    if constexpr (std::is_same_v<Format, field::OneOf>) {
-      std::visit(
-          [&]<class Kind>(const Kind& kind) {
-            shown[name] = Kind::name;
-            add_fields(kind, shown);
-          },
-          value);
-    } else if constexpr (std::is_same_v<Format, field::Items>) {
-      shown[name] = value.size() / format.bytes;
-    } else {
-      shown[name] = value;
-    }
-  });
-}
-
-DescribedMessage describe_sync(Bytes body) {
-  const auto message = read_message<SyncMessage>(body);
-  Json shown{{"type", SyncMessage::name}};
-  if (!message) return failed(message.error(), shown);
-  add_fields(*message, shown);
-  const auto* const page = std::get_if<PageResponse>(&message->body);
-  if (page == nullptr) return {std::move(shown), {}};
+// Each adds what the fields of a message leave encoded.
+void add_content(const SyncMessage& message, DescribedMessage& described) {
+  const auto* const page = std::get_if<PageResponse>(&message.body);
+  if (page == nullptr) return;
   SyncRecordReader reader(page->entries);
   std::size_t count = 0;
-  SyncRecord record;
-  while (reader.next(record)) ++count;
-  shown["entries"] = count;
-  DescribedMessage described{std::move(shown), {}};
+  for (SyncRecord record; reader.next(record);) ++count;
+  described.json["entries"] = count;
   if (!reader.ok()) described.fault = reader.error();
+}
+void add_content(const ExtensionMessage& message, DescribedMessage& described) {
+  const auto* const direct = std::get_if<DirectMessageFrame>(&message.body);
+  if (direct == nullptr) return;
+  Json& shown = described.json["content"] = {{"bytes", direct->content.size()}};
+  if (!add_any_of<kv::KvMessage, order::Frame, order::HeadNotice, order::FailedRequest,
+                  order::FailedResponse, fleet::Contacts, member::PathRequestMessage,
+                  member::PathReportMessage, member::StandingRequest, member::Standing>(
+          direct->content, shown))
+    shown["hex"] = to_hex(direct->content);
+}
+void add_content(const LivenessHello&, DescribedMessage&) {}
+
+template <class Message>
+DescribedMessage describe_declared(Bytes body) {
+  const Decoded<Message> message = read_message<Message>(body);
+  DescribedMessage described{Json{{"type", Message::label}}, {}};
+  if (!message) return failed(message.error(), described.json);
+  add_fields(*message, described.json);
+  add_content(*message, described);
   return described;
-}
-
-Json shown_id(EventId id) {
-  std::array<char, 17> digits;
-  std::snprintf(digits.data(), digits.size(), "%016llx",
-                static_cast<unsigned long long>(to_number(id)));
-  return digits.data();
-}
-
-Json shown_ids(const EventIds& ids) {
-  Json shown = Json::array();
-  for (std::size_t i = 0; i < ids.size(); ++i) shown.push_back(shown_id(ids[i]));
-  return shown;
-}
-
-// A name hash only shows whether two entries refer to the same member.
-Json shown_members(const MemberIds& ids) {
-  Json all = Json::array();
-  ids.for_each([&](const MemberId& id) {
-    all.push_back(
-        {{"name_hash", shown_id(EventId{id.name})}, {"incarnation", to_number(id.incarnation)}});
-  });
-  return all;
-}
-
-struct ExtensionShown {
-  Json operator()(const EventIHave& message) const {
-    return {{"kind", "event_ihave"}, {"events", shown_ids(message.ids)}};
-  }
-  Json operator()(const EventIWant& message) const {
-    return {{"kind", "event_iwant"}, {"events", shown_ids(message.ids)}};
-  }
-  Json operator()(const ClockSync& message) const {
-    if (message.is_request) return {{"kind", "clock_sync_request"}};
-    return {{"kind", "clock_sync"},
-            {"member_time", to_number(message.members)},
-            {"event_time", to_number(message.events)},
-            {"query_time", to_number(message.queries)}};
-  }
-  Json operator()(const EventIdList& message) const {
-    return {{"kind", "event_id_list"},
-            {"from", to_number(message.from)},
-            {"to", to_number(message.to)},
-            {"events", message.refs.size()}};
-  }
-  Json operator()(const EventChecksum& message) const {
-    return {{"kind", "event_checksum"}, {"sum", message.sum}};
-  }
-  Json operator()(const EventChecksumReply& message) const {
-    return {{"kind", "event_checksum_reply"}, {"equal", message.equal}};
-  }
-  Json operator()(const TraceRequest& message) const {
-    return {{"kind", "trace_request"}, {"event", shown_id(message.id)}};
-  }
-  Json operator()(const DirectMessageFrame& message) const {
-    return {{"kind", "direct_message"}, {"bytes", message.content.size()}};
-  }
-  Json operator()(const MemberIHave& message) const {
-    return {{"kind", "member_ihave"}, {"members", shown_members(message.ids)}};
-  }
-  Json operator()(const MemberIWant& message) const {
-    return {{"kind", "member_iwant"}, {"members", shown_members(message.ids)}};
-  }
-  Json operator()(const TraceResponse& message) const {
-    Json shown{{"kind", "trace_response"},
-               {"event", shown_id(message.id)},
-               {"received", message.received}};
-    if (!message.received) return shown;
-    const DeliveryStats& stats = message.delivery_stats;
-    shown.update({{"age_us", message.age},
-                  {"source", static_cast<unsigned>(stats.source)},
-                  {"hops", stats.hops},
-                  {"copies", stats.copies},
-                  {"ids", stats.ids},
-                  {"served", stats.served},
-                  {"sent", stats.sent}});
-    return shown;
-  }
-};
-
-DescribedMessage describe_extension(Bytes body) {
-  const auto message = decode_extension(body);
-  if (!message) return failed(message.error(), Json{{"type", "extension"}});
-  Json shown{{"type", "extension"}};
-  shown.update(std::visit(ExtensionShown{}, message->body));
-  return {std::move(shown), {}};
-}
-
-DescribedMessage describe_liveness_hello(Bytes body) {
-  const auto message = decode_liveness_hello(body);
-  if (!message) return failed(message.error(), Json{{"type", "liveness"}});
-  return {{{"type", "liveness"},
-           {"target_hash", shown_id(EventId{message->target})},
-           {"from_hash", shown_id(EventId{message->from})}},
-          {}};
 }
 
 }  // namespace
@@ -359,8 +266,9 @@ DescribedMessage describe_liveness_hello(Bytes body) {
 DescribedMessage datagram_message_json(Bytes message) {
   if (message.empty()) return failed({"message", "type", WireFault::truncated, 0});
   const Bytes body = message.subspan(1);
-  if (message[0] == std::byte{sync_message_type}) return describe_sync(body);
-  if (message[0] == std::byte{extension_message_type}) return describe_extension(body);
+  if (message[0] == std::byte{sync_message_type}) return describe_declared<SyncMessage>(body);
+  if (message[0] == std::byte{extension_message_type})
+    return describe_declared<ExtensionMessage>(body);
   if (message[0] == std::byte{log_message_type}) return log_message_json(body);
   Scratch scratch;
   switch (static_cast<MessageType>(message[0])) {
@@ -388,7 +296,7 @@ DescribedMessage datagram_message_json(Bytes message) {
 DescribedMessage stream_message_json(Bytes message) {
   if (message.empty()) return failed({"message", "type", WireFault::truncated, 0});
   const Bytes body = message.subspan(1);
-  if (message[0] == std::byte{liveness_message_type}) return describe_liveness_hello(body);
+  if (message[0] == std::byte{liveness_message_type}) return describe_declared<LivenessHello>(body);
   Scratch scratch;
   switch (static_cast<MessageType>(message[0])) {
     case MessageType::ping:

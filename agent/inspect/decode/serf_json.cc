@@ -1,9 +1,10 @@
 #include "agent/inspect/decode/serf_json.h"
 
 #include "agent/base/member_names.h"
-#include "agent/inspect/decode/log_json.h"
+#include "agent/inspect/decode/fields_json.h"
 #include "node/member/base/go_text.h"
 #include "wire/extension.h"
+#include "wire/log_messages.h"
 #include "wire/serf_state.h"
 
 namespace starling::agent::decode {
@@ -87,8 +88,8 @@ Decoded<Json> to_json(const UserEvent& event, std::size_t) {
                  {"Name", text_value(event.name)},
                  {"Payload", payload_value(event.payload)},
                  {"CC", event.coalesce}};
-  if (const auto head = read_log_head(find_event_part(event.parts, EventPart::log))) {
-    described["log_part"] = log_head_json(*head);
+  if (const auto head = read_message<LogHead>(find_event_part(event.parts, EventPart::log))) {
+    described["log_part"] = field_value(*head);
   }
   return described;
 }

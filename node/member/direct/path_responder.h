@@ -1,14 +1,7 @@
 // Responds to requests for the state of this node's path to a member that it observes.
 //
-//
 // Uses direct messages, which only starling peers receive. A Serf query would be gossiped to every
-// member, and each Serf agent that it targets would log it as unhandled. Integers are big-endian,
-// and a reader ignores trailing bytes:
-//
-//   path_request  kind, id (8), name length (1), member name, zero padding
-//   path_report   kind, id (8), observed (1), PathState (1), detection time in effect in ns (8),
-//                 round trip in ns (8), heartbeat loss in percent (1), relay address length (1),
-//                 relay address, relay port (2)
+// member, and each Serf agent that it targets would log it as unhandled.
 //
 // A request is padded to the size of the largest report, so a spoofed request gains no
 // amplification. Owned by Member; control thread only.
@@ -19,6 +12,7 @@
 
 #include "core/api/explanation.h"
 #include "node/member/direct/direct_dispatcher.h"
+#include "wire/fields.h"
 
 namespace starling::member {
 
@@ -37,18 +31,36 @@ PathReport path_report_of(const Explanation& explanation);
 struct PathRequestMessage {
   std::uint64_t id = 0;
   std::string_view member;  // 1 to 255 bytes
+
+  static constexpr const char* label = "path_request";
+  static void fields(auto& self, auto&& field) {
+    field("kind", DirectMessageKind::path_request, field::Constant{});
+    field("id", self.id);
+    field("member", self.member, field::Sized{.min = 1, .max = 255});
+    field("padding", 36U, field::Padding{});
+  }
 };
-std::string encode_path_request(const PathRequestMessage& request);
-// Returns nullopt if `message` is truncated or not padded. The result refers to `message`.
-std::optional<PathRequestMessage> decode_path_request(Bytes message);
 
 struct PathReportMessage {
+  // No engine reports a longer time. The bound keeps arithmetic on it from overflowing.
+  static constexpr field::Number time{.max = Duration(std::chrono::hours(24)).count()};
   std::uint64_t id = 0;
   PathReport report;
+
+  static constexpr const char* label = "path_report";
+  static void fields(auto& self, auto&& field) {
+    field("kind", DirectMessageKind::path_report, field::Constant{});
+    field("id", self.id);
+    field("observed", self.report.observed);
+    field("state", self.report.state,
+          field::Number{.max = std::to_underlying(PathState::unreachable)});
+    field("detect_ns", self.report.detect_in_effect, time);
+    field("round_trip_ns", self.report.round_trip, time);
+    field("heartbeat_loss_percent", self.report.heartbeat_loss_percent,
+          field::Number{.max = 100, .bytes = 1});
+    field("relay", self.report.relay, field::Address{.required = false});
+  }
 };
-std::string encode_path_report(const PathReportMessage& message);
-// Returns nullopt if `message` is truncated or has a value out of range.
-std::optional<PathReportMessage> decode_path_report(Bytes message);
 
 class PathResponder {
  public:

@@ -1,27 +1,53 @@
 // PeerStanding: asks peers whether they belong to an established cluster and whether they leave,
 // and responds to such requests.
 //
-// A request and its response have the kind and one byte of flags. Owned by
-// Member; control thread only.
+// Owned by Member; control thread only.
 #pragma once
 
 #include <set>
 
 #include "node/member/commands/timer.h"
 #include "node/member/direct/direct_dispatcher.h"
+#include "node/member/mirror/mirror.h"
+#include "wire/fields.h"
 
 namespace starling::member {
+
+struct StandingRequest {
+  bool lists_failed = false;  // see PeerStanding::ask_peers()
+
+  static constexpr const char* label = "standing_request";
+  static void fields(auto& self, auto&& field) {
+    field("kind", DirectMessageKind::standing_request, field::Constant{});
+    field("lists_failed", self.lists_failed);
+    field("padding", 4U, field::Padding{});
+  }
+};
+
+struct Standing {
+  bool established = true;  // the member has founded a cluster or joined an established member
+  bool leaves = false;
+  std::uint32_t members = 0;  // the live ones that it lists
+
+  static constexpr const char* label = "standing";
+  static void fields(auto& self, auto&& field) {
+    field("kind", DirectMessageKind::standing, field::Constant{});
+    field("established|leaves", std::tie(self.established, self.leaves), field::Flags{});
+    field("members", self.members);
+  }
+};
 
 class PeerStanding {
  public:
   // The references must outlive this object.
   // `on_failed_peers` is called for each request with `lists_failed`.
-  PeerStanding(Context& context, DirectDispatcher& direct, std::function<void()> on_failed_peers);
+  PeerStanding(Context& context, DirectDispatcher& direct, const MembersMirror& mirror,
+               std::function<void()> on_failed_peers);
 
-  // Sets whether the member has founded a cluster or joined an established member. Initially true.
-  void set_established(bool value) { established_ = value; }
+  void set_established(bool value) { own_.established = value; }
   struct Result {
     std::optional<Endpoint> peer = {};  // an established one
+    std::uint32_t members = 0;          // the live ones that it lists
     bool met_new_member = false;
   };
   // Asks random peers of this cluster or cell until one is established, or until `give_up` is true.
@@ -30,7 +56,7 @@ class PeerStanding {
   void find_established(std::function<bool()> give_up, std::function<void(const Result&)> done);
 
   // Reports from now on that the member leaves.
-  void begin_leave() { leaves_ = true; }
+  void begin_leave() { own_.leaves = true; }
   // Asks random peers once. A member that has left receives no gossip about later leaves.
   // `lists_failed` is true if it leaves and may be cut off, which a newer peer cannot know.
   void ask_peers(bool lists_failed = false);
@@ -49,7 +75,7 @@ class PeerStanding {
 
   DirectDispatcher& direct_;
   Timer timer_;
-  bool established_ = true, leaves_ = false;
+  Standing own_;
   std::optional<Search> search_;
   std::set<Endpoint> leaving_;  // grows only during this member's leave
 };

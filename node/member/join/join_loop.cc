@@ -37,6 +37,7 @@ void JoinLoop::start(Options options, const MembersMirror& members) {
   members.visit_more(walk, SIZE_MAX, [this](const MemberView& row) {
     if (options_.auto_rejoin && is_live_status(row.status)) add_peer(row.name, row.endpoint);
   });
+  peers_ = decltype(peers_)(peers_.begin(), peers_.end(), 0, EndpointHash{options_.seed});
   for (const FormerPeer& peer : options_.earlier) {
     former_peers_.push_back({.name = peer.name,
                              .endpoint = unmapped_endpoint(peer.endpoint),

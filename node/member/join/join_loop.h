@@ -17,8 +17,9 @@
 #pragma once
 
 #include <list>
-#include <map>
+#include <unordered_map>
 
+#include "core/base/hash.h"
 #include "core/base/rng.h"
 #include "node/member/commands/timer.h"
 #include "node/member/join/joiner.h"
@@ -112,7 +113,14 @@ class JoinLoop {
   Timer timer_{context_, [this] { step(); }};
   bool running_ = false;
   std::list<Candidate> seeds_, former_peers_;
-  std::map<Endpoint, std::uint32_t> peers_;  // the number of live members at each other address
+  struct EndpointHash {
+    std::uint64_t seed;  // keeps a peer from choosing addresses that collide
+    std::size_t operator()(const Endpoint& at) const {
+      return hash_bytes(at.address.bytes(), seed + at.port);
+    }
+  };
+  // The number of live members at each other address.
+  std::unordered_map<Endpoint, std::uint32_t, EndpointHash> peers_;
   std::int64_t retry_results_ = 0;
   Instant give_up_at_ = Instant::max();
 };

@@ -4,70 +4,69 @@
 
 namespace starling::member {
 
+JoinMonitor::JoinMonitor(Context& context, const MembersMirror& members,
+                         const EngineOptions& options)
+    : context_(context),
+      members_(members),
+      timeout_(refused_after_probes * options.swim.probe_interval),
+      loads_reported_(options.shards),
+      update_(context, [this] {
+        evaluate();
+        if (on_update_) on_update_();
+      }) {}
+
 std::string_view JoinMonitor::refusal() const {
-  return listed_elsewhere_
+  return evidence_.listed_elsewhere
              ? "a peer lists this name at another address; rename this member, or force-leave the "
                "old one"
              : "no peer lists this member; check the peers' logs for a full table or a rejected "
                "merge, and that they can reach the advertised address";
 }
 
-void JoinMonitor::on_peer() {
-  // A table that doubles may have received a sample of a larger cluster.
-  if (state_ != JoinState::joined || members_.size() > 2 * rows_polled_) poll();
+void JoinMonitor::on_progress(const events::JoinProgress& progress) {
+  const bool listed = evidence_.listed || progress.evidence.listed;
+  if (progress.shard == 0) evidence_ = progress.evidence;
+  evidence_.listed = listed;
+  loads_reported_[progress.shard] = progress.loads_reported;
+  evaluate();
+  update_.after({});
+}
+
+void JoinMonitor::on_member() {
+  if (state_ != JoinState::joined) evaluate();
 }
 
 void JoinMonitor::on_join(bool reached_all) {
-  reached_all_ = reached_all;
-  poll();
+  has_announced_ |= has_table();
+  reached_only_self_ |= reached_all && !has_table() && !evidence_.listed_elsewhere;
+  update_.after({});
 }
 
-void JoinMonitor::poll() {
-  poll_again_ = std::exchange(polling_, true);
-  if (poll_again_) return;
-  rows_polled_ = members_.size();
-  context_.commands.request_stats([this](const starling::Stats* stats) {
-    const JoinState before = state_;
-    if (stats != nullptr) state_ = evaluate(*stats);
-    if (state_ == JoinState::refused && before != state_)
-      context_.log.warn("agent: Join not acknowledged: {}", refusal());
-    if (state_ == JoinState::joined && before == JoinState::refused)
-      context_.log.info("agent: Join acknowledged: a peer now lists this member");
-    if (on_update_) on_update_();
-    polling_ = stats == nullptr || poll_again_ || state_ == JoinState::loading ||
-               (state_ != JoinState::joined && stats->members_alive > stats->hosted_alive);
-    if (!polling_) return;
-    const std::chrono::milliseconds pause(state_ == JoinState::refused ? 1000 : 100);
-    context_.timers.after(pause, [this] {
-      polling_ = false;
-      poll();
-    });
-  });
+JoinState JoinMonitor::next_state() const {
+  if (evidence_.table_loading) return JoinState::loading;
+  // Rows are on their way to the mirror. A founder stays ready while its first peer joins.
+  if (std::ranges::min(loads_reported_) < evidence_.loads)
+    return evidence_.loads == 1 ? state_ : JoinState::loading;
+  if (!has_table()) return JoinState::alone;
+  if (evidence_.listed) return JoinState::joined;
+  if (members_.living() <= 1 + context_.host.hosted().size()) return JoinState::alone;
+  const bool overdue = state_ == JoinState::unconfirmed && context_.host.now() >= since_ + timeout_;
+  return overdue || state_ == JoinState::refused ? JoinState::refused : JoinState::unconfirmed;
 }
 
-JoinState JoinMonitor::evaluate(const starling::Stats& stats) {
-  const std::optional<Instant> since = std::exchange(unconfirmed_since_, std::nullopt);
-  listed_elsewhere_ = stats.join.listed_elsewhere;
-  has_table_ |= stats.join.table_received;
-  // These statistics may be older than the join if another poll is due.
-  reached_only_self_ |= reached_all_ && !poll_again_ && !has_table_ && !listed_elsewhere_;
-  if (stats.join.table_loading) {
-    rows_expected_ = UINT32_MAX;
-    return JoinState::loading;
+void JoinMonitor::evaluate() {
+  const JoinState before = std::exchange(state_, next_state());
+  if (state_ == before) {
+    if (state_ == JoinState::unconfirmed && context_.host.now() < since_ + timeout_)
+      update_.at(since_ + timeout_);
+    return;
   }
-  if (!stats.join.table_received) return JoinState::alone;
-  // The engine delays member events while the event ring is full.
-  rows_expected_ = std::min(rows_expected_, stats.members);
-  if (members_.size() < rows_expected_) {
-    poll_again_ = true;
-    return state_;
-  }
-  rows_expected_ = 0;
-  if (stats.join.listed) return JoinState::joined;
-  if (stats.members_alive == stats.hosted_alive) return JoinState::alone;
-  const Instant now = context_.host.now();
-  unconfirmed_since_ = since.value_or(now);
-  return now - *unconfirmed_since_ < timeout_ ? JoinState::unconfirmed : JoinState::refused;
+  since_ = context_.host.now();
+  update_.after({});
+  if (state_ == JoinState::refused)
+    context_.log.warn("agent: Join not acknowledged: {}", refusal());
+  if (state_ == JoinState::joined && before == JoinState::refused)
+    context_.log.info("agent: Join acknowledged: a peer now lists this member");
 }
 
 }  // namespace starling::member

@@ -1,6 +1,7 @@
 #include "node/member/services/kv_service.h"
 
 #include "core/swim/versions.h"
+#include "node/member/base/address_text.h"
 #include "wire/stamp.h"
 
 namespace starling::member {
@@ -90,6 +91,17 @@ std::expected<kv::MapEntry, Error> KvService::write(const kv::LwwMap::Write& wri
 
 std::expected<void, Error> KvService::prepare_read() {
   return replica_.prepare_read(context_.host.now());
+}
+
+std::string KvService::loading() const {
+  if (replica_.ready()) return {};
+  if (context_.fleet != nullptr && !context_.fleet->remote_peers()) {
+    return "loading the KV store: no other cell has been reached; check the backbone port, or "
+           "restart this agent if they are gone";
+  }
+  const std::span<const ReplyTo> missing = replica_.missing();
+  return "loading the KV store: " + replica_.waits_for() +
+         (missing.empty() ? "" : " address=" + format_endpoint(missing.front().at));
 }
 
 // Hosted members have no replica.

@@ -45,9 +45,7 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   void count_members();
   bool take(const events::User& event) override;
   void on_search(ClusterSearch search) override;
-  std::string loading() const override {
-    return replica_.ready() ? "" : "loading the KV store: " + replica_.waits_for();
-  }
+  std::string loading() const override;
   bool drained() const override { return replica_.drained(); }
   Handover handover() const override;
   Handover offer() override;

@@ -76,8 +76,10 @@ void EventClients::on_exit(NodeId node, Exit how) {
   streams_.erase(node);
   if (how > Exit::stop) handlers_.erase(node);
   for (Sent& sent : sent_) {
+    sent.loss_reported |=
+        sent.sender == world_.process(node) && world_.leaving(node) && how > Exit::stop;
     if (sent.copies.erase(node) == 0 || !sent.copies.empty()) continue;
-    sent.lost = how > Exit::stop || (how == Exit::stop && sent.shared);
+    sent.lost = sent.loss_reported || how > Exit::stop || (how == Exit::stop && sent.shared);
   }
 }
 

@@ -28,6 +28,7 @@ class EventClients final : private Client {
     bool shared = false;           // another process has received it
     std::set<NodeId> copies = {};  // the running processes that have it
     bool lost = false;             // with the last of those
+    bool loss_reported = false;    // its sender's leave has failed
   };
   struct Consumer {
     Instant since = Instant::max();  // later events are due

@@ -20,6 +20,8 @@ std::span<const KnownDefect> known_defects() {
        {data_dir}, {handlers}, {events, rolling_restart}, 2},
       {"reverted-vm-loses-events", Rule::event_lost,
        {}, {reverted_vm}, {events}, 1},
+      {"reverted-vm-stalls-feeds", Rule::never_ready,
+       {cells}, {reverted_vm}, {data_dir, detect, tags}, 11},
       {"serf-reorders-events", Rule::out_of_order,
        {serf_peers}, {udp_blocked}, {events, jitter, steps_in_faults}, 65},
       {"lost-query-replies", Rule::reply_lost,

@@ -18,6 +18,7 @@ void MemberClients::on_start(NodeId node, NodeHost& host) {
 }
 
 void MemberClients::on_ready(NodeId node) {
+  if (is_serf_peer(world_.options(), node)) return;  // Serf has no readiness
   look_up(node, Rule::ready_without_members);
   if (site_.has(Feature::serf_peers)) return;
   world_.at_instant(

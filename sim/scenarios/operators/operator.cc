@@ -400,7 +400,9 @@ void Operator::split_while_seeds_are_down() {
   seeds.resize(site_.seeds);
   for (const NodeId seed : seeds) exit({seed}, Exit::leave);
   await_settled();
-  inject(Feature::partition, any_rack(), random_.between(10s, 2min));
+  // The sides forget each other after twice the reconnect timeout.
+  const Duration longest = site_.has(Feature::early_reaping) ? Site::early_reaping_time : 2min;
+  inject(Feature::partition, any_rack(), random_.between(10s, longest));
   await_settled();
   start(seeds, 3s);
 }

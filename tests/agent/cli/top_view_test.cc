@@ -45,7 +45,7 @@ TEST(TopView, FrameFitsTerminalSize) {
             std::string::npos)
       << text;
   EXPECT_NE(text.find("2.000 s, by b, c"), std::string::npos) << text;
-  EXPECT_NE(text.find("4 delivered, 1.25 copies and 10.0 ids each, 2 repaired, 0 lists"),
+  EXPECT_NE(text.find("4 delivered, 1.25 copies and 10.0 ids each, 2 repaired, 0 compared"),
             std::string::npos)
       << text;
   EXPECT_EQ(text.find('\x1b'), std::string::npos);

@@ -68,22 +68,26 @@ TEST_F(TwoWithPathQuery, LostRequestIsRepeatedAndLastReportCompletesCall) {
   EXPECT_EQ(a_.result->at(0).report, indirect_report().report);
   EXPECT_EQ(a_.result->at(1).report, PathReport{}) << "b does not observe x";
   ASSERT_GE(b_.received.size(), 2U);
-  EXPECT_GE(b_.received[0].size(), encode_path_report(indirect_report()).size());
+  EXPECT_GE(b_.received[0].size(), encode_fields(indirect_report()).size());
 }
 
 TEST_F(TwoWithPathQuery, UnpaddedRequestGetsNoReport) {
-  const auto request = [](char id) { return "\x20" + std::string(8, id) + "\x01x"; };
+  const auto request = [](std::uint64_t id) {
+    return encode_fields(PathRequestMessage{.id = id, .member = "x"});
+  };
+  std::string unpadded = request(1);
+  unpadded.pop_back();
   const Endpoint from = a_.engine->transport().bound();
-  b_.dispatcher.take({.at = from, .content = as_bytes(request('1'))});
-  b_.dispatcher.take({.at = from, .content = as_bytes(request('2') + std::string(40, '\0'))});
+  b_.dispatcher.take({.at = from, .content = as_bytes(unpadded)});
+  b_.dispatcher.take({.at = from, .content = as_bytes(request(2))});
   ASSERT_TRUE(run_until([&] { return !a_.received.empty(); }));
-  EXPECT_EQ(a_.received[0].substr(1, 8), "22222222");
+  EXPECT_EQ(read_message<PathReportMessage>(as_bytes(a_.received[0]))->id, 2U);
 }
 
 TEST(PathQuery, SilentObserverHasNoReportAfterTimeoutDespiteForgedReport) {
   PathQueryNode a("a", 20ms);
   a.ask({{.observer = "b"}});
-  a.dispatcher.take({.content = as_bytes(encode_path_report(indirect_report()))});
+  a.dispatcher.take({.content = as_bytes(encode_fields(indirect_report()))});
   ASSERT_TRUE(a.run_until([&] { return a.result.has_value(); }));
   EXPECT_FALSE(a.result->at(0).report);
 }

@@ -36,7 +36,7 @@ TEST(LivenessConnections, OpenedOnlyToStarlingPeersWithDetectionTime) {
   EXPECT_EQ(cluster.liveness_hosts(), std::multiset<int>{0});
   ASSERT_EQ(cluster.stream_writes.size(), 1u);
   EXPECT_EQ(
-      decode_liveness_hello(body_of(cluster.stream_writes[0])),
+      read_message<LivenessHello>(body_of(cluster.stream_writes[0])),
       (LivenessHello{.target = to_number(hash_name("p0")), .from = to_number(hash_name("me"))}));
   EXPECT_EQ(cluster.dials[0].size(), 1u) << "the connection stays open";
 }

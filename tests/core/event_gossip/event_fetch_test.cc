@@ -31,21 +31,6 @@ ByteVector extension(SyncCookie cookie, const Message& message,
   for (const EventId id : ids) out.u64(to_number(id));
   return to_vector(out.written());
 }
-// `older` is the checksum of the events before `from`.
-ByteVector list(std::uint64_t from, std::uint64_t to, const std::vector<EventRef>& refs,
-                std::uint32_t older = 0) {
-  std::array<std::byte, 4096> buffer;
-  Writer out(buffer);
-  encode(SyncCookie{9},
-         EventIdList{.from = LamportTime{from}, .to = LamportTime{to}, .older = older}, out);
-  for (const EventRef& entry : refs) put_event_ref(entry, out);
-  return to_vector(out.written());
-}
-std::uint32_t sum_of(std::uint64_t first, std::uint64_t last) {
-  std::uint64_t sum = 0;
-  for (std::uint64_t time = first; time <= last; ++time) sum += to_number(id_of(numbered(time)));
-  return static_cast<std::uint32_t>(sum >> 32);
-}
 
 // An extension message that a node has sent.
 struct Sent {
@@ -168,59 +153,121 @@ TEST(EventFetch, DoesNotAmplifyWithoutValidCookie) {
   EXPECT_EQ(ids_in<EventIHave>(responses[0]), std::vector{id_of(event)});
 }
 
-TEST(EventFetch, ListRepairsBothDirections) {
-  LoneNode node = quiet_node();
-  for (const std::uint64_t time : {3, 4, 5}) node.receive(user_datagram(numbered(time)));
-  node.take_packets();
-  // From time 4 on, the peer has only the events 4 and 6.
-  node.receive(
-      list(4, UINT64_MAX,
-           {{.after = 2, .id = id_of(numbered(6))}, {.after = 0, .id = id_of(numbered(4))}}));
-  const std::vector<SentPacket> packets = node.take_packets();
-  std::size_t requested = 0, announced = 0, lists = 0;
-  for (const SentPacket& packet : packets) {
-    for (const ByteVector& bytes : packet.messages) {
-      if (bytes[0] != std::byte{extension_message_type}) continue;
-      const Sent one{packet.to, bytes};
-      const ExtensionMessage message = one.message();
-      if (std::holds_alternative<EventIWant>(message.body)) {
-        ++requested;
-        EXPECT_EQ(ids_in<EventIWant>(one), std::vector{id_of(numbered(6))});
-      }
-      if (std::holds_alternative<EventIHave>(message.body)) {
-        ++announced;
-        EXPECT_EQ(ids_in<EventIHave>(one), std::vector{id_of(numbered(5))});
-      }
-      if (const auto* older = std::get_if<EventIdList>(&message.body)) {
-        ++lists;
-        EXPECT_EQ(older->to, LamportTime{4});
-        ASSERT_EQ(older->refs.size(), 1u);
-        EXPECT_EQ(older->refs[0].id, id_of(numbered(3)));
-      }
+// Starts a comparison at `one`, and passes datagrams until it ends. Returns their total size.
+std::size_t compare_events(LoneNode& one, LoneNode& other,
+                           const Endpoint& other_source = default_sender) {
+  one.take_packets();
+  other.take_packets();
+  one.receive(starling_probe());
+  std::size_t bytes = 0;
+  const auto pass = [&](LoneNode& from, LoneNode& to, const Endpoint& source) {
+    const std::vector<Sent> all = sent<ComparisonMessage>(from);
+    for (const Sent& message : all) {
+      bytes += message.bytes.size();
+      to.receive(message.bytes, source);
     }
+    return all.size();
+  };
+  for (int trips = 0; trips < 200; ++trips) {
+    if (pass(one, other, default_sender) == 0 || pass(other, one, other_source) == 0) return bytes;
   }
-  EXPECT_EQ(requested, 1u);
-  EXPECT_EQ(announced, 1u);
-  EXPECT_EQ(lists, 0u) << "a short list must not trigger both ids and a list";
+  ADD_FAILURE() << "the comparison does not end";
+  return bytes;
+}
+void give_events(LoneNode& node, std::uint64_t first, std::uint64_t last, Bytes payload = {}) {
+  for (std::uint64_t time = first; time <= last; ++time)
+    node.receive(user_datagram(numbered(time, payload)));
+}
+std::uint64_t repaired_at(LoneNode& node) {
+  return node.stats().counters.user_events_repaired;
 }
 
-TEST(EventFetch, DoesNotRequestListedEventThatIsTooOld) {
+TEST(EventComparison, RepairsBothDirections) {
+  for (const std::size_t bytes : {0, 400, 1'050}) {
+    for (const std::uint64_t last : {150, 300}) {
+      LoneNode node = quiet_node(), other = quiet_node();
+      const ByteVector payload(bytes);
+      give_events(node, 1, 100, payload);
+      give_events(other, 91, last, payload);
+      compare_events(node, other);
+      EXPECT_EQ(repaired_at(node), last - 100) << bytes;
+      EXPECT_EQ(repaired_at(other), 90u) << bytes;
+      EXPECT_EQ(node.stats().counters.user_events_duplicate, 0u);
+    }
+  }
+}
+
+TEST(EventComparison, RequestsAnEventThatExceedsAPage) {
+  LoneNode node = quiet_node(), other = quiet_node();
+  const ByteVector payload(1'250);
+  give_events(node, 1, 1, payload);
+  compare_events(node, other);
+  other.advance(60ms);
+  EXPECT_EQ(ids_in<EventIWant>(sent<EventIWant>(other).at(0)),
+            std::vector{id_of(numbered(1, payload))});
+}
+
+TEST(EventComparison, SlowPeerCannotKeepThePull) {
+  LoneNode node = quiet_node(), other = quiet_node();
+  const SyncCookie cookie = cookie_of(node);
+  const auto lie = [&](auto body) {
+    node.receive(extension(SyncCookie{1}, ComparisonMessage{.echoed_cookie = cookie, .body = body}),
+                 Endpoint{default_sender.address, 1});
+  };
+  for (int step = 0; step < 7; ++step) {
+    lie(SetRoot{{1}, true});
+    node.advance(400ms);
+    const auto request =
+        std::get<ComparisonMessage>(sent<ComparisonMessage>(node).at(0).message().body);
+    lie(PullStep{std::get<PullStep>(request.body).id, PageResponse{.next = 1}});
+  }
+  give_events(other, 1, 1);
+  compare_events(other, node);
+  EXPECT_EQ(repaired_at(node), 1u);
+}
+
+TEST(EventComparison, ScansAreRateLimited) {
+  LoneNode node = quiet_node();
+  give_events(node, 1, 500);
+  const ByteVector request = extension(
+      SyncCookie{1}, ComparisonMessage{.echoed_cookie = cookie_of(node), .body = PullStep{}});
+  for (int i = 0; i < 4'000; ++i) node.receive(request);
+  EXPECT_GT(node.stats().counters.syncs_refused, 700u);
+}
+
+TEST(EventComparison, RepairsManyEventsOfOneTime) {
+  LoneNode node = quiet_node(), other = quiet_node();
+  for (int i = 0; i < 400; ++i)
+    give_events(i % 2 ? node : other, 1, 1, as_bytes(std::to_string(i)));
+  compare_events(node, other);
+  EXPECT_EQ(repaired_at(node), 200u);
+  EXPECT_EQ(repaired_at(other), 200u);
+}
+
+TEST(EventComparison, PeerMayRespondFromAnotherAddress) {
+  LoneNode node = quiet_node(), other = quiet_node();
+  give_events(node, 1, 1);
+  give_events(other, 2, 2);
+  compare_events(node, other, other_sender);
+  EXPECT_EQ(repaired_at(node) + repaired_at(other), 2u);
+}
+
+TEST(EventComparison, CoversOnlyTimesThatBothRetain) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
   options.serf.event_clock = LamportTime{100};
   options.serf.event_minimum = LamportTime{50};
-  LoneNode node(options);
-  node.receive(
-      list(1, UINT64_MAX,
-           {{.after = 59, .id = id_of(numbered(60))}, {.after = 9, .id = id_of(numbered(10))}}));
-  const std::vector<Sent> requests = sent<EventIWant>(node);
-  ASSERT_EQ(requests.size(), 1u);
-  EXPECT_EQ(ids_in<EventIWant>(requests[0]), std::vector{id_of(numbered(60))});
+  LoneNode node(options), other = quiet_node();
+  give_events(other, 1, 60);
+  compare_events(other, node);
+  EXPECT_EQ(repaired_at(node), 11u);
+  EXPECT_EQ(node.stats().counters.user_events_old, 0u);
+  EXPECT_LT(compare_events(node, other), 200u) << "a permanent difference needs no pull";
 }
 
 // A node that joins with ignore_old must not fetch old events from peers that ping it before the
 // join completes.
-TEST(EventFetch, IgnoresListsUntilFirstPushPull) {
+TEST(EventFetch, ComparesNothingUntilFirstPushPull) {
   EngineOptions options = LoneNode::options_named("me");
   options.swim.probe_interval = Duration::zero();
   LoneNode node(options);
@@ -230,124 +277,64 @@ TEST(EventFetch, IgnoresListsUntilFirstPushPull) {
   other.receive(user_datagram(numbered(5)));
   other.take_stream_ops();
 
-  const ByteVector all =
-      list(1, UINT64_MAX,
-           {{.after = 11, .id = id_of(numbered(12))}, {.after = 4, .id = id_of(numbered(5))}});
-  node.receive(user_datagram(numbered(6)));
-  node.receive(all);
-  node.receive(starling_probe());
-  EXPECT_TRUE(sent<EventIWant>(node).empty());
-  node.receive(starling_probe());
-  EXPECT_TRUE(sent<EventIdList>(node).empty())
-      << "a list would make the peer announce all old events";
+  give_events(node, 6, 6);
+  EXPECT_EQ(compare_events(node, other), 0u);
+  LoneNode established = quiet_node();
+  give_events(established, 5, 5);
+  give_events(established, 12, 12);
+  compare_events(established, node);
+  EXPECT_EQ(repaired_at(node), 0u);
   node.receive(extension(SyncCookie{77}, EventIHave{}, {id_of(numbered(8))}));
   EXPECT_EQ(sent<EventIWant>(node).size(), 1u) << "an event that is still gossiped is new";
   node.receive(user_datagram(numbered(8)));
 
   node.command({.what = commands::Join{.at = options.advertise, .ignore_old = true}});
   exchange(node, other);
-  node.take_packets();
-  node.receive(all);
-  const std::vector<Sent> requests = sent<EventIWant>(node);
-  ASSERT_EQ(requests.size(), 1u);
-  EXPECT_EQ(ids_in<EventIWant>(requests[0]), std::vector{id_of(numbered(12))});
-}
-
-TEST(EventFetch, SendsListWhenPingChecksumDiffers) {
-  LoneNode node = quiet_node();
-  node.receive(user_datagram(numbered(1)));
-  node.receive(user_datagram(numbered(2)));
-  node.take_packets();
-  node.receive(starling_probe());  // from a peer without events
-  const std::vector<Sent> lists = sent<EventIdList>(node);
-  ASSERT_EQ(lists.size(), 1u);
-  const ExtensionMessage message = lists[0].message();
-  const auto& refs = std::get<EventIdList>(message.body).refs;
-  ASSERT_EQ(refs.size(), 2u);
-  EXPECT_EQ(refs[0].id, id_of(numbered(2)));
-  EXPECT_EQ(refs[1].id, id_of(numbered(1)));
-}
-
-// `starling trace` and `starling info` show this classification.
-TEST(EventFetch, CountsEventsFoundByListAsRepaired) {
-  LoneNode node = quiet_node();
-  const auto repaired = [&](const UserEvent& event) {
-    const std::uint64_t before = node.stats().counters.user_events_repaired;
-    node.receive(user_datagram(event));
-    return node.stats().counters.user_events_repaired - before;
-  };
-  EXPECT_EQ(repaired(numbered(1)), 0u) << "pushed by gossip";
-  node.receive(extension(SyncCookie{77}, EventIHave{}, {id_of(numbered(2))}));
-  EXPECT_EQ(repaired(numbered(2)), 0u) << "requested after a normal IHAVE";
-  node.receive(list(1, UINT64_MAX, {{.after = 2, .id = id_of(numbered(3))}}));
-  EXPECT_EQ(repaired(numbered(3)), 1u) << "found in a peer's list";
-  EXPECT_EQ(repaired(numbered(3)), 0u) << "a duplicate is not counted";
-
-  // A peer responds to a list by announcing the events that the list lacks.
-  node.take_packets();
-  node.receive(starling_probe());
-  ASSERT_EQ(sent<EventIdList>(node).size(), 1u);
-  const ByteVector lacking = extension(SyncCookie{77}, EventIHave{}, {id_of(numbered(4))});
-  node.receive(lacking);
-  EXPECT_EQ(repaired(numbered(4)), 1u);
-  node.advance(1s);
-  node.receive(extension(SyncCookie{77}, EventIHave{}, {id_of(numbered(5))}));
-  EXPECT_EQ(repaired(numbered(5)), 0u) << "a much later IHAVE is normal gossip";
+  compare_events(established, node);
+  EXPECT_EQ(repaired_at(node), 1u);
 }
 
 // Two members may differ permanently if one joined later.
-TEST(EventFetch, BacksOffWhenListsAreUnanswered) {
+TEST(EventFetch, BacksOffWhenProbesAreUnanswered) {
   LoneNode node = quiet_node();
   node.receive(user_datagram(numbered(1)));
   node.take_packets();
-  std::size_t lists = 0;
+  std::size_t probes = 0;
   for (int ping = 0; ping < 1'000; ++ping) {
     node.receive(starling_probe());
-    lists += sent<EventIdList>(node).size();
+    probes += sent<ComparisonMessage>(node).size();
   }
-  EXPECT_GT(lists, 15u) << "lists must be retried, because datagrams can be lost";
-  EXPECT_LT(lists, 30u);
+  EXPECT_GT(probes, 15u) << "probes must be retried, because datagrams can be lost";
+  EXPECT_LT(probes, 30u);
   // A new event bypasses the backoff, because a peer may have missed it.
   node.receive(user_datagram(numbered(2)));
   node.take_packets();
   node.receive(starling_probe());
-  EXPECT_EQ(sent<EventIdList>(node).size(), 1u);
+  EXPECT_EQ(sent<ComparisonMessage>(node).size(), 1u);
 }
 
 // In a busy cluster, checksums nearly always differ because of events in flight. That alone must
 // not trigger a comparison of older events.
-TEST(EventFetch, ListsOlderEventsOnlyIfTheirChecksumDiffers) {
-  LoneNode node = quiet_node();
-  std::vector<EventRef> refs;
-  for (std::uint16_t time = 1; time <= 200; ++time) {
-    node.receive(user_datagram(numbered(time)));
-    if (time > 136) refs.push_back({static_cast<std::uint16_t>(time - 137), id_of(numbered(time))});
-  }
-  refs.pop_back();  // the peer has not received the newest event yet
-  node.take_packets();
-  node.receive(list(137, UINT64_MAX, refs, sum_of(1, 136)));
-  EXPECT_TRUE(sent<EventIdList>(node).empty());
-  node.receive(list(137, UINT64_MAX, refs, sum_of(1, 135)));
-  const std::vector<Sent> older = sent<EventIdList>(node);
-  ASSERT_EQ(older.size(), 1u);
-  const ExtensionMessage message = older[0].message();
-  EXPECT_EQ(std::get<EventIdList>(message.body).to, LamportTime{137});
-  EXPECT_EQ(std::get<EventIdList>(message.body).refs.size(), 64u);
+TEST(EventComparison, EventInFlightCostsOnePage) {
+  LoneNode node = quiet_node(), other = quiet_node();
+  give_events(node, 1, 700);
+  give_events(other, 1, 699);
+  EXPECT_LT(compare_events(node, other), 700u);
+  EXPECT_EQ(repaired_at(other), 1u);
 }
 
-TEST(EventFetch, LimitsResponseToForgedList) {
-  LoneNode node = quiet_node();
-  for (std::uint64_t time = 1; time <= 500; ++time) node.receive(user_datagram(numbered(time)));
-  node.advance(1s);
-  for (const std::uint64_t from : {0, 400}) {
-    node.take_packets();
-    const ByteVector forged = list(from, UINT64_MAX, {}, 1);
-    node.receive(forged);
-    std::size_t bytes = 0;
-    for (const SentPacket& packet : node.take_packets()) bytes += packet.bytes.size();
-    EXPECT_GT(bytes, 0u);
-    EXPECT_LE(bytes, 20 * forged.size());
-  }
+TEST(EventComparison, SilentPeerCostsBoundedWorkAndBlocksNoOther) {
+  LoneNode node = quiet_node(), other = quiet_node();
+  const ByteVector root = extension(
+      SyncCookie{1}, ComparisonMessage{.echoed_cookie = cookie_of(node), .body = SetRoot{{1}}});
+  node.receive(root);
+  node.advance(1min);
+  EXPECT_LT(sent<ComparisonMessage>(node).size(), 30u);
+  node.receive(root);
+  node.advance(600ms);
+  give_events(other, 1, 1);
+  compare_events(other, node);
+  EXPECT_EQ(repaired_at(node), 1u);
 }
 
 TEST(EventFetch, OtherShardsForwardToShardZero) {
@@ -361,14 +348,14 @@ TEST(EventFetch, OtherShardsForwardToShardZero) {
   ASSERT_EQ(requests.size(), 1u);
   EXPECT_EQ(ids_in<EventIWant>(requests[0]), std::vector{EventId{5}});
   node.receive(1, starling_probe());
-  EXPECT_EQ(sent<EventIdList>(node).size(), 1u);
+  EXPECT_EQ(sent<ComparisonMessage>(node).size(), 1u);
 }
 
 TEST(EventFetch, RequestsAndServesShortIds) {
   LoneNode node = quiet_node();
   const EventId id = id_of(numbered(1));
   node.receive(extension(SyncCookie{9}, EventIHave{}, {short_id(id)}));
-  node.receive(list(1, UINT64_MAX, {{.after = 0, .id = id}}));
+  node.receive(extension(SyncCookie{9}, EventIHave{}, {id}));
   const std::vector<Sent> requests = sent<EventIWant>(node);
   ASSERT_EQ(requests.size(), 1u) << "the full id refers to the same event";
   EXPECT_EQ(requests[0].bytes.size(), extension_header_bytes + short_id_bytes);

@@ -243,12 +243,12 @@ std::uint32_t rounds_of_checksums(std::size_t answers) {
       for (const ByteVector& message : packet.messages) {
         if (message[0] != std::byte{extension_message_type}) continue;
         const auto extension = decode_extension(Bytes(message).subspan(1));
-        if (!std::holds_alternative<EventChecksum>(extension->body)) continue;
+        if (!std::holds_alternative<ComparisonMessage>(extension->body)) continue;
         ++sums;
         if (answered++ >= answers) continue;
         std::array<std::byte, 16> buffer;
         Writer out(buffer);
-        encode(extension->cookie, EventChecksumReply{.equal = true}, out);
+        encode({}, ComparisonMessage{.echoed_cookie = extension->cookie, .body = SetEquals{}}, out);
         node.receive(out.written(), packet.to);
       }
     }

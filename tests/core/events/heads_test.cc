@@ -18,15 +18,16 @@ TEST(Heads, ComparisonRepairsEverySenderAfterAPartitionAndThenEnds) {
     cluster.on_log_message = [](int from, int to, const LogMessage&) {
       return (from == 0) == (to == 0);
     };
+    cluster.on_comparison = [](int from, int to, const auto&) { return (from == 0) == (to == 0); };
     for (int node = 0; node < 20; ++node) cluster.burst(node, 1, 600);
     cluster.run(2s);
     ASSERT_EQ(cluster.accounted(0), 1u);
     cluster.on_log_message = {};
+    cluster.on_comparison = {};
     ASSERT_TRUE(cluster.run_until_delivered(20, 15s));
     cluster.run(1s);
-    cluster.on_log_message = [](int, int, const LogMessage& message) {
-      const auto* const summary = std::get_if<LogSummary>(&message);
-      EXPECT_TRUE(summary != nullptr && summary->stage == LogSummary::Stage::probe);
+    cluster.on_comparison = [](int, int, const ComparisonMessage& message) {
+      EXPECT_TRUE(std::holds_alternative<SetProbe>(message.body));
       return true;
     };
     cluster.run(2s);
@@ -35,28 +36,49 @@ TEST(Heads, ComparisonRepairsEverySenderAfterAPartitionAndThenEnds) {
 
 TEST(Heads, NodeWithoutLogsSendsNoComparison) {
   LogCluster cluster;
-  cluster.on_log_message = [](int, int, const LogMessage&) { return ADD_FAILURE(), true; };
+  cluster.on_comparison = [](int, int, const auto&) { return ADD_FAILURE(), true; };
   cluster.run(5s);
 }
 
-TEST(Heads, HeadsAreSentOnlyToAPeerThatEchoesItsCookie) {
-  LogCluster cluster;
-  cluster.burst(0, 1);
-  cluster.run(1ms);
-  std::vector<LogMessage> responses;
-  cluster.on_log_message = [&](int, int to, const LogMessage& message) {
-    if (to == 9) responses.push_back(message);
+TEST(Heads, ComparisonFindsAQuietLogBesideHeadsThatChangeConstantly) {
+  for (const std::uint32_t shards : {1u, 3u}) {
+    LogCluster cluster({.nodes = 4, .shards = shards});
+    bool requested = false;
+    cluster.on_log_message = [&](int from, int to, const LogMessage& message) {
+      const auto* const request = std::get_if<LogRequest>(&message);
+      requested |= from == 0 && request && request->log.sender == LogCluster::sender_of(1);
+      const auto* const data = std::get_if<LogData>(&message);
+      return to != 0 || !data || data->log.sender != LogCluster::sender_of(1);
+    };
+    cluster.burst(1, 1, 600);
+    for (int step = 0; step < 30'000 && !requested; ++step) {
+      for (const int sender : {0, 2, 3}) cluster.burst(sender, 1, 600);
+      cluster.run(100us);
+    }
+    EXPECT_TRUE(requested);
+  }
+}
+
+// Returns the number of heads that node 1 is sent within `time`.
+std::size_t heads_pulled(LogCluster& cluster, Duration time) {
+  std::size_t heads = 0;
+  cluster.on_comparison = [&](int, int to, const ComparisonMessage& message) {
+    const auto* const step = std::get_if<PullStep>(&message.body);
+    const auto* const page = step ? std::get_if<PageResponse>(&step->body) : nullptr;
+    if (page && to == 1) heads += page->entries.size() / log_head_bytes;
     return true;
   };
-  cluster.receive(1, LogSummary{.stage = LogSummary::Stage::last_buckets}, 9);
-  cluster.receive(1, LogSummary{.stage = LogSummary::Stage::probe}, 9);
-  cluster.run(1ms);
-  ASSERT_EQ(responses.size(), 1u);
-  const SyncCookie cookie = std::get<LogSummary>(responses[0]).cookie;
-  cluster.receive(1, LogSummary{.stage = LogSummary::Stage::last_buckets, .echoed_cookie = cookie},
-                  9);
-  cluster.run(1ms);
-  EXPECT_TRUE(std::holds_alternative<LogHeads>(responses.back()));
+  cluster.run(time);
+  cluster.on_comparison = {};
+  return heads;
+}
+
+TEST(Heads, EachDifferingHeadIsSentOnce) {
+  LogCluster cluster({.nodes = 2, .shards = 2});
+  for (std::uint64_t i = 1; i <= 60; ++i)
+    cluster.receive(0, LogNotice{{{i * 0x9e37'79b9'7f4a'7c15, 1}, 1, {1, 1}, 3'600'000}}, 9);
+  EXPECT_EQ(heads_pulled(cluster, 2s), 60u);
+  EXPECT_EQ(heads_pulled(cluster, 20s), 0u);
 }
 
 }  // namespace

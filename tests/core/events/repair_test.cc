@@ -155,10 +155,7 @@ TEST(Repair, HeadBeyondThatOfTheSenderIsNotSkippedTo) {
   };
   cluster.burst(0, 1);
   cluster.run(1s);
-  std::array<std::byte, log_head_bytes> entry;
-  Writer out(entry);
-  put_log_head({.log = log, .head = {std::uint64_t{1} << 40, 1}}, out);
-  cluster.receive(1, LogHeads{.raw = entry}, 99);
+  cluster.receive(1, LogNotice{{.log = log, .head = {std::uint64_t{1} << 40, 1}}}, 99);
   cluster.run(20s);
   cluster.burst(0, 10, 600);
   EXPECT_TRUE(cluster.run_until_delivered(11, 10ms));
@@ -175,13 +172,8 @@ TEST(Repair, RestartedSenderThatKnowsLessOfItsEarlierRunDoesNotHideAGap) {
   cluster.run(100ms);
   cluster.start(0);
   cluster.run(3s);
-  cluster.on_log_message = [](int, int, const LogMessage& message) {
-    return !std::holds_alternative<LogSummary>(message);
-  };
-  std::array<std::byte, log_head_bytes> entry;
-  Writer out(entry);
-  put_log_head({.log = log, .head = {3, 3}}, out);
-  cluster.receive(1, LogHeads{.raw = entry}, 99);
+  cluster.on_comparison = [](int, int, const ComparisonMessage&) { return false; };
+  cluster.receive(1, LogNotice{{.log = log, .head = {3, 3}}}, 99);
   cluster.run(7s);
   EXPECT_EQ(cluster.missed(1), 2u);
 }

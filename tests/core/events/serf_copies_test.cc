@@ -40,7 +40,7 @@ TEST(SerfCopies, AgeIncludesTheTimeInTheGossipQueue) {
   cluster.run(3s);
   cluster.add_serf_peer(0, 9);
   ASSERT_TRUE(cluster.run_until([&] { return copies.contains(0); }, 500ms));
-  EXPECT_NEAR(read_log_head(Bytes(copies[0]).last(log_head_bytes))->age_ms, 3'250, 255);
+  EXPECT_NEAR(read_message<LogHead>(Bytes(copies[0]).last(log_head_bytes))->age_ms, 3'250, 255);
 }
 
 TEST(SerfCopies, CopyIsRelayedOnlyIfItEndsWithItsParts) {
@@ -55,7 +55,7 @@ TEST(SerfCopies, CopyIsRelayedOnlyIfItEndsWithItsParts) {
     const auto key = [&](std::string_view name) {
       return std::ranges::search(copy, as_bytes(name)).begin();
     };
-    if (forged) std::rotate(key("\xa7Payload"), key("\xa1~"), copy.end());
+    if (forged) std::rotate(key("\xa7Payload"), key("\xa1^"), copy.end());
     LogCluster cluster({.nodes = 2});
     std::map<int, test::ByteVector> relayed;
     record_copies(cluster, relayed);
@@ -93,7 +93,8 @@ TEST(SerfCopies, CopyFromBeforeTheJoinIsDeliveredOnlyForAReplay) {
     cluster.run(1ms);
     std::array<std::byte, 256> head_buffer, parts_buffer, buffer;
     Writer head(head_buffer), parts(parts_buffer), copy(buffer);
-    put_log_head({.log = {LogCluster::sender_of(8), 1}, .head = {1, 1}, .age_ms = 500}, head);
+    write_fields(LogHead{.log = {LogCluster::sender_of(8), 1}, .head = {1, 1}, .age_ms = 500},
+                 head);
     put_event_part(EventPart::log, head.written(), parts);
     copy.u8(std::to_underlying(MessageType::user));
     encode(UserEvent{.time = LamportTime{9},

@@ -23,7 +23,7 @@ ByteVector member_ids_message(SyncCookie cookie, const std::vector<MemberId>& id
   std::array<std::byte, 4096> buffer;
   Writer out(buffer);
   encode(cookie, Message{}, out);
-  for (const MemberId& id : ids) put_member_id(id, out);
+  for (const MemberId& id : ids) write_fields(id, out);
   return to_vector(out.written());
 }
 

@@ -91,28 +91,12 @@ TEST(WantList, NewAnnouncerResetsBackoff) {
   EXPECT_EQ(take_request(list, now).announcer, other);
 }
 
-// An event known only from an event list was missed by gossip, so it counts as repaired.
-TEST(WantList, AnnouncementOverridesRepairAsSource) {
-  ArenaMemory memory(WantList::footprint());
-  WantList list(memory.arena());
-  for (const std::uint64_t id : {1, 2}) {
-    list.add(EventId{id}, one, start, EventSource::repaired);
-  }
-  list.add(EventId{3}, one, start);
-  list.add(EventId{2}, other, start);
-  list.add(EventId{3}, other, start, EventSource::repaired);
-  EXPECT_EQ(list.forget(EventId{1}), EventSource::repaired);
-  EXPECT_EQ(list.forget(EventId{2}), EventSource::requested);
-  EXPECT_EQ(list.forget(EventId{3}), EventSource::requested);
-  EXPECT_EQ(list.forget(EventId{3}), std::nullopt);
-}
-
 TEST(WantList, KeepsEntryUntilAnnouncedVersionArrives) {
   ArenaMemory memory(WantList::footprint());
   WantList list(memory.arena());
-  list.add(EventId{1}, one, start, EventSource::requested, 2);
-  list.add(EventId{1}, one, start, EventSource::requested, 5);
-  list.add(EventId{1}, one, start, EventSource::requested, 3);
+  list.add(EventId{1}, one, start, 2);
+  list.add(EventId{1}, one, start, 5);
+  list.add(EventId{1}, one, start, 3);
   EXPECT_FALSE(list.forget(EventId{1}, 4));
   EXPECT_TRUE(list.forget(EventId{1}, 5));
 }

@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 
 #include "core/membership/hosting.h"
-#include "core/sync/local_state.h"
 #include "tests/support/bare_shard.h"
 #include "tests/support/lone_node.h"
 
@@ -15,11 +14,14 @@ class JoinEvidenceTest : public testing::Test {
   JoinEvidenceTest() { host(shard.membership(), Instant{}, {options.name, options.advertise, {}}); }
   void receive_state(const Endpoint& dialed, const Endpoint& own_row) {
     session.peer = dialed;
+    session.nodes_merged = 0;
     note_state_header(shard.sync(), session);
-    for (const auto& [name, at] : {std::pair("me", own_row), std::pair("peer", peer)})
-      note_state_row(shard.state(), session,
+    for (const auto& [name, at] : {std::pair("me", own_row), std::pair("peer", peer)}) {
+      ++session.nodes_merged;
+      note_state_row(shard.sync(), session,
                      {.name = name, .address = at.address.bytes(), .port = at.port});
-    note_state_end(shard.state(), session);
+    }
+    note_state_end(shard.sync(), session);
   }
 
   const Endpoint peer{IpAddress::v4(10, 9, 9, 9), 7946};
@@ -39,22 +41,48 @@ TEST_F(JoinEvidenceTest, OnlyAPeersRowWithOwnAddressCounts) {
 }
 
 TEST_F(JoinEvidenceTest, OnlyAPullFromALoadedPeerEndsLoading) {
-  session.header = {.nodes = partial_nodes_max, .digests = true};
+  session.header = {.nodes = 2, .digests = true, .omitted = 3};
   receive_state(peer, options.advertise);
-  note_table_pulled(shard.sync(), {.loading = true});
+  note_table_pulled(shard.sync(), {.count = 5, .loading = true});
+  note_table_pulled(shard.sync(), {.count = 1});  // a peer that has restarted
   EXPECT_TRUE(evidence.table_loading);
-  note_table_pulled(shard.sync(), {});
+  note_table_pulled(shard.sync(), {.count = 5});
   EXPECT_FALSE(evidence.table_loading);
 }
 
 TEST_F(JoinEvidenceTest, OnlyAWholeTableEndsLoadingWithoutDigests) {
   session.dial.without_digests = true;
-  session.header = {.nodes = partial_nodes_max, .digests = true};
+  session.header = {.nodes = 2, .digests = true, .omitted = 3};
   receive_state(peer, options.advertise);
   EXPECT_TRUE(evidence.table_loading);
-  session.header.digests = false;
+  session.header = {.nodes = 2};
   receive_state(peer, options.advertise);
   EXPECT_FALSE(evidence.table_loading);
+}
+
+TEST_F(JoinEvidenceTest, HeaderWithoutRowsStartsNoLoad) {
+  session.header = {.digests = true, .omitted = UINT32_MAX};
+  note_state_header(shard.sync(), session);
+  note_state_end(shard.sync(), session);
+  EXPECT_FALSE(evidence.table_loading);
+}
+
+TEST_F(JoinEvidenceTest, TableOfAnotherNewMemberDoesNotCountForALargerCluster) {
+  receive_state(peer, options.advertise);
+  EXPECT_EQ(evidence.loads, 1U);
+  session.nodes_merged = 100;
+  note_state_end(shard.sync(), session);
+  EXPECT_EQ(evidence.loads, 2U);
+  note_join_by_pull(shard.sync(), peer, {.count = 5'000});
+  EXPECT_TRUE(evidence.table_loading);
+}
+
+TEST_F(JoinEvidenceTest, RowThatAShardQueueDropsLeavesTheTableLoading) {
+  session.header = {.nodes = 20'000};
+  note_state_header(shard.sync(), session);
+  note_row_dropped(shard.sync(), session);
+  note_state_end(shard.sync(), session);
+  EXPECT_TRUE(evidence.table_loading);
 }
 
 }  // namespace

@@ -94,11 +94,95 @@ TEST_F(InterruptedJoin, TableLoadsOnlyAfterThePeerReturns) {
   pair.link.streams = false;
   pair.run(seconds(10));
   EXPECT_EQ(pair.b.stats().counters.syncs_failed, 1U);
-  EXPECT_TRUE(pair.b.stats().join.table_loading);
+  EXPECT_TRUE(pair.b.stats().table_loading);
   pair.link.loss = 0;
   pair.run(seconds(2));
-  EXPECT_FALSE(pair.b.stats().join.table_loading);
+  EXPECT_FALSE(pair.b.stats().table_loading);
   EXPECT_EQ(pair.b.stats().members_alive, 8'002U);
+}
+
+TEST(MemberPull, LoadIsReportedBehindTheRowsOfEachShard) {
+  NodePair pair({.shards_a = 1,
+                 .shards_b = 3,
+                 .streams = true,
+                 .acquainted = false,
+                 .push_pull_interval = {},
+                 .configure = [](EngineOptions& options) {
+                   options.state_limits.nodes_max = 100;  // a sample of any size is a sample
+                 }});
+  NodePair::add_members(pair.a, 0, 900);
+  pair.link.events_kept = true;
+  pair.b.command({.what = commands::Join{.at = pair.a.options().advertise}});
+  pair.run(seconds(1));
+  std::size_t joined = 0, shards = 0;
+  for (const CapturedEvent& event : pair.b.take_events()) {
+    joined += event.is<events::Member>() && event.name().starts_with("member-");
+    if (!event.is<events::JoinProgress>()) continue;
+    const auto progress = *event.as<events::JoinProgress>();
+    shards |= progress.loads_reported << progress.shard;
+    if (shards == 0b111) break;
+  }
+  EXPECT_EQ(shards, 0b111U);
+  EXPECT_EQ(joined, 900U);
+}
+
+TEST(MemberPull, JoinToAGatewaySurvivesLossAndAKeyRotation) {
+  constexpr std::uint32_t hosted = 8'000;
+  const Bytes old_key = as_bytes("0123456789abcdef"), new_key = as_bytes("fedcba9876543210");
+  NodePair pair({.shards_a = 1,
+                 .shards_b = 2,
+                 .streams = true,
+                 .acquainted = false,
+                 .push_pull_interval = {},
+                 .delay = milliseconds(20),
+                 .configure = [&](EngineOptions& options) {
+                   options.capacity.hosted_max = hosted + 1;
+                   for (const Bytes key : {old_key, new_key})
+                     CHECK(options.keyring.add(*AesKey::from(key)).has_value());
+                 }});
+  for (std::uint32_t i = 0; i < hosted; ++i) {
+    pair.a.command({.what = commands::Host{pair.a.options().advertise, std::to_string(i)}});
+    pair.a.take_events();
+  }
+  pair.b.command({.what = commands::Join{.at = pair.a.options().advertise}});
+  for (int i = 0; i < 1'000 && pair.b.stats().counters.sync_rows_in == 0; ++i)
+    pair.run(milliseconds(1));
+  pair.link.loss = 0.3;
+  using enum commands::ChangeKeys::Change;
+  for (const commands::ChangeKeys step : {commands::ChangeKeys{use, new_key}, {remove, old_key}}) {
+    for (ShardedNode* node : {&pair.a, &pair.b}) {
+      node->command({.what = step});
+      pair.run(milliseconds(5));
+    }
+  }
+  ASSERT_TRUE(pair.b.stats().table_loading);
+  for (int i = 0; i < 300 && pair.b.stats().table_loading; ++i) pair.run(milliseconds(100));
+  EXPECT_EQ(pair.b.stats().members_alive, hosted + 2);
+  EXPECT_EQ(pair.b.stats().counters.syncs_failed, 0U);
+}
+
+TEST(MemberPull, GatewayThatJoinsLoadsAtOnceAndLeavesAnEstablishedSeedLoaded) {
+  for (const bool established : {false, true}) {
+    NodePair pair(
+        {.streams = true,
+         .acquainted = false,
+         .push_pull_interval = {},
+         .configure = [](EngineOptions& options) { options.capacity.hosted_max = 5'001; }});
+    for (int i = 0; i < 5'000; ++i) {
+      pair.a.command({.what = commands::Host{pair.a.options().advertise, std::to_string(i)}});
+      pair.a.take_events();
+    }
+    if (established) pair.b.command({.what = commands::Establish{}});
+    pair.a.command({.what = commands::Join{.at = pair.b.options().advertise}});
+    bool seed_loaded_again = false;
+    for (int i = 0; i < 1'000; ++i) {
+      pair.run(milliseconds(1));
+      seed_loaded_again |= pair.b.stats().table_loading;
+    }
+    EXPECT_EQ(seed_loaded_again, !established);
+    EXPECT_FALSE(pair.a.stats().table_loading || pair.b.stats().table_loading);
+    EXPECT_EQ(pair.b.stats().members_alive, 5'002U);
+  }
 }
 
 TEST(MemberPull, NodesThatLoadFromEachOtherBecomeLoaded) {
@@ -113,7 +197,7 @@ TEST(MemberPull, NodesThatLoadFromEachOtherBecomeLoaded) {
   pair.run(seconds(3));
   for (ShardedNode* node : {&pair.a, &pair.b}) {
     EXPECT_EQ(node->stats().members_alive, 6'002U);
-    EXPECT_FALSE(node->stats().join.table_loading);
+    EXPECT_FALSE(node->stats().table_loading);
   }
 }
 

@@ -91,20 +91,53 @@ TEST_F(Merging, OversizedStateFillsTableAndIsReadToEnd) {
   EXPECT_FALSE(known("node-996"));
 }
 
-TEST_F(Merging, LeftMemberBecomesLeaveIntentAtNextTime) {
+TEST_F(Merging, LeftMemberBecomesLeaveIntentThatWinsATie) {
   MergeSink sink(shard_.sync(), Instant{}, session_);
   sink.on_push_pull_header({.nodes = 1});
   sink.on_node(state_of({.name = "a", .host = 2}, 0));
+  sink.on_status("a", LamportTime{5});
   sink.on_left_member("a");
   sink.on_left_member("unknown");
   sink.on_status("a", LamportTime{5});
   sink.on_status("unknown", LamportTime{7});
   const Slot a = *node_.members.find(hash_name("a"), "a");
   EXPECT_EQ(node_.serf.status(a), MemberStatus::leaving);
-  EXPECT_EQ(to_number(node_.serf.status_time(a)), 6u);
+  EXPECT_EQ(to_number(node_.serf.status_time(a)), 5u) << "its next join has the time 6";
   EXPECT_EQ(node_.recent_intents.find(hash_name("unknown")),
-            (RecentIntent{IntentKind::leave, LamportTime{8}}));
+            (RecentIntent{IntentKind::leave, LamportTime{7}}));
   EXPECT_EQ(node_.intent_queue.size(), 0u) << "merged intents must not be rebroadcast";
+}
+
+TEST_F(Merging, TimeOfLeaveDoesNotGrowWithEachState) {
+  MergeSink sink(shard_.sync(), Instant{}, session_);
+  sink.on_node(state_of({.name = "a", .host = 2}, 0));
+  const Slot a = *node_.members.find(hash_name("a"), "a");
+  for (int i = 0; i < 3; ++i) {
+    sink.on_push_pull_header({});
+    sink.on_left_member("a");
+    sink.on_status("a", std::max(LamportTime{5}, node_.serf.status_time(a)));
+  }
+  EXPECT_EQ(node_.serf.status(a), MemberStatus::leaving);
+  sink.on_push_pull_header({});
+  sink.on_status("a", LamportTime{6});
+  EXPECT_EQ(node_.serf.status(a), MemberStatus::alive) << "its next join must be newer";
+}
+
+TEST_F(Merging, LeftMemberTakesTheTimeOfAJoinOnlyWhenItReturns) {
+  MergeSink sink(shard_.sync(), Instant{}, session_);
+  const test::Peer peer{.name = "a", .host = 2};
+  NodeState row = state_of(peer, 0);
+  sink.on_node(row);
+  const Slot a = *node_.members.find(hash_name("a"), "a");
+  apply_leave_intent(shard_.membership(), Instant{}, {.time = LamportTime{5}, .node = "a"});
+  apply_dead(shard_.membership(), Instant{},
+             {.incarnation = row.incarnation, .node = "a", .from = "a"}, 0);
+  EXPECT_TRUE(
+      apply_join_intent(shard_.membership(), Instant{}, {.time = LamportTime{9}, .node = "a"}));
+  EXPECT_EQ(to_number(node_.serf.status_time(a)), 5u);
+  row.incarnation = Incarnation{100};
+  sink.on_node(row);
+  EXPECT_EQ(to_number(node_.serf.status_time(a)), 9u);
 }
 
 TEST_F(Merging, LeftListDoesNotCarryOverToNextState) {

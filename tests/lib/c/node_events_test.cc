@@ -123,7 +123,7 @@ TEST_F(UserEvents, WithoutOrderingEventsAreMarkedAndOtherAuxiliaryEventsAreHidde
   const auto receive = [&](StampKind kind, std::string_view name) {
     std::array<std::byte, stamp_bytes_max> space;
     Writer stamp(space);
-    encode_batch_stamp({.leader = "b", .topics = "all", .token = as_bytes("token")}, stamp);
+    write_fields(BatchStamp{.leader = "b", .topics = "all", .token = as_bytes("token")}, stamp);
     space[0] = std::byte{std::to_underlying(kind)};
     receive_in_log({.auxiliary = kind > StampKind::time,
                     .name = name,

@@ -77,7 +77,7 @@ TEST_F(EventRelayTest, RestartedBridgeDeliversOnlyLaterEvents) {
 TEST_F(EventRelayTest, MissingEventsBecomeAGap) {
   record(35);
   for (const std::uint64_t number : {1u, 4u}) {
-    const std::string stamp = encode_event_stamp({.sender = 1, .run = 1, .number = number});
+    const std::string stamp = encode_fields(EventStamp{.sender = 1, .run = 1, .number = number});
     cluster.host(35).member().route(
         {{}, events::User{.name = "e", .payload = as_bytes("x"), .stamp = as_bytes(stamp)}});
   }

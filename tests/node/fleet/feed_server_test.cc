@@ -20,7 +20,7 @@ struct FeedClient {
       : channel(test.cluster.fleet_node(5).channels.open(test.address_of(0),
                                                          ChannelKind::subscription)) {
     channel->on_message = [this](Bytes message) {
-      if (const auto row = decode_row(message)) statuses.push_back(row->status);
+      if (const auto row = read_message<FeedRow>(message)) statuses.push_back(row->status);
     };
     channel->send(encode_fields(subscriptions));
     channel->send(encode_fields(credit));

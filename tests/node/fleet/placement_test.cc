@@ -12,7 +12,7 @@ struct PlacementTest : FleetTest {
     const CallResult result =
         call(ChannelKind::placement, {address_of(35)}, encode_fields(request));
     if (result.responses.empty()) return result.error.value();
-    const Placement placement = decode_fields<Placement>(as_bytes(result.responses[0])).value();
+    const Placement placement = read_message<Placement>(as_bytes(result.responses[0])).value();
     return member::format_text("{}/{}", placement.cell, placement.members.size());
   }
   std::uint16_t port = 0;

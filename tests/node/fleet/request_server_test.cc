@@ -21,7 +21,7 @@ TEST_F(FleetTest, BridgeDisclosesNoKey) {
   const CallResult listed = call(ChannelKind::keys, bridges, encode_fields(CellKeyRequest{}));
   const std::map<std::string, std::uint32_t> expected{
       {member::key_fingerprints(cluster.host(35).member().keys().keyring()), 10}};
-  EXPECT_EQ(decode_fields<CellKeyResult>(as_bytes(listed.responses.at(0))).value().keys, expected);
+  EXPECT_EQ(read_message<CellKeyResult>(as_bytes(listed.responses.at(0))).value().keys, expected);
 }
 
 }  // namespace

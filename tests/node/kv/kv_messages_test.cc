@@ -36,7 +36,7 @@ TEST_F(KvMessages, OmitAnAbsentToken) {
   out_.u32(5);
   EXPECT_EQ(std::get<MapState>(read_message<KvMessage>(written()).value().body).token, 5U);
   buffer_[21] = {};
-  EXPECT_EQ(read_message<KvMessage>(written()).error().fault, WireFault::malformed);
+  EXPECT_EQ(read_message<KvMessage>(written()).error().fault, WireFault::out_of_range);
 }
 
 TEST_F(KvMessages, CarryEntries) {
@@ -58,10 +58,10 @@ TEST_F(KvMessages, CarryEntries) {
 TEST_F(KvMessages, FitTheLargestEntry) {
   const std::string key(map_key_bytes_max, 'k'), value(map_value_bytes_max, 'v');
   const std::string writer(map_entry_bytes_max - key.size() - value.size(), 'w');
-  write_fields(KvMessage{MapPull{.body = PageResponse{}}}, out_);
+  write_fields(KvMessage{PullStep{.body = PageResponse{}}}, out_);
   put_map_entry({.key = key, .value = value, .writer = writer}, out_);
   EXPECT_TRUE(out_.ok());
-  EXPECT_TRUE(MapEntries::read(out_.written().subspan(MapPull::page_header_bytes)));
+  EXPECT_TRUE(MapEntries::read(out_.written().subspan(KvMessage::page_header_bytes)));
 }
 
 TEST_F(KvMessages, RejectInvalidEntries) {

@@ -175,6 +175,66 @@ TEST(KvReplica, ColdStartLoadsTheOnlyFileEvenIfAMemberFails) {
   }
 }
 
+TEST(KvReplica, NoCellIsReadyBeforeAStaleFileIsMerged) {
+  for (std::uint64_t seed = 0; seed < 160; ++seed) {
+    Cluster cluster(seed, 12);
+    cluster.cell_size = 4;
+    cluster.faults = {.lost = 0.1, .delay_max = milliseconds(20)};
+    for (const std::size_t holder : {seed % 12, seed / 12 % 12})
+      cluster.start(holder, file_with(50, 1, Timestamp{1}));
+    for (int step = 0; step < 500; ++step) {
+      cluster.run(milliseconds(10));
+      for (std::size_t i = 0; i < cluster.size(); ++i)
+        ASSERT_TRUE(cluster.sync(i).ready() ? cluster.map(i).keys() == 50 : step < 499)
+            << seed << " " << step;
+    }
+  }
+}
+
+TEST(KvReplica, CellsBecomeReadyIfTheHolderOfAStaleFileFails) {
+  for (std::uint64_t seed = 0; seed < 60; ++seed) {
+    Cluster cluster(seed, 12);
+    cluster.cell_size = 4;
+    cluster.start(11, file_with(50, 1, Timestamp{1}));
+    cluster.run(milliseconds(5 * seed));
+    cluster.remove_store(11);
+    cluster.run(seconds(3));
+    for (std::size_t i = 0; i < 11; ++i) ASSERT_TRUE(cluster.sync(i).ready()) << seed;
+  }
+}
+
+TEST(KvReplica, ColdStartPullsAgainAfterAHolderHasLeft) {
+  Cluster cluster(1, 3);
+  cluster.set_group(2, 1);
+  cluster.run(seconds(1));
+  cluster.start(1, file_with(10, 1, map_sync_noon));  // as if 2 had handed them over
+  cluster.set_group(1, 1);
+  cluster.remove_store(2);
+  cluster.run(seconds(1));
+  EXPECT_FALSE(cluster.sync(0).ready());
+}
+
+TEST(KvReplica, EntryFromTheFutureBlocksOnlyTheMemberWithTheWrongClock) {
+  Cluster cluster(1, 4);
+  cluster.admit = [](MapEntry&) { return true; };  // as with a policy
+  cluster.run(settled);
+  ASSERT_TRUE(cluster.write(0, "key", "value"));
+  cluster.run(settled);
+  cluster.set_clock(3, -static_cast<std::int64_t>(hour_us));
+  cluster.start(3);
+  cluster.run(settled);
+  EXPECT_EQ(cluster.sync(3).waits_for(),
+            "its peers have entries from the future; check the clocks");
+
+  cluster.set_clock(3, static_cast<std::int64_t>(hour_us));
+  cluster.run(settled);
+  for (std::size_t i = 0; i < 3; ++i) cluster.start(i);
+  ASSERT_TRUE(cluster.write(3, "future", "value"));
+  cluster.run(settled);
+  for (std::size_t i = 0; i < 3; ++i)
+    EXPECT_TRUE(cluster.sync(i).ready() && cluster.map(i).keys() == 1) << i;
+}
+
 TEST(KvReplica, FullPeerTakesNoCustody) {
   Cluster cluster(1, 2, {.keys_max = 5});
   cluster.run(settled);
@@ -309,7 +369,7 @@ TEST_F(MapSyncAlone, UnverifiedSenderGetsNoMoreBytesThanItSent) {
   EXPECT_EQ(answered_bytes(false, {MapOffer{{.token = 1}}}), 22U);
   EXPECT_EQ(answered_bytes(false, {MapInvitation{}}), 0U);
   for (const KvMessage& request :
-       {KvMessage{MapState{}}, {MapPull{0, SumsRequest{}}}, {MapPull{0, PageRequest{}}}}) {
+       {KvMessage{MapState{}}, {PullStep{0, SumsRequest{}}}, {PullStep{0, PageRequest{}}}}) {
     EXPECT_EQ(answered_bytes(false, request), 0U);
     EXPECT_GT(answered_bytes(true, request), 0U);
   }

@@ -40,6 +40,8 @@ class Cluster {
 
   Faults faults;
   Instant now{};
+  std::function<bool(MapEntry&)> admit;  // for later starts
+  std::size_t cell_size = SIZE_MAX;      // if set, the first two members of each cell are bridges
 
   std::size_t size() const { return members_.size(); }
   const LwwMap& map(std::size_t member) { return sync(member).map(); }
@@ -56,7 +58,7 @@ class Cluster {
   void start(std::size_t at, const std::string& file = {}, bool expects_join = true) {
     Member& member = *members_[at];
     member.sync = std::make_unique<KvReplica>(
-        KvReplica::Options{member.name, limits_, expects_join, rng_.next()}, member, member,
+        KvReplica::Options{member.name, limits_, expects_join, rng_.next(), admit}, member, member,
         file.empty() ? std::nullopt : std::optional(MapFile::read(file).value()), time_of(member));
     member.sync->set_members(size(), now);
     member.broadcasts = 0;
@@ -156,12 +158,16 @@ class Cluster {
     std::optional<KvReplica::Holders> holders() override {
       KvReplica::Holders holders;
       for (const auto& peer : cluster.members_) {
-        if (peer->sync && peer.get() != this) holders.local.push_back(peer->at);
+        if (!peer->sync || peer.get() == this) continue;
+        const std::size_t size = cluster.cell_size;
+        if (at.port / size == peer->at.port / size) holders.local.push_back(peer->at);
+        if (size != SIZE_MAX && at.port % size < 2 && peer->at.port % size < 2)
+          holders.remote.push_back(peer->at);
       }
       return holders;
     }
     void reply(const ReplyTo& requester, Bytes message) override {
-      cluster.send(*this, requester.at.port, requester.cookie, message);
+      cluster.send(*this, requester.at.port, requester.cookie, message, false, requester.fleet);
     }
     void broadcast(const commands::UserEvent& event) override {
       ++broadcasts;
@@ -188,7 +194,7 @@ class Cluster {
     std::size_t from, to;
     SyncCookie echoed_cookie;
     std::vector<std::byte> content;
-    bool is_broadcast;
+    bool is_broadcast, fleet;
     bool operator<(const DirectMessage& other) const { return at > other.at; }
   };
 
@@ -217,7 +223,7 @@ class Cluster {
   }
 
   void send(const Member& from, std::size_t to, SyncCookie echoed_cookie, Bytes content,
-            bool is_broadcast = false) {
+            bool is_broadcast = false, bool fleet = false) {
     EXPECT_TRUE(is_broadcast || content.size() <= direct_message_bytes_max);
     if (from.group != members_[to]->group) return;
     for (int copies = rng_.chance(faults.repeated) ? 2 : 1; copies > 0; --copies) {
@@ -227,7 +233,8 @@ class Cluster {
                       .to = to,
                       .echoed_cookie = echoed_cookie,
                       .content = {content.begin(), content.end()},
-                      .is_broadcast = is_broadcast});
+                      .is_broadcast = is_broadcast,
+                      .fleet = fleet});
     }
   }
   void deliver(const DirectMessage& message) {
@@ -236,7 +243,8 @@ class Cluster {
     if (message.is_broadcast) return to.sync->take_broadcast(message.content, time_of(to));
     to.sync->take({.at = members_[message.from]->at,
                    .cookie = cookie(message.to, message.from),
-                   .proven = message.echoed_cookie == cookie(message.from, message.to)},
+                   .proven = message.echoed_cookie == cookie(message.from, message.to),
+                   .fleet = message.fleet},
                   message.content, time_of(to));
   }
 

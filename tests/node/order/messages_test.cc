@@ -1,48 +1,60 @@
 #include "node/order/messages.h"
 
 #include <gtest/gtest.h>
+#include "tests/support/field_table.h"
 
 namespace starling::order {
 namespace {
 
-template <class Message, class Encode>
-Buffer order_message(const Message& message, Encode encode) {
+Buffer order_message(const auto& message) {
   Buffer buffer;
-  append_encoded(buffer, direct_message_bytes_max, [&](Writer& out) { encode(message, out); });
+  append_encoded(buffer, direct_message_bytes_max,
+                 [&](Writer& out) { write_fields(message, out); });
   return buffer;
 }
 
 TEST(OrderMessages, LargestFrameFitsADirectMessage) {
   const Buffer data(frame_data_bytes_max);
   const Buffer bytes = order_message(
-      Frame{true, GroupId{5}, 6, true, false, UINT64_MAX, 7, UINT64_MAX - 1, data}, encode_frame);
-  const Frame frame = decode_frame(bytes).value();
-  EXPECT_EQ(
-      std::tuple(frame.from_server, frame.group, frame.connection, frame.opening, frame.reset,
-                 frame.ack, frame.also_acked, frame.packet, frame.data.size()),
-      std::tuple(true, GroupId{5}, 6u, true, false, UINT64_MAX, 7u, UINT64_MAX - 1, data.size()));
-  EXPECT_FALSE(decode_frame(Bytes(bytes).first(41)));
-  EXPECT_FALSE(decode_head_notice(bytes));
+      Frame{true, GroupId::local, 6, true, false, UINT64_MAX, 7, UINT64_MAX - 1, data});
+  EXPECT_LE(bytes.size(), direct_message_bytes_max);
+  const Frame frame = read_message<Frame>(bytes).value();
+  EXPECT_EQ(std::tuple(frame.from_server, frame.group, frame.connection, frame.opening, frame.reset,
+                       frame.ack, frame.also_acked, frame.packet, frame.data.size()),
+            std::tuple(true, GroupId::local, 6u, true, false, UINT64_MAX, 7u, UINT64_MAX - 1,
+                       data.size()));
+  EXPECT_FALSE(read_message<Frame>(Bytes(bytes).first(bytes.size() - data.size() - 1)));
+  EXPECT_FALSE(read_message<HeadNotice>(bytes));
 }
 
 TEST(OrderMessages, LargestRequestHeaderFitsItsLimit) {
   constexpr Position last{UINT64_MAX, UINT64_MAX};
-  Buffer bytes = order_message(Request{Request::Kind::fetch, UINT64_MAX, last, last, UINT64_MAX},
-                               encode_request);
+  Buffer bytes = order_message(Request{Request::Kind::fetch, UINT64_MAX, last, last, UINT64_MAX});
   EXPECT_LE(bytes.size(), message_header_bytes_max);
-  EXPECT_EQ(decode_request(bytes).value().retry_after, last);
+  EXPECT_EQ(read_message<Request>(bytes).value().retry_after, last);
   bytes[0] = std::byte{4};
-  EXPECT_FALSE(decode_request(bytes));
+  EXPECT_FALSE(read_message<Request>(bytes));
 }
 
 TEST(OrderMessages, FailedSequencersNeverExceedTheRequest) {
-  const Buffer request = order_message("a,b", encode_failed_request);
-  EXPECT_EQ(decode_failed_request(request).value(), "a,b");
-  EXPECT_FALSE(decode_failed_request(Bytes(request).first(request.size() - 1)));
+  const Buffer request = order_message(FailedRequest{"a,b"});
+  EXPECT_EQ(read_message<FailedRequest>(request).value().topics, "a,b");
+  EXPECT_FALSE(read_message<FailedRequest>(Bytes(request).first(request.size() - 1)));
   const std::vector<Directory::Failed> failed(5, {std::string(500, 'n'), "all", 9});
-  const auto decoded = decode_failed(order_message(failed, encode_failed)).value();
+  EXPECT_EQ(request.size(), direct_message_bytes_max);
+  EXPECT_EQ(order_message(FailedRequest{std::string(128, 'a')}).size(), request.size());
+  const std::string response = encode_fitting(FailedResponse{}, failed, request.size());
+  const auto decoded =
+      read_message<FailedResponse>(as_bytes(response)).value().sequencers.to_vector();
   ASSERT_EQ(decoded.size(), 2u);
   EXPECT_EQ(decoded[1].since, 9u);
+}
+
+TEST(OrderMessages, MatchesItsSpecification) {
+  EXPECT_EQ((test::missing_field_table<FailedRequest, FailedResponse, Directory::Failed, Frame,
+                                       HeadNotice, GroupId, Position, Request, Response, Commit,
+                                       Fetch, Fetched>()),
+            "");
 }
 
 }  // namespace

@@ -41,35 +41,18 @@ TEST_F(OrderedMembers, EventOutsideTheTopicsOfItsSequencerIsRejected) {
   run(10ms);
   auto& batch = a.inbox[leader.number].rbegin()[1];  // the last is the Serf copy
   batch.payload.replace(batch.payload.find("logs"), 4, "cash");
-  BatchStamp stamp = decode_batch_stamp(as_bytes(batch.stamp)).value();
+  BatchStamp stamp = read_message<BatchStamp>(as_bytes(batch.stamp)).value();
   const Token token =
       TokenKeys().make(TokenKeys::Purpose::broadcast, stamp, as_bytes(batch.payload));
   stamp.token = token.view();
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer out(buffer);
-  encode_batch_stamp(stamp, out);
+  write_fields(stamp, out);
   batch.stamp = as_text(out.written());
   a.holds = {};
   run(1s);
   EXPECT_EQ(a.got.names, Texts{});
   EXPECT_TRUE(a.logged.contains("outside the sequencer's topics"));
-}
-
-TEST_F(OrderedMembers, TopicListWithTheIdOfAnotherGroupIsRejected) {
-  ASSERT_EQ(group_of("cash36965"), group_of("logs69196"));
-  Node &a = add(), &leader = add_sequencer({.sequencer_topics = "cash36965"});
-  a.total("before", "cash36965");
-  run(1s);
-  Node& other = add(&separate, {.sequencer_topics = "logs69196"});
-  run(10s);
-  other.total("foreign", "logs69196");
-  ASSERT_FALSE(a.ordering->publish(a.now(), {.order = Order::total, .topic = "logs69196"}, {}, 0));
-  a.total("after", "cash36965");
-  run(10s);
-  EXPECT_EQ(a.got.names, (Texts{"before", "after"}));
-  EXPECT_EQ(a.status().groups.at(0).leader, leader.name);
-  EXPECT_TRUE(a.logged.contains("same group id"));
-  EXPECT_EQ(other.got.names, Texts{"foreign"}) << "a sequencer prefers its own list";
 }
 
 TEST_F(OrderedMembers, MemberWithPublicKeysAcceptsOnlySignedBatches) {

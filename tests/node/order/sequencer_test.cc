@@ -149,8 +149,8 @@ TEST_F(Sequencing, PublisherBeyondTheConnectionLimitWaitsUntilIdleOnesExpire) {
   for (std::uint64_t id = 1; id <= Sequencer::connections_max; ++id) {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
-    encode_frame({.connection = id, .opening = true, .data = as_bytes(std::string_view("\0", 1))},
-                 out);
+    write_fields(
+        Frame{.connection = id, .opening = true, .data = as_bytes(std::string_view("\0", 1))}, out);
     leader.ordering->on_direct_message(time, from, out.written());
   }
   const auto outcome = a.publish({.order = Order::total, .name = "a", .timeout = 30s});

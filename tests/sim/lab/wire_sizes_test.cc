@@ -9,7 +9,7 @@ namespace {
 TEST(LabWireSizes, MatchEncoders) {
   const WireSizes usual = wire_sizes({}, 100);
   EXPECT_EQ(usual.id, 10u);
-  EXPECT_EQ(usual.list, 674u);
+  EXPECT_EQ(usual.root, 142u);
   EXPECT_GT(usual.event, 100u);
   EXPECT_LT(usual.event, 140u);
   EXPECT_GT(wire_sizes({.kind = StopKind::hops}, 100).event, usual.event)

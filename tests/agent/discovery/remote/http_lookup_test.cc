@@ -1,6 +1,8 @@
 #include "agent/discovery/remote/http_lookup.h"
 
+#include "agent/discovery/remote/dns_lookup.h"
 #include "tests/agent/cells_fixture.h"
+#include "tests/support/field_table.h"
 
 namespace starling::agent {
 namespace {
@@ -35,7 +37,7 @@ TEST_F(LookupTest, OnlyRoutesAboutMembersReachTheDirectory) {
 
   const auto forge = [&](const std::string& path) {
     return call(fleet::ChannelKind::http_lookup, {address_of(0)},
-                fleet::encode_fields(std::tuple(path, Tags{{"topics", "kv,map"}}, std::string())));
+                encode_fields(std::tuple(path, Tags{{"topics", "kv,map"}}, std::string())));
   };
   EXPECT_EQ(forge("/v1/kv").error, "unknown route");
   EXPECT_EQ(forge("/v1/stream").responses.at(1), "remotemap");
@@ -50,6 +52,10 @@ TEST(MergedEventStreams, NeverSplitAnEvent) {
   for (std::string chunk; merged->read(chunk) == ChunkSource::Then::more; chunk.clear())
     all += chunk;
   EXPECT_EQ(all, "ab\n\nx\n\nc\n\ny\n\n");
+}
+
+TEST(Lookups, MatchTheirSpecification) {
+  EXPECT_EQ((test::missing_field_table<DnsLookup, HttpLookup, HttpLookupHead>()), "");
 }
 
 }  // namespace

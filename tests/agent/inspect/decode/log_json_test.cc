@@ -22,7 +22,7 @@ TEST(LogJson, DataListsWholeEventsAndTheOneThatContinues) {
   const auto shown = described_log(
       LogData{.starts = 2, .first_start = 3, .bytes = as_bytes("end\6\1\7\1nhi\77\0"sv)});
   EXPECT_FALSE(shown.fault);
-  EXPECT_EQ(shown.json["continued_bytes"], 3);
+  EXPECT_EQ(shown.json["first_start"], 3);
   EXPECT_EQ(shown.json["events"].dump(),
             R"([{"time":7,"name":"n","payload":{"bytes":2,"text":"hi"},"coalesce":true,)"
             R"("benchmark":false,"serf_copy":false},)"
@@ -41,22 +41,33 @@ TEST(LogJson, MalformedEventOrMessageIsReported) {
 }
 
 TEST(LogJson, ControlMessagesShowTheirFields) {
-  EXPECT_EQ(described_log(LogRequest{.log = {0xab, 2}, .first = 10, .wanted = as_bytes("\5\1")})
-                .json.dump(),
-            R"({"type":"log","kind":"request","log":{"sender":"00000000000000ab","run":2},)"
-            R"("request":0,"packets":[10,12,18]})");
+  EXPECT_EQ(
+      described_log(LogRequest{.log = {0xabULL << 56, 2}, .first = 10, .wanted = as_bytes("\5\1")})
+          .json.dump(),
+      R"({"type":"log","kind":"request","log":{"sender":"ab00000000000000","run":2},)"
+      R"("request":0,"cookie":0,"since_ms":4294967295,"first":10,"wanted":2,"packets":[10,12,18]})");
   EXPECT_EQ(described_log(LogAck{.complete = 4}).json["complete"], 4);
   EXPECT_EQ(described_log(LogStatus{.head = {5, 6}}).json["head"]["event"], 6);
   EXPECT_EQ(described_log(LogReport{.delivered = 7}).json["delivered"], 7);
-  EXPECT_EQ(described_log(LogSummary{.stage = LogSummary::Stage::differs}).json["stage"],
-            "differs");
+  EXPECT_EQ(described_log(LogData{.repair = true}).json["repair"], true);
 }
 
-TEST(LogJson, HeadIsShownInHeadsAndInSerfCopy) {
+TEST(FieldsJson, DirectMessageShowsItsContent) {
+  const auto content_of = [](std::string_view content) {
+    const std::string message = encode_fields(
+        std::tuple(extension_message_type,
+                   ExtensionMessage{.body = DirectMessageFrame{.content = as_bytes(content)}}));
+    return datagram_message_json(as_bytes(message)).json["content"].dump();
+  };
+  EXPECT_EQ(content_of("\24\0\0\0\7"sv), R"({"bytes":5,"message":"kv","kind":"taken","token":7})");
+  EXPECT_EQ(content_of("\24"), R"({"bytes":1,"hex":"14"})");
+}
+
+TEST(LogJson, HeadIsShownInNoticeAndInSerfCopy) {
   std::array<std::byte, 128> head_buffer, parts_buffer, event_buffer;
   Writer head(head_buffer), parts(parts_buffer), event(event_buffer);
-  put_log_head({.epoch = 9}, head);
-  EXPECT_EQ(described_log(LogHeads{.raw = head.written()}).json["heads"][0]["epoch"], 9);
+  write_fields(LogHead{.epoch = 9}, head);
+  EXPECT_EQ(described_log(LogNotice{{.epoch = 9}}).json["end"]["epoch"], 9);
   put_event_part(EventPart::log, head.written(), parts);
   event.u8(static_cast<std::uint8_t>(MessageType::user));
   encode(UserEvent{.name = "n", .parts = parts.written()}, event);

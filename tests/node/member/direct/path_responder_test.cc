@@ -1,6 +1,8 @@
 #include "node/member/direct/path_responder.h"
 
+#include "node/member/direct/peer_standing.h"
 #include "tests/node/member/fixture.h"
+#include "tests/support/field_table.h"
 
 namespace starling::member {
 namespace {
@@ -16,9 +18,9 @@ PathReportMessage indirect_report() {
                      .relay = {IpAddress(as_bytes(address)), 7946}}};
 }
 
-TEST(PathReportMessage, RoundTripsAndIgnoresTrailingBytes) {
+TEST(PathReportMessage, RoundTrips) {
   for (const PathReportMessage& message : {indirect_report(), PathReportMessage{}}) {
-    const auto decoded = decode_path_report(as_bytes(encode_path_report(message) + "newer"));
+    const auto decoded = read_message<PathReportMessage>(as_bytes(encode_fields(message)));
     ASSERT_TRUE(decoded);
     EXPECT_EQ(decoded->id, message.id);
     EXPECT_EQ(decoded->report, message.report);
@@ -26,9 +28,9 @@ TEST(PathReportMessage, RoundTripsAndIgnoresTrailingBytes) {
 }
 
 TEST(PathReportMessage, TruncatedOrOutOfRangeInputIsRejected) {
-  const std::string valid = encode_path_report(indirect_report());
+  const std::string valid = encode_fields(indirect_report());
   for (std::size_t size = 0; size < valid.size(); ++size) {
-    EXPECT_FALSE(decode_path_report(as_bytes(valid).first(size))) << size;
+    EXPECT_FALSE(read_message<PathReportMessage>(as_bytes(valid).first(size))) << size;
   }
   // The offsets of: observed, state, detection time, round trip, loss and address length.
   const std::pair<std::size_t, char> faults[] = {{9, 2},  {10, 100}, {11, 1},
@@ -36,8 +38,14 @@ TEST(PathReportMessage, TruncatedOrOutOfRangeInputIsRejected) {
   for (const auto& [offset, byte] : faults) {
     std::string invalid = valid;
     invalid[offset] = byte;
-    EXPECT_FALSE(decode_path_report(as_bytes(invalid))) << offset;
+    EXPECT_FALSE(read_message<PathReportMessage>(as_bytes(invalid))) << offset;
   }
+}
+
+TEST(PathReportMessage, MatchesItsSpecification) {
+  EXPECT_EQ((test::missing_field_table<PathRequestMessage, PathReportMessage, StandingRequest,
+                                       Standing>()),
+            "");
 }
 
 }  // namespace
