@@ -183,8 +183,10 @@ def run_scenario(stage, subjects):
     stage.expect_status(subjects, "two", "failed", 90)
     two.start(join=[one])
     stage.expect_status(subjects, "two", "alive", 30)
-    two.do("leave", seconds=30)
-    two.expect_exit(0, 15)
+    # Serf counts a failure instead if a push/pull overtakes the leave intent, so each subject has its own intent.
+    two.kill()
+    for subject in subjects:
+        subject.do("force-leave", "two")
     stage.expect_status(subjects, "two", "left", 30)
 
 
