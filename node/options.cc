@@ -159,6 +159,8 @@ std::expected<EngineOptions, std::string> engine_options(const Options& config, 
   options.events.bytes_per_second_max = static_cast<std::uint64_t>(config.event_rate_limit);
   options.capacity.log_store_bytes = static_cast<std::size_t>(config.event_retention);
   options.serf.broadcast_timeout = config.broadcast_timeout;
+  options.serf.ignore_old_events =
+      !config.replay_on_join && !(config.start_join.empty() && config.retry_join.empty());
   return options;
 }
 

@@ -132,6 +132,9 @@ struct SerfOptions {
   // (protocol/serf section 3).
   LamportTime member_clock{}, event_clock{}, query_clock{};
   LamportTime event_minimum{}, query_minimum{};
+  // A commands::Join with ignore_old will follow, so deliver no old event of a peer that connects
+  // first.
+  bool ignore_old_events = false;
 };
 
 // Parameters of the sender logs, which carry user events between starling peers.

@@ -41,7 +41,8 @@ EventGossipState::EventGossipState(const ComponentSetup& setup)
       wants(setup.arena),
       comparison(*this, timer(EventGossipTimer::pull)),
       tracing{.asked =
-                  setup.arena.make_zeroed<EventTracing::Asked>(commands::delivery_reports_max)} {}
+                  setup.arena.make_zeroed<EventTracing::Asked>(commands::delivery_reports_max)},
+      without_past(shard.options.serf.ignore_old_events) {}
 
 ComponentNeeds event_gossip_needs(const EngineOptions&) {
   Footprint need;

@@ -236,6 +236,7 @@ void restore(const Recovered& earlier, EngineOptions& options) {
   // Do not deliver events and queries from the previous run again.
   options.serf.event_minimum = LamportTime{earlier.event_clock + 1};
   options.serf.query_minimum = LamportTime{earlier.query_clock + 1};
+  options.serf.ignore_old_events &= earlier.nodes.empty();  // a rejoin continues that run
   options.earlier_incarnation = Incarnation{earlier.incarnation};
 }
 

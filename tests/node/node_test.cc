@@ -28,6 +28,31 @@ TEST(NodeLifecycle, NoAcknowledgedWriteIsLostInTwoHundredLeaves) {
   }
 }
 
+TEST(NodeLifecycle, RollingReinstallUnderWritesNeverServesAPartialStore) {
+  for (std::uint64_t seed = 0; seed < 5; ++seed) {
+    NodeCluster cluster(seed);
+    ASSERT_TRUE(cluster.start_all());
+    std::size_t written = 0;
+    for (std::size_t machine = 0; machine < 3; ++machine) {
+      const auto write_until = [&](auto done) {
+        for (int step = 0; step < 1'000 && !done(); ++step, cluster.run_for(20ms))
+          ASSERT_TRUE(
+              cluster.host((machine + 1) % 3)->store->write({.key = std::to_string(written++)}));
+        ASSERT_TRUE(done()) << seed;
+      };
+      cluster.begin_exit(machine, Exit::leave,
+                         [](const Error& error) { EXPECT_EQ(error.text, ""); });
+      write_until([&] { return cluster.host(machine) == nullptr; });
+      const std::size_t stable = written;
+      cluster.disk(machine).erase();
+      const NodeHost& fresh = cluster.start(machine);
+      write_until([&] { return fresh.ready(); });
+      for (std::size_t key = 0; key < stable; ++key)
+        ASSERT_TRUE(fresh.store->replica().map().find(std::to_string(key))) << seed;
+    }
+  }
+}
+
 TEST(NodeLifecycle, DrainingNodeRefusesEveryOperation) {
   NodeCluster cluster;
   NodeHost& a = cluster.start(0, {.options = {}});
@@ -62,6 +87,27 @@ TEST(NodeLifecycle, ReinstalledSeedIsFoundWithinOneIntervalAndIsNotReadyBefore) 
     EXPECT_EQ(fresh.mirror.living(), 3U) << seed;
     ASSERT_TRUE(cluster.within(10s, [&] { return fresh.ready(); })) << seed;
     EXPECT_EQ(keys_of(fresh), 1U) << seed;
+  }
+}
+
+TEST(NodeLifecycle, SeedThatItsPeersReachBeforeItsOwnJoinReplaysOnlyOnRequest) {
+  for (const bool replay : {false, true}) {
+    NodeCluster cluster;
+    ASSERT_TRUE(cluster.start_all());
+    member::CommandQueue& commands = cluster.host(1)->member().commands();
+    commands.send(commands::UserEvent{.name = "old", .bypass_log = true}, {});
+    cluster.run_for(5s);
+    cluster.exit(0);
+    std::multiset<std::string> delivered;
+    cluster.start(0, {.options = {.retry_join = {"unresolved"}, .replay_on_join = replay}})
+        .event_hook = [&](const Event& each) {
+      if (const auto* const user = each.as<events::User>()) delivered.emplace(user->name);
+    };
+    cluster.run_for(1min);
+    commands.send(commands::UserEvent{.name = "new", .bypass_log = true}, {});
+    cluster.run_for(5s);
+    EXPECT_EQ(delivered.count("old"), replay ? 1U : 0U);
+    EXPECT_EQ(delivered.count("new"), 1U);
   }
 }
 
