@@ -111,7 +111,7 @@ Sealing next_sealing(ShardState& shard, EnvelopeKind kind) {
 }
 
 void learn_envelope(ShardState& shard, const Endpoint& at, std::uint8_t abilities) {
-  if (!shard.options.serf_envelope || shard.options.environment.wall_us == nullptr) return;
+  if (!shard.options.serf_envelope || !has_freshness(shard)) return;
   SerfEndpoints& endpoints = *shard.view->serf_endpoints;
   (abilities & ability_timed_envelope) != 0 ? endpoints.remove(at) : endpoints.add(at);
 }
