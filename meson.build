@@ -63,6 +63,7 @@ subdir('docs/examples')
 if get_option('tests') or get_option('bench')
   subdir('bench/directory')
   subdir('bench/gateways')
+  subdir('bench/joins')
 endif
 if get_option('bench')
   subdir('bench')

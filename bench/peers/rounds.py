@@ -1,4 +1,4 @@
-"""Rounds of real agents on loopback, for bench/directory/run and bench/gateways/run."""
+"""Rounds of real agents on loopback, for the scripts bench/*/run."""
 import base64
 import contextlib
 import json
@@ -115,10 +115,14 @@ def text_of(values):
     return " / ".join(f"{value:.0f}" if value >= 100 else f"{value:.3g}" for value in values)
 
 
-def print_medians(title, count, new_round):
-    """Runs `count` rounds, each returned by new_round(), and prints a Markdown table."""
+def print_medians(title, count, columns):
+    """Runs `count` rounds of each column in turn, and prints a Markdown table. `columns` is {heading: function that returns a Round}."""
     signal.signal(signal.SIGTERM, lambda number, frame: sys.exit(128 + number))
-    rounds = [new_round().run() for _ in range(count)]
-    print(f"| {title} | median of {count} |\n|---|---|")
-    for name in rounds[0]:
-        print(f"| {name} | {text_of(percentile(values, 0.5) for values in zip(*(each[name] for each in rounds)))} |")
+    turns = [[new_round().run() for new_round in columns.values()] for _ in range(count)]
+    print(f"| {title}; medians of {count} | {' | '.join(columns)} |\n|---|{'---|' * len(columns)}")
+    for name in turns[0][0]:
+        cells = (
+            text_of(percentile(values, 0.5) for values in zip(*(each[name] for each in rounds)))
+            for rounds in zip(*turns)
+        )
+        print(f"| {name} | {' | '.join(cells)} |")
