@@ -70,6 +70,7 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
       scripts_(std::move(scripts)) {
   EngineRunner::Hooks& hooks = parts_.engine.hooks();
   hooks.hosted = [this] { return hosting_.names(); };
+  hooks.hosted_count = [this] { return hosted(); };
   hooks.hosts = [this](std::string_view name) { return hosting_.is_hosted_member(name); };
   hooks.on_name_lost = [this](const std::string& name) {
     if (name == parts_.config.node_name) return parts_.on_end(true);

@@ -43,6 +43,7 @@ class EngineRunner final : private member::Host {
     std::function<void(SeenQuery)> on_query = [](const SeenQuery&) {};
     std::function<void(const std::string&)> on_name_lost = [](const std::string&) {};
     std::function<std::vector<std::string>()> hosted = [] { return std::vector<std::string>(); };
+    std::function<std::size_t()> hosted_count = [] { return std::size_t{0}; };
     std::function<bool(std::string_view)> hosts = [](std::string_view) { return false; };
     std::function<std::expected<std::unique_ptr<Runner>, std::string>(EngineOptions, MemberOptions)>
         start_engine;  // only in a cell
@@ -95,6 +96,7 @@ class EngineRunner final : private member::Host {
   void on_name_lost(const std::string& name) override { hooks_.on_name_lost(name); }
   TagCompiler tag_compiler() override { return regex_tag_compiler(); }
   std::vector<std::string> hosted() override { return hooks_.hosted(); }
+  std::size_t hosted_count() override { return hooks_.hosted_count(); }
   bool hosts(std::string_view name) override { return hooks_.hosts(name); }
 
   EventLoop& loop_;

@@ -58,7 +58,7 @@ std::span<const LimitRow> limit_table() {
        .policy = "State stays in memory until a write succeeds",
        .counter = &LimitInputs::storage_errors},
       {.name = "hosted_probes",
-       .bound = "512 per shard that await an ack, and the CPU time",
+       .bound = "512 per shard that await an ack (32 during a pull), and the CPU time",
        .policy = "A hosted member skips its SWIM probe",
        .counter = &LimitInputs::probes_skipped},
       {.name = "indirect_pings",

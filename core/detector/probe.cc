@@ -63,12 +63,16 @@ void start(DetectorState& detector, Instant now, Hosted& member, Slot target) {
 }
 
 // A window, so that a gateway probes only as fast as its peers ack. Otherwise its pings fill their
-// receive queues, which stops anti-entropy and failure detection.
-constexpr std::uint32_t running_probes_max = 512;
+// receive queues, which stops anti-entropy and failure detection. A pull slows down even for
+// the queue of a full window, so the window is smaller meanwhile.
+constexpr std::uint32_t running_probes_max = 512, running_probes_beside_pull = 32;
+// Bounds the search for targets in a list that holds little but a gateway's own members.
+constexpr std::uint32_t target_checks_per_interval = 4 << 20;
 
 void start_next(DetectorState& detector, Instant now, Hosted& member) {
   ShardState& shard = detector.shard;
-  if (detector.probing.running >= running_probes_max) {
+  if (detector.probing.running >=
+      (shard.pulling ? running_probes_beside_pull : running_probes_max)) {
     ++shard.counters.probes_skipped;
     return;
   }
@@ -77,8 +81,12 @@ void start_next(DetectorState& detector, Instant now, Hosted& member) {
     const MemberState state = shard.members.state(slot);
     return shard.is_self(slot) || state == MemberState::dead || state == MemberState::left;
   };
-  const std::optional<Slot> target = shard.peers.next(shard.rng, skip, on_wrap);
-  if (target) start(detector, now, member, *target);
+  const std::uint32_t checks = shard.hosted.size() <= PeerList::checks_max
+                                   ? PeerList::checks_max
+                                   : std::max(target_checks_per_interval / shard.hosted.size(), 1U);
+  const std::optional<Slot> target = shard.peers.next(shard.rng, skip, on_wrap, checks);
+  if (target) return start(detector, now, member, *target);
+  shard.counters.probes_skipped += checks < PeerList::checks_max && shard.live_others > 0;
 }
 
 // Ends the probe. If a tick fired during it, starts the next probe immediately.

@@ -152,6 +152,7 @@ struct ShardState {
   NodeView* view;
   ShardQueues queues;
   JoinEvidence join_evidence;
+  bool pulling = false;  // this shard is pulling a peer's member table
   UnknownProber unknown_prober;
   Counters counters;
   Reporter report;

@@ -51,12 +51,13 @@ class PeerList {
   std::span<const Slot> all() const { return slots_.first(size_); }
 
   // Returns the next probe target: a random member that has not been visited in this round and does
-  // not satisfy `skip` (local, dead or left). Returns nullopt after size() or checks_max checks
+  // not satisfy `skip` (local, dead or left). Returns nullopt after size() or `checks` checks
   // without a result; the next call continues from there. At the end of a round, calls on_wrap(),
   // which may sweep the list and counts as one check.
   template <std::predicate<Slot> Skip, std::invocable<> OnWrap>
-  std::optional<Slot> next(Rng& rng, Skip&& skip, OnWrap&& on_wrap) {
-    for (std::uint32_t checked = 0; checked < size_ && checked < checks_max; ++checked) {
+  std::optional<Slot> next(Rng& rng, Skip&& skip, OnWrap&& on_wrap,
+                           std::uint32_t checks = checks_max) {
+    for (std::uint32_t checked = 0; checked < size_ && checked < checks; ++checked) {
       if (visited_ >= size_) {
         visited_ = 0;
         on_wrap();

@@ -125,6 +125,7 @@ void continue_pull(SyncState& sync, Instant now) {
         request->body);
   }
   const TimerId timer = sync.timer(SyncTimer::pull);
+  shard.pulling = pull.running();
   if (pull.running())
     return shard.wheel.arm(timer, std::max(pull.next_due(), now + std::chrono::milliseconds(1)));
   shard.wheel.cancel(timer);

@@ -112,8 +112,9 @@ class Host {
   // Returns the compiler for the tag filters of one incoming query.
   virtual TagCompiler tag_compiler() { return compile_simple_expression; }
   // Describe the hosted members, without the local member. hosts() includes a member that is still
-  // being added.
+  // being added. It and hosted_count() run for each member event, so a gateway must not scan.
   virtual std::vector<std::string> hosted() { return {}; }
+  virtual std::size_t hosted_count() { return hosted().size(); }
   virtual bool hosts(std::string_view /*name*/) { return false; }
 };
 

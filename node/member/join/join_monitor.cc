@@ -49,7 +49,7 @@ JoinState JoinMonitor::next_state() const {
     return evidence_.loads == 1 ? state_ : JoinState::loading;
   if (!has_table()) return JoinState::alone;
   if (evidence_.listed) return JoinState::joined;
-  if (members_.living() <= 1 + context_.host.hosted().size()) return JoinState::alone;
+  if (members_.living() <= 1 + context_.host.hosted_count()) return JoinState::alone;
   const bool overdue = state_ == JoinState::unconfirmed && context_.host.now() >= since_ + timeout_;
   return overdue || state_ == JoinState::refused ? JoinState::refused : JoinState::unconfirmed;
 }

@@ -145,6 +145,19 @@ TEST(Hosting, ProbesOfLargeGatewayWaitForAcks) {
   EXPECT_EQ(node.stats().counters.probes_sent, 1'024u);
 }
 
+// Each probe of the only peer takes a pass over all members.
+TEST(Hosting, LargeGatewayBoundsItsSearchForProbeTargets) {
+  constexpr std::uint32_t members = 32'768;
+  EngineOptions options = options_with_hosted(members - 1);
+  options.capacity.members_max = options.capacity.hosted_max = members + 1;
+  options.capacity.queue_slab_bytes = 16 << 20;
+  LoneNode node(options);
+  add_peers(node, 1);
+  node.advance(milliseconds(1'100));
+  EXPECT_GT(node.stats().counters.probes_sent, 5U);
+  EXPECT_LT(node.stats().counters.probes_sent, 40U);
+}
+
 TEST(Hosting, EachMemberRefutesWithItsOwnIncarnation) {
   EngineOptions options = options_with_hosted();
   options.swim.probe_interval = Duration::zero();
