@@ -14,6 +14,9 @@ using std::chrono::milliseconds;
 // The rate limit of direct messages.
 constexpr std::uint64_t map_bytes_per_second = 1'000'000;
 constexpr Duration map_burst = milliseconds(50);
+// One address leaves a fifth of the rate to the others.
+constexpr TokenBucket::Rate map_share{map_bytes_per_second / 5 * 4, map_burst};
+constexpr std::size_t map_shares = 16;
 constexpr Duration ask_interval = std::chrono::seconds(1);
 // Used after a lost probe, and until the replica is ready.
 constexpr Duration quick_ask_interval = milliseconds(100);
@@ -57,6 +60,7 @@ KvReplica::KvReplica(Options options, DirectSender& sender, Delegate& delegate,
       map_(options_.limits),
       rng_(options_.seed),
       budget_({.bytes_per_second = map_bytes_per_second, .burst = map_burst}, start.now),
+      shares_(map_shares, TokenBucket(map_share, start.now)),
       file_(std::move(file)),
       ask_at_(start.now) {
   advance(start.now);
@@ -218,6 +222,12 @@ std::string KvReplica::waits_for() const {
          std::to_string(loading_->missing.size());
 }
 
+std::optional<Endpoint> KvReplica::awaited_peer() const {
+  if (pull_.running()) return source_.peer.at;
+  if (!loading_ || loading_->missing.empty()) return std::nullopt;
+  return loading_->missing.front().at;
+}
+
 Error KvReplica::not_ready() const {
   return {ErrorCode::not_ready, "the KV replica is not ready: " + waits_for()};
 }
@@ -338,12 +348,13 @@ void KvReplica::take_broadcast(Bytes payload, Time time) {
 void KvReplica::compare(Time time) {
   const Duration pause = pause_after_request();
   ask_at_ = time.now + std::chrono::duration_cast<Duration>(pause * (0.75 + rng_.uniform() / 2));
-  if (pull_.running() && time.now < source_.heard_at + stall_time()) return;
+  if (is_pulling(time.now) && source_.chosen) return;
+  if (pull_.running() && turn_token_ == 0) turn_token_ = 1 + rng_.below(UINT32_MAX);
   asked_at_ = time.now;
   answered_ = differs_ = learnt_ = false;
   // The first response starts the pull, which counts for a holder only with its token.
   if (loading_) continue_loading(time.clock);
-  if (members_ > 1) send({}, {MapProbe{summary()}});
+  if (members_ > 1) send({}, {MapProbe{summary(turn_token_)}});
 }
 
 // The pause depends on the outcome of the last comparison.
@@ -368,7 +379,7 @@ MapSummary KvReplica::summary(std::uint32_t token) const {
   return {loading_ ? loading_->awaits : Awaits::nothing, map_.total(), history_, token};
 }
 
-void KvReplica::send(const std::optional<ReplyTo>& to, const KvMessage& message) {
+std::size_t KvReplica::send(const std::optional<ReplyTo>& to, const KvMessage& message) {
   std::array<std::byte, direct_message_bytes_max> bytes;
   Writer out(bytes);
   write_fields(message, out);
@@ -377,6 +388,21 @@ void KvReplica::send(const std::optional<ReplyTo>& to, const KvMessage& message)
   budget_.spend(out.size());
   ++counters_.direct_messages_sent;
   counters_.bytes_out += out.size();
+  return out.size();
+}
+
+// Each second, other addresses share the bucket of one that floods.
+TokenBucket& KvReplica::share_of(const ReplyTo& peer, Instant now) {
+  const auto second = static_cast<std::uint64_t>(now.time_since_epoch() / std::chrono::seconds(1));
+  return shares_[hash_bytes(peer.at.address.bytes(), second) % shares_.size()];
+}
+
+std::uint64_t KvReplica::allowance_for(const ReplyTo& peer, Instant now) {
+  return std::min(budget_.allowance(now), share_of(peer, now).allowance(now));
+}
+
+void KvReplica::respond(const ReplyTo& to, const KvMessage& message, Instant now) {
+  share_of(to, now).spend(send(to, message));
 }
 
 void KvReplica::apply(const ReplyTo& from, const MapProbe& probe, Time time) {
@@ -389,7 +415,7 @@ void KvReplica::apply(const ReplyTo& from, const MapProbe& probe, Time time) {
       state.awaits = Awaits::cell_file;
     }
   }
-  if (budget_.allowance(time.now) > 0) send(from, {state});
+  if (allowance_for(from, time.now) >= sizeof state) respond(from, {state}, time.now);
 }
 
 void KvReplica::apply(const ReplyTo& from, const MapOffer& offer, Time time) {
@@ -401,11 +427,14 @@ void KvReplica::apply(const ReplyTo& from, const MapState& state, Time time) {
     departure_->taken |= state.total == map_.total();
     if (departure_->taken || time.now < departure_->invited_until) return;
     departure_->invited_until = time.now + stall_time() / 2;
-    return send(from, {MapInvitation{summary(state.token)}});
+    return void(send(from, {MapInvitation{summary(state.token)}}));
   }
   if (!std::exchange(answered_, true)) round_trip_ = std::min(time.now - asked_at_, ask_interval);
   differs_ |= state.total != map_.total();
-  pull_from({from, state}, time);
+  const auto is_sender = [&](const ReplyTo& each) { return token_of_holder(each) == state.token; };
+  const bool chosen = (state.token != 0 && state.token == turn_token_) ||
+                      (loading_ && std::ranges::any_of(loading_->missing, is_sender));
+  pull_from({.peer = from, .summary = state, .chosen = chosen}, time);
 }
 
 void KvReplica::apply(const ReplyTo& from, const MapInvitation& invitation, Time time) {
@@ -421,23 +450,23 @@ void KvReplica::apply(const ReplyTo& from, const PullStep& step, Time time) {
     const std::uint64_t before = counters_.entries_in;
     const bool valid = merge_all(entries, clock);
     learnt_ |= counters_.entries_in > before;
+    if (counters_.entries_in > before) turn_ends_ = Instant::max();
     return valid;
   });
   std::visit(
       [&]<class Body>(const Body& body) {
         if constexpr (std::is_same_v<Body, SumsResponse> || std::is_same_v<Body, PageResponse>) {
-          source_.heard_at = time.now;
           if (!pull_.running()) return;
           pull_.on_response(time.now, step.id, body, set);
           pull_.running() ? continue_pull(time) : on_pulled(source_, time);
         } else {
           if (departure_) departure_->invited_until = time.now + stall_time() / 2;
-          if (budget_.allowance(time.now) < direct_message_bytes_max) return;
+          if (allowance_for(from, time.now) < direct_message_bytes_max) return;
           if constexpr (std::is_same_v<Body, SumsRequest>) {
-            send(from, {PullStep{step.id, SumsResponse{set.sums(body)}}});
+            respond(from, {PullStep{step.id, SumsResponse{set.sums(body)}}}, time.now);
           } else {
             MapSet::PageBuffer buffer;
-            send(from, {PullStep{step.id, set.page(body, buffer)}});
+            respond(from, {PullStep{step.id, set.page(body, buffer)}}, time.now);
           }
         }
       },
@@ -449,17 +478,29 @@ Duration KvReplica::stall_time() const {
   return 3 * quick_ask_interval + 4 * round_trip_;
 }
 
+bool KvReplica::is_pulling(Instant now) const {
+  return pull_.running() && now < pull_.heard_at() + stall_time();
+}
+
 void KvReplica::pull_from(Source source, Time time) {
   const MapSummary& theirs = source.summary;
   if (file_ && theirs.history != HistoryId::none && theirs.history == file_->header().history) {
     delegate_->on_file_discarded();
     merge_file(time.clock, true);
   }
-  source.heard_at = time.now;
   source.rejected_before = rejected_;
-  source.timestamps_rejected_before = counters_.timestamps_rejected;
-  if (theirs.total == map_.total()) return on_pulled(source, time);
-  if (pull_.running() && time.now < source_.heard_at + stall_time()) return;
+  source.before = counters_;
+  const bool equal = theirs.total == map_.total();
+  if (!equal && is_pulling(time.now)) {
+    if (source_.chosen || !source.chosen) return;
+    turn_ends_ = std::min(turn_ends_, time.now + Pull::silence_max);
+    if (time.now < turn_ends_) return;
+  }
+  if (source.chosen) {
+    turn_token_ = 0;
+    turn_ends_ = Instant::max();
+  }
+  if (equal) return on_pulled(source, time);
   source_ = source;
   pull_.begin(time.now,
               {.peer_entries = entries_in(theirs.total),
@@ -472,6 +513,7 @@ void KvReplica::pull_from(Source source, Time time) {
 }
 
 void KvReplica::continue_pull(Time time) {
+  if (!pull_.running()) return;
   while (const auto request = pull_.next_request(time.now, MapSet(map_))) {
     std::visit(
         [&](const auto& body) {
@@ -479,6 +521,10 @@ void KvReplica::continue_pull(Time time) {
         },
         request->body);
   }
+  // A full store has taken all that it can, and its limit is reported.
+  if (pull_.state() == Pull::State::exhausted &&
+      counters_.entries_refused > source_.before.entries_refused)
+    on_pulled(source_, time);
 }
 
 void KvReplica::on_pulled(const Source& source, Time time) {
@@ -500,7 +546,7 @@ void KvReplica::on_pulled(const Source& source, Time time) {
     }
   }
   if (!loading_) return;
-  const bool from_future = counters_.timestamps_rejected > source.timestamps_rejected_before;
+  const bool from_future = counters_.timestamps_rejected > source.before.timestamps_rejected;
   if (theirs.awaits == Awaits::nothing && !file_ && !from_future) return become_ready(time.clock);
   if (theirs.awaits > loading_->awaits) return;
   const auto is_source = [&](const ReplyTo& holder) {

@@ -113,10 +113,8 @@ class KvReplica {
   bool ready() const { return !loading_; }
   // Returns what the replica waits for, or "" if it is ready.
   std::string waits_for() const;
-  // Returns the replicas that it has yet to pull from.
-  std::span<const ReplyTo> missing() const {
-    return loading_ ? loading_->missing : std::span<const ReplyTo>();
-  }
+  // Returns the source of the running pull, or else a replica that it has yet to pull from.
+  std::optional<Endpoint> awaited_peer() const;
   // Returns true if the broadcasts of all writes have completed.
   bool drained() const { return unsent_.empty() && broadcasts_ == 0; }
   // Returns true if the sender log lacks a write, because no peer had a store or its broadcast has
@@ -152,9 +150,9 @@ class KvReplica {
     ReplyTo peer;
     MapSummary summary;
     bool invited = false;
-    Instant heard_at{};
+    bool chosen = false;  // the summary responds to a probe, and no other source replaces it
     std::uint64_t rejected_before = 0;  // rejected_ at the start
-    std::uint64_t timestamps_rejected_before = 0;
+    Counters before = {};
   };
 
   void advance(Instant now);
@@ -171,15 +169,19 @@ class KvReplica {
   void continue_loading(Timestamp clock);
   Duration pause_after_request();
   MapSummary summary(std::uint32_t token = 0) const;
-  // Without `to`, the recipient is a random peer.
-  void send(const std::optional<ReplyTo>& to, const KvMessage& message);
+  // Without `to`, the recipient is a random peer. Returns the size in bytes.
+  std::size_t send(const std::optional<ReplyTo>& to, const KvMessage& message);
   void apply(const ReplyTo& from, const MapProbe& probe, Time time);
   void apply(const ReplyTo& from, const MapOffer& offer, Time time);
   void apply(const ReplyTo& from, const MapState& state, Time time);
   void apply(const ReplyTo& from, const MapInvitation& invitation, Time time);
   void apply(const ReplyTo& from, const MapTaken& taken, Time time);
   void apply(const ReplyTo& from, const PullStep& step, Time time);
+  void respond(const ReplyTo& to, const KvMessage& message, Instant now);
+  TokenBucket& share_of(const ReplyTo& peer, Instant now);
+  std::uint64_t allowance_for(const ReplyTo& peer, Instant now);
   Duration stall_time() const;
+  bool is_pulling(Instant now) const;
   void pull_from(Source source, Time time);
   void continue_pull(Time time);
   void on_pulled(const Source& source, Time time);
@@ -190,6 +192,7 @@ class KvReplica {
   LwwMap map_;
   Rng rng_;
   TokenBucket budget_;
+  std::vector<TokenBucket> shares_;  // of the budget, by a hash of the address
   std::size_t members_ = 1;
   bool has_replica_ = false;  // among the peers
   Counters counters_;
@@ -213,6 +216,10 @@ class KvReplica {
   Pull pull_;
   Source source_;               // of pull_
   std::uint64_t rejected_ = 0;  // entries that a limit or the policy has kept out
+  // Probes during a pull have this token, so that no peer can choose itself as the next source.
+  std::uint32_t turn_token_ = 0;
+  Instant turn_ends_ =
+      Instant::max();  // set while a chosen source waits for a pull without progress
 
   std::optional<MapFile> file_;  // a stale file that awaits the decision
   HistoryId history_ = HistoryId::none;

@@ -49,11 +49,11 @@ def kv_writes_replicate(stage):
     expect_entries(stage, [one, two, third, late], everything)
 
 
-@check(60)
-def kv_replica_that_only_serf_has_listed_is_awaited(stage):
+@check(60, {"agent": ([],), "gateway": (["-host-members=device:3"],)})
+def kv_replica_that_only_serf_has_listed_is_awaited(stage, args):
     """Serf's push/pull passes on the abilities of a member, even beside 512 bytes of tags."""
     tags = {"k": "v" * 505}
-    one = stage.started("starling", "one", tags=tags, profile="wan")
+    one = stage.started("starling", "one", tags=tags, args=args, profile="wan")
     between = stage.started("serf", "between", join=[one], profile="wan")
     expect_equal(between.members()["one"]["tags"], tags, "the tags that Serf lists")
     one.do("kv", "set", "key", "1")

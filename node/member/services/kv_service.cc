@@ -99,9 +99,9 @@ std::string KvService::loading() const {
     return "loading the KV store: no other cell has been reached; check the backbone port, or "
            "restart this agent if they are gone";
   }
-  const std::span<const ReplyTo> missing = replica_.missing();
+  const std::optional<Endpoint> peer = replica_.awaited_peer();
   return "loading the KV store: " + replica_.waits_for() +
-         (missing.empty() ? "" : " address=" + format_endpoint(missing.front().at));
+         (peer ? " address=" + format_endpoint(*peer) : "");
 }
 
 // Hosted members have no replica.
@@ -109,7 +109,7 @@ void KvService::on_member(const events::Member& event) {
   const bool other = is_live_status(event.status) && event.change != MemberEventKind::reap &&
                      event.name != member_.name();
   const bool has_store =
-      (event.versions.abilities & (ability_logs | ability_lacks_kv)) == ability_logs;
+      (event.versions.abilities & (ability_log_relay | ability_lacks_kv)) == ability_log_relay;
   const Kind kind = !other                            ? Kind::other
                     : context_.host.hosts(event.name) ? Kind::hosted
                     : has_store                       ? Kind::replica

@@ -11,7 +11,7 @@ constexpr Duration settled = seconds(15);
 
 // A file with `keys` values of `bytes` each.
 std::string file_with(int keys, std::size_t bytes, Timestamp written) {
-  LwwMap map({});
+  LwwMap map({.keys_max = 8'192, .bytes_max = 4 << 20});
   const std::string value(bytes, 'v');
   for (int i = 0; i < keys; ++i) {
     map.merge({.key = std::to_string(i), .value = value, .timestamp = Timestamp{1}});
@@ -249,6 +249,24 @@ TEST(KvReplica, FullPeerTakesNoCustody) {
   EXPECT_TRUE(cluster.sync(0).offer(cluster.now));
 }
 
+TEST(KvReplica, FullReplicaLoadsFromAMuchLargerStore) {
+  Cluster cluster(1, 2, {.keys_max = 8'192, .bytes_max = 4 << 20});
+  cluster.start(0, file_with(6'000, 600, map_sync_noon), false);
+  cluster.limits.bytes_max = 64 << 10;
+  cluster.start(1);
+  cluster.run(seconds(30));
+  EXPECT_TRUE(cluster.sync(1).ready());
+  EXPECT_GT(cluster.sync(1).counters().entries_refused, 0U);
+}
+
+TEST(KvReplica, TenReplicasLoadALargeStoreTogether) {
+  Cluster cluster(1, 11);
+  cluster.start(0, file_with(1'000, 900, map_sync_noon), false);
+  cluster.run(settled);
+  for (std::size_t i = 0; i < cluster.size(); ++i)
+    EXPECT_TRUE(cluster.sync(i).ready() && cluster.map(i).keys() == 1'000) << i;
+}
+
 TEST(KvReplica, StaysWithinItsRate) {
   Cluster cluster(1, 20);
   cluster.start(0, file_with(1'000, 1'000, map_sync_noon));
@@ -328,7 +346,10 @@ class MapSyncAlone : public testing::Test, public DirectSender, public KvReplica
   std::optional<KvReplica::Holders> holders() override { return holders_; }
   KvReplica::Time after(Duration time) const { return {time_.now + time, time_.clock}; }
   void send(std::string_view, Bytes) override { FAIL(); }
-  void send_to_random_peer(Bytes) override { ++requests_; }
+  void send_to_random_peer(Bytes message) override {
+    ++requests_;
+    last_request_ = as_text(message);
+  }
   void reply(const ReplyTo&, Bytes message) override {
     answers_.emplace_back(message.begin(), message.end());
   }
@@ -359,6 +380,7 @@ class MapSyncAlone : public testing::Test, public DirectSender, public KvReplica
                   *this,
                   {},
                   {Instant{}, map_sync_noon}};
+  std::string last_request_;
   std::size_t requests_ = 0, broadcasts_ = 0, entries_sent_ = 0;
   std::vector<std::vector<std::byte>> answers_;
 };
@@ -373,6 +395,37 @@ TEST_F(MapSyncAlone, UnverifiedSenderGetsNoMoreBytesThanItSent) {
     EXPECT_EQ(answered_bytes(false, request), 0U);
     EXPECT_GT(answered_bytes(true, request), 0U);
   }
+}
+
+TEST_F(MapSyncAlone, SlowPeerCannotKeepThePullByItsInvitations) {
+  const ReplyTo slow{.at = {IpAddress::v4(10, 0, 0, 1), 1}, .proven = true};
+  const ReplyTo honest{.at = {IpAddress::v4(10, 0, 0, 2), 1}, .proven = true};
+  ASSERT_TRUE(sync_.write({.key = "key"}, time_));
+  sync_.set_members(3, time_.now);
+  for (Duration time{}; sync_.awaited_peer() != honest.at; time += milliseconds(100)) {
+    ASSERT_LT(time, seconds(10));
+    const auto receive = [&](const ReplyTo& from, const KvMessage& message) {
+      sync_.take(from, as_bytes(encode_fields(message)), after(time));
+    };
+    receive(slow, {MapInvitation{{.total = 1}}});
+    const auto request = std::get<PullStep>(read_message<KvMessage>(answers_.back())->body);
+    receive(slow, {PullStep{request.id, PageResponse{.next = 1}}});
+    last_request_.clear();
+    sync_.poll(after(time));
+    if (const auto probe = read_message<KvMessage>(as_bytes(last_request_)))
+      receive(honest, {MapState{{.total = 1, .token = std::get<MapProbe>(probe->body).token}}});
+  }
+}
+
+TEST_F(MapSyncAlone, OneAddressCannotSpendTheWholeRate) {
+  const std::string probe = encode_fields(KvMessage{MapProbe{}});
+  KvReplica::Time time = time_;
+  for (int i = 0; i < 20'000; ++i, time.now += std::chrono::microseconds(10))
+    sync_.take({.at = {IpAddress::v4(10, 0, 0, 1), 1}}, as_bytes(probe), time);
+  EXPECT_LT(std::exchange(answers_, {}).size(), 20'000U);
+  sync_.take({.proven = true}, as_bytes(encode_fields(KvMessage{PullStep{0, PageRequest{}}})),
+             time);
+  EXPECT_EQ(answers_.size(), 1U);
 }
 
 TEST_F(MapSyncAlone, ComparesAsSoonAsPeersExist) {

@@ -31,13 +31,14 @@ class Cluster {
   using Id =
       std::tuple<Timestamp, std::string, std::string>;  // timestamp, writer and value of an entry
 
-  Cluster(std::uint64_t seed, std::size_t members, const LwwMap::Limits& limits = {})
-      : limits_(limits), rng_(seed) {
+  Cluster(std::uint64_t seed, std::size_t members, const LwwMap::Limits& initial_limits = {})
+      : limits(initial_limits), rng_(seed) {
     for (std::size_t i = 0; i < members; ++i)
       members_.push_back(std::make_unique<Member>(*this, i));
     for (std::size_t i = 0; i < members; ++i) start(i);
   }
 
+  LwwMap::Limits limits;  // for later starts
   Faults faults;
   Instant now{};
   std::function<bool(MapEntry&)> admit;  // for later starts
@@ -58,7 +59,7 @@ class Cluster {
   void start(std::size_t at, const std::string& file = {}, bool expects_join = true) {
     Member& member = *members_[at];
     member.sync = std::make_unique<KvReplica>(
-        KvReplica::Options{member.name, limits_, expects_join, rng_.next(), admit}, member, member,
+        KvReplica::Options{member.name, limits, expects_join, rng_.next(), admit}, member, member,
         file.empty() ? std::nullopt : std::optional(MapFile::read(file).value()), time_of(member));
     member.sync->set_members(size(), now);
     member.broadcasts = 0;
@@ -130,8 +131,8 @@ class Cluster {
   }
   bool is_within_bounds() {
     for (const auto& member : members_) {
-      if (member->sync->map().keys() > 2 * limits_.keys_max) return false;
-      if (member->sync->map().bytes() > 2 * limits_.bytes_max) return false;
+      if (member->sync->map().keys() > 2 * limits.keys_max) return false;
+      if (member->sync->map().bytes() > 2 * limits.bytes_max) return false;
     }
     return true;
   }
@@ -248,7 +249,6 @@ class Cluster {
                   message.content, time_of(to));
   }
 
-  const LwwMap::Limits limits_;
   Rng rng_;
   std::size_t files_discarded_ = 0;
   std::vector<std::unique_ptr<Member>> members_;
