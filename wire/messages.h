@@ -136,8 +136,7 @@ void encode(const Dead& message, Writer& out);
 void encode(const ErrorMessage& message, Writer& out);
 void encode(const Compressed& message, Writer& out);
 
-// Encodes the six version numbers that memberlist defines. core/swim/versions.h has the decoder,
-// and handles the seventh number that starling adds.
+// Encodes the six version numbers that memberlist defines. core/swim/versions.h has the decoder.
 inline std::array<std::byte, 6> encode_versions(const Versions& versions) {
   return {std::byte{versions.protocol_min},     std::byte{versions.protocol_max},
           std::byte{versions.protocol_current}, std::byte{versions.delegate_min},

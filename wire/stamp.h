@@ -65,7 +65,6 @@ struct Dependency {
     field("age_ms", self.age_ms, field::Varint{});
   }
 };
-inline constexpr std::size_t dependency_bytes_max = 28;
 
 // The stamp of an event that its publisher broadcasts itself.
 struct Stamp {

@@ -104,7 +104,7 @@ struct PageResponse {
   static constexpr const char* label = "page";
   static void fields(auto& self, auto&& field) {
     field("next", self.next);
-    field("entries", self.entries, field::Items{});
+    field("entries", self.entries, field::Items{.max = sync_message_bytes_max});
   }
 };
 

@@ -163,7 +163,8 @@ void Pull::on_response(Instant now, std::uint32_t id, const PageResponse& respon
                        PulledSet& set) {
   Open* const request = find(id);
   const std::uint32_t before = set.size();
-  if (request == nullptr || request->depth || !set.merge(response.entries)) return;
+  if (request == nullptr || request->depth) return;
+  if (!set.merge(response.entries)) return void(requests_left_ -= std::min(requests_left_, 1U));
   acknowledge(now, id, *request);
   if (set.size() > entries_max_) renew_budget(now, set.size());
   const KeyRange range = request->range;

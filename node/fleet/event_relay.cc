@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "wire/log_event.h"
-
 namespace starling::fleet {
 
 namespace {
@@ -36,7 +34,7 @@ std::string EventRelay::Stored::stamp_at(Instant now) const {
 }
 
 std::string EventRelay::Stored::message_at(Instant now) const {
-  return encode_fields(stamp_at(now)) + encode_fields(name) + payload;
+  return encode_fields(RetainedEvent{as_bytes(stamp_at(now)), name, as_bytes(payload)});
 }
 
 EventRelay::Port::Port(EventRelay& relay, member::Member& member, Cluster cluster)
@@ -296,20 +294,16 @@ void EventRelay::request_missing() {
   if (!keep_open(channel)) return;
   for (const std::uint64_t id : holding_) {
     const Run& run = runs_.at(id);
-    std::array<std::byte, 24> buffer;
-    Writer out(buffer);
-    for (const std::uint64_t field : {id, run.delivered, run.held.begin()->first}) out.u64(field);
-    channel->send(as_text(out.written()));
+    channel->send(encode_fields(MissingEvents{id, run.delivered, run.held.begin()->first}));
   }
 }
 
 void EventRelay::serve_missing(Channel& channel, Bytes request) {
-  Reader in(request);
-  const std::uint64_t run = in.u64(), after = in.u64(), before = in.u64();
-  if (!in.ok() || channel.unsent_bytes() > retained_bytes_) return;
+  const auto wanted = read_message<MissingEvents>(request);
+  if (!wanted || channel.unsent_bytes() > retained_bytes_) return;
   for (const StoredPtr& event : retained_) {
     const EventStamp& stamp = event->stamp;
-    if (stamp.run == run && stamp.number > after && stamp.number < before)
+    if (stamp.run == wanted->run && stamp.number > wanted->after && stamp.number < wanted->before)
       channel.send(event->message_at(now()));
   }
 }
@@ -324,11 +318,9 @@ bool EventRelay::keep_open(const std::shared_ptr<Channel>& channel) {
     return false;
   }
   channel->on_message = [this](Bytes message) {
-    Reader in(message);
-    const Bytes stamp = read_sized(in, event_stamp_bytes_max);
-    const Bytes name = read_sized(in, event_name_bytes_max);
-    if (in.ok())
-      receive({.name = as_text(name), .payload = in.rest(), .stamp = stamp}, std::nullopt);
+    if (const auto event = read_message<RetainedEvent>(message))
+      receive({.name = event->name, .payload = event->payload, .stamp = event->stamp},
+              std::nullopt);
   };
   exchanges_.emplace_back(now() + Channels::timeout, channel);
   end_exchanges_.at(exchanges_.front().first);

@@ -7,6 +7,7 @@
 
 #include "node/member/mirror/mirror.h"
 #include "wire/direct_message.h"
+#include "wire/log_event.h"
 #include "wire/stamp.h"
 
 namespace starling::fleet {
@@ -104,6 +105,31 @@ inline std::string encode_row(const member::MemberView& row) {
 // Returns an event that carries `row`. It refers to the row's name and to `meta`, which it sets.
 events::Member event_of(const member::MemberView& row, std::optional<MemberEventKind> change,
                         std::string& meta);
+
+// Requests the events of a run whose numbers lie between `after` and `before`.
+struct MissingEvents {
+  std::uint64_t run = 0, after = 0, before = 0;
+
+  static constexpr const char* label = "missing_events";
+  static void fields(auto& self, auto&& field) {
+    field("run", self.run);
+    field("after", self.after);
+    field("before", self.before);
+  }
+};
+
+struct RetainedEvent {
+  Bytes stamp;
+  std::string_view name;
+  Bytes payload;
+
+  static constexpr const char* label = "retained_event";
+  static void fields(auto& self, auto&& field) {
+    field("stamp", self.stamp, field::Sized{.max = event_stamp_bytes_max});
+    field("name", self.name, field::Sized{.max = event_name_bytes_max});
+    field("payload", self.payload, field::Items{});
+  }
+};
 
 // Identifies a fleet-wide event in every cluster that it crosses.
 struct EventStamp {

@@ -1,14 +1,17 @@
 // Fuzzes the DNS server. An answer, if there is one, must fit the size limit and repeat the
 // question's id. It must not parse as a question, so that it cannot trigger another answer.
 #include "agent/discovery/dns_answer.h"
+#include "agent/discovery/remote/dns_lookup.h"
+#include "agent/discovery/remote/http_lookup.h"
 #include "tests/agent/discovery/some_members.h"
-#include "tests/fuzz/fuzz.h"
+#include "tests/fuzz/round_trip.h"
 
 namespace starling {
 namespace {
 
 void check_question(Bytes input) {
   using namespace agent;
+  check_round_trips<DnsLookup, HttpLookup, HttpLookupHead>(input);  // as a directory receives them
   static SomeMembers members;
   static ServiceIndex index(members.mirror, {});
   static DnsAnswers answers(members.mirror, index, {.own_name = "me", .seed = 1});

@@ -109,11 +109,6 @@ class Writer {
     if (!bytes.empty()) std::memcpy(output_.data() + at_, bytes.data(), bytes.size());
     at_ += bytes.size();
   }
-  // Overwrites bytes that were already written, such as a length that is known only later.
-  void patch_u16(std::size_t offset, std::uint16_t value) {
-    output_[offset] = static_cast<std::byte>(value >> 8);
-    output_[offset + 1] = static_cast<std::byte>(value & 0xff);
-  }
 
  private:
   bool need(std::size_t count) {
