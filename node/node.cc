@@ -183,7 +183,7 @@ void Node::check_while_waiting() {
 }
 
 void Node::on_search_timeout() {
-  const bool has_peers = member_.mirror().living() > 1 + context_.host.hosted().size();
+  const bool has_peers = member_.mirror().living() > 1 + context_.host.hosted_count();
   const bool may_found = discovers_ || member_.join_monitor().reached_only_self();
   if (may_found && !has_peers) return advance_search(Search::founded);
   if (expects_peers()) advance_search(Search::found);
@@ -220,19 +220,26 @@ ViewStatus Node::table() const {
 
 bool Node::has_members() const {
   return !table().loading &&
-         (is_first_member() || member_.mirror().living() > 1 + context_.host.hosted().size());
+         (is_first_member() || member_.mirror().living() > 1 + context_.host.hosted_count());
 }
 
 Status Node::status() const {
   if (phase_ == Phase::starting) return {phase_, "starting"};
   if (phase_ == Phase::stopped) return {phase_, "stopped"};
   if (phase_ != Phase::serving) return {phase_, is_leaving() ? "leaving the cluster" : "stopping"};
-  if (const ViewStatus view = table(); !view.incomplete.empty())
+  const member::JoinMonitor& monitor = member_.join_monitor();
+  if (const ViewStatus view = table(); !view.incomplete.empty()) {
+    std::string reason(view.incomplete);
+    if (view.loading && monitor.state() == JoinState::loading &&
+        monitor.failed_source().port != 0) {
+      reason += ": a peer has not responded; check that UDP reaches it, also with full packets: ";
+      reason += "address=" + member::format_endpoint(monitor.failed_source());
+    }
     return {!view.loading     ? Phase::serving
             : lacks_cluster() ? Phase::joining
                               : Phase::loading,
-            std::string(view.incomplete)};
-  const member::JoinMonitor& monitor = member_.join_monitor();
+            std::move(reason)};
+  }
   if (monitor.state() == JoinState::refused)
     return {Phase::joining, "join not acknowledged: " + std::string(monitor.refusal())};
   if (monitor.state() == JoinState::unconfirmed && !is_first_member())

@@ -65,6 +65,8 @@ struct JoinEvidence {
   bool listed_elsewhere = false;  // a peer's table had a hosted member's name at another address
   bool joined_serf_peer = false;  // a Serf member has responded to a Join
   std::uint32_t loads = 0;        // how often the table has become complete
+  // The last peer whose pull failed, or that ignored the requests of a load; otherwise empty.
+  Endpoint failed_source = {};
   friend bool operator==(const JoinEvidence&, const JoinEvidence&) = default;
 };
 

@@ -61,7 +61,6 @@ std::size_t Comparison::list(KeyRange range, std::span<Known> out) const {
 }
 
 bool Comparison::merge(Bytes entries) {
-  if (entries.size() > sizeof(ComparisonBuffer)) return false;
   apply(entries, source_.peer);
   return true;
 }
@@ -76,7 +75,10 @@ void Comparison::send(const Peer& to, const Body& body, std::uint64_t floor) {
 }
 
 bool Comparison::may_scan(SyncCookie cookie) {
-  Instant& spent_until = scans_spent_until_[to_number(cookie) % scans_spent_until_.size()];
+  // Each second, other peers share the budget of one that floods.
+  const auto second = static_cast<std::uint64_t>(now_.time_since_epoch() / std::chrono::seconds(1));
+  const std::uint64_t hash = hash_bytes(std::as_bytes(std::span(&cookie, 1)), second);
+  Instant& spent_until = scans_spent_until_[hash % scans_spent_until_.size()];
   if (spent_until > now_ + scan_burst) return false;
   spent_until = std::max(spent_until, now_) + scan_cost_per_entry * size();
   return true;
@@ -113,12 +115,16 @@ void Comparison::on_root(const Peer& from, SetRoot root, std::uint64_t floor) {
   if (entries_in(ours) >= entries_in(root.sums) && !std::exchange(root.last, true))
     send(from, SetRoot{ours, true}, floor);
   const Duration timeout = shard_.options.swim.probe_timeout;
-  if (pull_.running() && now_ < pull_.heard_at() + timeout) {
-    if (from.at == source_.peer.at) return;
+  const bool responds = pull_.running() && now_ < pull_.heard_at() + timeout;
+  if (responds && from.at == source_.peer.at) return;
+  // The order of the addresses is random for each turn, so more invitations or ports gain nothing.
+  const auto place = [this](const Peer& peer) {
+    return hash_bytes(peer.at.address.bytes(),
+                      static_cast<std::uint64_t>(began_.time_since_epoch().count()));
+  };
+  if (!next_ || (from.at != source_.peer.at && place(from) <= place(next_->peer)))
     next_ = {from, root, floor};
-    if (now_ < began_ + pull_turn_timeouts * timeout) return;
-  }
-  if (!next_ || from.at != source_.peer.at) next_ = {from, root, floor};
+  if (responds && now_ < began_ + pull_turn_timeouts * timeout) return;
   begin_pull(*std::exchange(next_, std::nullopt));
 }
 

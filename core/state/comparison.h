@@ -93,7 +93,7 @@ class Comparison : private PulledSet {
   Pull pull_;
   Source source_;  // of the pull
   Instant began_{};
-  std::optional<Source> next_;  // the last invitation of another peer during the pull
+  std::optional<Source> next_;  // an invitation of another peer during the pull
   // Rate limits, each as the time until which its budget is spent. Peers share the first by cookie.
   std::array<Instant, 4> scans_spent_until_{};
   Instant unverified_spent_until_{};

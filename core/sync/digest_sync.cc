@@ -27,6 +27,9 @@ constexpr std::uint32_t push_pull_fallback_max = 65'536;
 
 // Retries for each request of a join without streams.
 constexpr std::uint8_t join_retries = 3;
+// Requests for a summary during a load: a seed that is busy with joins may respond late for many
+// seconds. The status names the peer after the first few.
+constexpr std::uint8_t load_tries = 60, load_tries_unreported = 6;
 
 // Starts a full push/pull, at most as often as memberlist would. The interval is measured from when
 // the digest summary was requested, not from when it arrived. Otherwise, if the next tick's summary
@@ -48,11 +51,42 @@ void end_join(SyncState& sync, Instant now, CommandResult result) {
   sync.shard.report.done(now, join->request_id, result);
 }
 
+bool is_load_request(const DigestSyncState::SummaryRequest& request) {
+  return request.used && request.tries_left > 0 && request.cause == SummaryCause::periodic;
+}
+
 bool is_asking(const SyncState& sync, const Endpoint& peer) {
   return std::ranges::any_of(sync.digest_sync->summary_requests, [&](const auto& request) {
-    return request.used && request.tries_left > 0 && request.cause == SummaryCause::periodic &&
-           request.peer == peer;
+    return is_load_request(request) && request.peer == peer;
   });
+}
+
+bool awaits_whole_table(SyncState& sync) {
+  return std::ranges::any_of(sync.sessions.constructed(), [](const Session& session) {
+    return session.kind == Session::Kind::push_pull && session.dial.without_digests &&
+           session.nodes_merged == 0;
+  });
+}
+
+// The request has no rows, because a peer that has restarted would take them for the whole table.
+void request_whole_table(SyncState& sync, Instant now, const Endpoint& peer) {
+  dial_push_pull(sync, now, peer, {.without_digests = true, .events_only = true});
+}
+
+// One pull runs at a time, and a source of a higher rank replaces it. A slow peer therefore cannot
+// keep the pull by its invitations, or regain it after a failure.
+struct SourceRank {
+  bool loaded = true, chosen = true;
+  auto operator<=>(const SourceRank&) const = default;
+};
+
+SourceRank rank_of(const SyncState& sync, const PullSource& source) {
+  return {!source.summary.loading,
+          !source.invited && source.peer != sync.shard.join_evidence.failed_source};
+}
+
+bool may_pull(const SyncState& sync, SourceRank rank = {}) {
+  return !sync.digest_sync->running || rank > rank_of(sync, sync.digest_sync->running->source);
 }
 
 // Returns a random peer that is not being asked already. A gateway counts once, so that its members
@@ -86,8 +120,8 @@ void exchange_events(SyncState& sync, Instant now, const Endpoint& peer, std::ui
   DigestSyncState::EventDifference& last = sync.digest_sync->event_difference;
   const std::uint32_t ours = sync.shard.events.digest();
   set_past_known(sync.event_gossip);  // Serf would have run a push/pull by now
-  last.listed = !last.listed;
-  if (last.listed) return compare_events_with(sync.event_gossip, peer);
+  last.compared = !last.compared;
+  if (last.compared) return compare_events_with(sync.event_gossip, peer);
   if (last.ours == ours && last.theirs == theirs) return;
   last = {.ours = ours, .theirs = theirs};
   dial_push_pull(sync, now, peer, {.events_only = true});
@@ -98,9 +132,9 @@ void invite_source(ShardState& shard, const PullSource& source) {
     send_sync(shard, source.peer, {.cookie = source.summary.cookie, .body = PullInvitation{}});
 }
 
-// Pulls the peer's table, unless it is equal or another pull is running.
+// Pulls the peer's table, unless it is equal or another pull has precedence.
 void reconcile_tables(SyncState& sync, Instant now, const PullSource& source) {
-  if (sync.digest_sync->running) return;
+  if (!may_pull(sync, rank_of(sync, source))) return;
   if (!has_root(sync.shard, source.summary)) {
     ++sync.shard.counters.syncs_started;
     // The peer may lack as much of a gateway's table, and need not wait for this pull.
@@ -242,7 +276,8 @@ void finish_summary_request(SyncState& sync, Instant now, DigestSyncState::Summa
   if (cause == SummaryCause::join && !shard.options.swim.streams)
     return join_without_streams(sync, now, request, theirs);
   if (!theirs && request.tries_left > 0) {
-    --request.tries_left;
+    if (--request.tries_left == load_tries - load_tries_unreported)
+      shard.join_evidence.failed_source = request.peer;
     request_summary(sync, now, {}, DigestSyncState::SummaryRequest(request));
     return;
   }
@@ -251,11 +286,9 @@ void finish_summary_request(SyncState& sync, Instant now, DigestSyncState::Summa
     return dial_push_pull(sync, now, request.peer, request.dial);
   }
   if (cause != SummaryCause::periodic) return;
-  if (!shard.join_evidence.table_loading || sync.digest_sync->running)
+  if (!shard.join_evidence.table_loading || !may_pull(sync))
     return full_push_pull(sync, now, requested_at, request.peer);
-  // The peer may be a Serf member, or reachable only by TCP. The request has no rows, because a
-  // peer that has restarted would take them for the whole table.
-  dial_push_pull(sync, now, request.peer, {.without_digests = true, .events_only = true});
+  request_whole_table(sync, now, request.peer);  // a Serf member, or reachable only by TCP
   if (now < request.due) return;
   // The peer may also have failed, so the transfer continues with another one.
   if (std::ranges::any_of(sync.digest_sync->summary_requests,
@@ -266,8 +299,14 @@ void finish_summary_request(SyncState& sync, Instant now, DigestSyncState::Summa
 
 }  // namespace
 
+bool awaits_source(SyncState& sync) {
+  return sync.digest_sync->running || awaits_whole_table(sync) ||
+         std::ranges::any_of(sync.digest_sync->summary_requests, is_load_request);
+}
+
 void continue_loading(SyncState& sync, Instant now) {
   if (!sync.shard.join_evidence.table_loading) return;
+  if (found_no_loaded_peer(sync) && awaits_source(sync)) return;
   continue_with_digests(sync, now, next_load_source(sync));
 }
 
@@ -281,11 +320,21 @@ void on_pull_ended(SyncState& sync, Instant now, const DigestSyncState::Running&
   if (pull.completed) note_table_pulled(sync, source.summary);
   end_join(sync, now, pull.completed ? CommandResult::ok : CommandResult::timed_out);
   invite_source(shard, source);
-  // Datagrams may be blocked where a stream still works.
-  if (!pull.completed && shard.nodes() <= push_pull_fallback_max)
-    full_push_pull(sync, now, now, source.peer);
-  if (!pull.completed && shard.join_evidence.table_loading)
-    continue_with_digests(sync, now, source.peer);
+  Endpoint& failed = shard.join_evidence.failed_source;
+  if (pull.completed) {
+    if (failed == source.peer) failed = {};
+    return continue_loading(sync, now);
+  }
+  const bool repeated = std::exchange(failed, source.peer) == source.peer;
+  const bool loading = shard.join_evidence.table_loading;
+  // Large datagrams may be blocked where a stream still works.
+  if (shard.nodes() <= push_pull_fallback_max) {
+    if (!loading) full_push_pull(sync, now, now, source.peer);
+    if (loading && repeated && !awaits_whole_table(sync))
+      request_whole_table(sync, now, source.peer);
+  }
+  sync.table_load.loading_peers = 0;
+  if (loading) continue_with_digests(sync, now, source.peer);
   continue_loading(sync, now);
 }
 
@@ -378,7 +427,8 @@ bool apply_join_clocks(SyncState& sync, Instant now, SyncCookie cookie, const Cl
   // The event clock is now known for all pending joins. Later events count as new.
   for (DigestSyncState::SummaryRequest& each : digest_sync.summary_requests)
     each.dial.ignore_old = false;
-  if (digest_sync.running) {
+  if (digest_sync.joins ||
+      !may_pull(sync, rank_of(sync, {request->peer, *request->digest_summary}))) {
     // Only one pull runs at a time, so this join restarts after a timeout.
     request->digest_summary.reset();
     request->tries_left = join_retries;
@@ -392,10 +442,10 @@ bool apply_join_clocks(SyncState& sync, Instant now, SyncCookie cookie, const Cl
 
 void continue_with_digests(SyncState& sync, Instant now, const Endpoint& peer) {
   ShardState& shard = sync.shard;
-  if (!shard.digests || sync.digest_sync->running) return;
+  if (!shard.digests || !may_pull(sync)) return;
   // No tx buffers are available while stream events are handled. The timer sends the ping, as if it
-  // were retrying a lost one. A seed that is busy with joins may respond late for many seconds.
-  const std::uint8_t tries = shard.join_evidence.table_loading ? 60 : 4;
+  // were retrying a lost one.
+  const std::uint8_t tries = shard.join_evidence.table_loading ? load_tries : 4;
   if (is_asking(sync, peer)) return;
   if (add_summary_request(sync,
                           {.cause = SummaryCause::periodic, .tries_left = tries, .peer = peer},

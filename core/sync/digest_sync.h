@@ -44,5 +44,7 @@ bool apply_join_clocks(SyncState& sync, Instant now, SyncCookie cookie, const Cl
 void continue_with_digests(SyncState& sync, Instant now, const Endpoint& peer);
 // Does that with a random peer while the table loads, because the node is not ready without it.
 void continue_loading(SyncState& sync, Instant now);
+// Whether a pull is running, or a request for a summary or a whole table awaits its response.
+bool awaits_source(SyncState& sync);
 
 }  // namespace starling

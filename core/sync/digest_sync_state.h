@@ -65,7 +65,7 @@ struct DigestSyncState {
   // repeated while both are unchanged. They can differ permanently if one side joined later.
   struct EventDifference {
     std::uint32_t ours = 0, theirs = 0;
-    bool listed = false;  // the last repair attempt used an id list, not a push/pull
+    bool compared = false;  // the last repair attempt was a comparison, not a push/pull
   } event_difference;
 };
 

@@ -3,13 +3,15 @@
 #include "core/base/endpoint.h"
 #include "core/state/route.h"
 #include "core/swim/rules.h"
+#include "core/sync/digest_sync.h"
 
 namespace starling {
 
 namespace {
 
 // No member may be loaded, for example if two gateways join each other. The table then counts as
-// loaded after pulls from this many random members in a row, none of which has added a row.
+// loaded after pulls from this many random members in a row, none of which has added a row,
+// once no other peer is awaited.
 constexpr std::uint32_t loading_peers_max = 32;
 
 // A table with a minority of a cluster's members belongs to a node that has restarted, or has yet
@@ -134,9 +136,13 @@ void note_table_pulled(SyncState& sync, const DigestSummary& theirs) {
   const std::uint32_t others = rows - std::min(rows, shard.hosted.size());
   const bool loaded =
       !theirs.loading && !is_minority(theirs.count, std::max<std::uint64_t>(others, load.cluster));
-  if (!loaded && load.loading_peers < loading_peers_max) return;
+  if (!loaded && (!found_no_loaded_peer(sync) || awaits_source(sync))) return;
   shard.join_evidence.table_received |= others > 0;
   complete_load(sync, rows, shard.join_evidence.table_loading);
+}
+
+bool found_no_loaded_peer(const SyncState& sync) {
+  return sync.table_load.loading_peers >= loading_peers_max;
 }
 
 void establish(SyncState& sync, Instant now, std::uint64_t request_id) {

@@ -20,5 +20,7 @@ void note_join_by_pull(SyncState& sync, const Endpoint& peer, const DigestSummar
 // Call when this node has pulled the whole table of the peer that sent `theirs`, or has an equal
 // one. The table is loaded if that of the peer was.
 void note_table_pulled(SyncState& sync, const DigestSummary& theirs);
+// Whether so many pulls have added no row that only the awaited peers can still be loaded.
+bool found_no_loaded_peer(const SyncState& sync);
 
 }  // namespace starling

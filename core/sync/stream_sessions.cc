@@ -90,7 +90,9 @@ void fail(SyncState& sync, Instant now, Session& session, const Failure& failure
   if (session.kind == Session::Kind::push_pull) count_ended_push_pull(shard, now, session);
   shard.report.done(now, session.dial.request_id, failure.result, failure.number, failure.text,
                     failure.error);
+  const bool was_awaited = session.dial.without_digests && found_no_loaded_peer(sync);
   end(sync, session, op);
+  if (was_awaited) continue_loading(sync, now);
 }
 
 // Many members join at once when a fleet starts. A session that waits for a local state buffer
@@ -451,7 +453,8 @@ void dial_push_pull(SyncState& sync, Instant now, const Endpoint& peer,
                     const DialOptions& options) {
   ShardState& shard = sync.shard;
   if (!shard.options.swim.streams) {
-    // Use digests instead, except for events: id lists repair those, and digests would loop here.
+    // Use digests instead, except for events: comparisons repair those, and digests would loop
+    // here.
     return options.events_only ? void() : continue_with_digests(sync, now, peer);
   }
   Session* session = dial(sync, Session::Kind::push_pull, peer);

@@ -5,7 +5,7 @@ import re
 import socket
 import time
 
-from harness import check, expect_equal
+from harness import check, expect, expect_equal
 from packed import pack
 from readiness import expect_readyz, get, private_network, resolve, serving
 
@@ -51,6 +51,12 @@ def expect_same_members(agent, seed, count):
         [],
         "the members that the agent lacks",
     )
+
+
+def drop_datagrams(stage, match):
+    chain = "add table ip t; add chain ip t in { type filter hook input priority 0; }"
+    rule = f"add rule ip t in udp dport 7946 {match} drop"
+    expect_equal(stage.run(["nft", f"{chain}; {rule}"]).returncode, 0, "the exit status of nft")
 
 
 def cpu_ms(process):
@@ -100,9 +106,7 @@ def join_completes_while_the_table_changes(stage, loss_percent):
     with private_network(stage):
         seed = serving(stage, "seed", "-log-level=warn", profile="wan")
         announce(seed, names, 1)
-        rule = f"udp sport 7946 udp dport 7946 numgen random mod 100 < {loss_percent} drop"
-        chain = "add table ip t; add chain ip t in { type filter hook input priority 0; }; add rule ip t in "
-        expect_equal(stage.run(["nft", chain + rule]).returncode, 0, "the exit status of nft")
+        drop_datagrams(stage, f"udp sport 7946 numgen random mod 100 < {loss_percent}")
         agent = serving(stage, "new", "-log-level=warn", f"-retry-join={seed.address}", profile="wan")
         began = time.monotonic()
         for tenth in range(1_000):
@@ -122,10 +126,50 @@ def large_table_loads_over_tcp_alone(stage):
     with private_network(stage):
         seed = serving(stage, "seed", "-log-level=warn", profile="wan")
         announce(seed, [f"machine-{i:022}" for i in range(2_000)], 1)
-        rule = "add table ip t; add chain ip t in { type filter hook input priority 0; }; add rule ip t in udp dport 7946 drop"
-        expect_equal(stage.run(["nft", rule]).returncode, 0, "the exit status of nft")
+        drop_datagrams(stage, "")
         agent = serving(stage, "new", "-log-level=warn", f"-retry-join={seed.address}", profile="local")
         expect_readyz(stage, agent, "loading the KV store: no loaded peer has responded; check that UDP", 60)
         expect_same_members(agent, seed, 2_002)
         stage.run(["nft", "delete table ip t"])
         expect_readyz(stage, agent, "ready")
+
+
+@check(120)
+def large_table_loads_without_large_datagrams(stage):
+    with private_network(stage):
+        seed = serving(stage, "seed", "-log-level=warn", profile="wan")
+        announce(seed, [f"machine-{i:022}" for i in range(5_000)], 1)
+        drop_datagrams(stage, "udp length > 700")
+        agent = serving(stage, "new", "-log-level=warn", f"-retry-join={seed.address}", profile="wan")
+        expect_readyz(stage, agent, "loading the member list: a peer has not responded")
+        expect_readyz(stage, agent, "ready")
+        expect_same_members(agent, seed, 5_002)
+
+
+@check(120, {"seed returns": (False,), "another peer is loaded": (True,)})
+def joiners_do_not_load_from_each_other_while_their_seed_pauses(stage, has_loaded_peer):
+    def joiner(name, *peers):
+        return serving(stage, name, "-log-level=warn", *(f"-join={peer.address}" for peer in peers), profile="wan")
+
+    with private_network(stage):
+        seed = serving(stage, "seed", "-log-level=warn", "-host-members=device:20000", profile="wan")
+        loaded = [joiner("loaded", seed)] if has_loaded_peer else []
+        for peer in loaded:
+            expect_readyz(stage, peer, "ready")
+        drop_datagrams(stage, "udp length > 200")
+        one = joiner("one", seed, *loaded)
+        joiners = [one, joiner("two", seed, one)]
+        seed.pause()
+        stage.run(["nft", "delete table ip t"])
+        if not loaded:
+
+            def is_honest():
+                seen = [(get(each, "/readyz")[0], member_total(each)) for each in joiners]
+                return all(status == 503 or rows > 19_980 for status, rows in seen), seen
+
+            stage.hold("a joiner with a partial table is loading", is_honest, 8)
+            seed.resume()
+        for agent in joiners:
+            expect_readyz(stage, agent, "ready")
+            # A pull adds no suspect member.
+            expect(member_total(agent) > 19_980, f"{agent.name} is ready with {member_total(agent)} members")

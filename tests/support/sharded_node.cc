@@ -58,6 +58,10 @@ void ShardedNode::poll_all() {
   for (int rounds = 0; rounds < 1000; ++rounds) {
     bool worked = false;
     for (std::size_t shard = 0; shard < due_.size(); ++shard) {
+      if (shard == stalled_shard) {
+        due_[shard] = now_ + std::chrono::milliseconds(1);
+        continue;
+      }
       if (due_[shard] > now_ && !engine_->shards()[shard].has_shard_messages()) continue;
       worked |= poll(shard, {});
     }

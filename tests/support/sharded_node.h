@@ -31,6 +31,8 @@ class ShardedNode {
   void advance(Duration duration);
   void command(const Command& command);
   void stream_event(const StreamEvent& event);
+  // This shard does not poll, so its queues fill.
+  std::optional<std::size_t> stalled_shard;
 
   std::vector<SentPacket> take_packets() { return std::exchange(packets_, {}); }
   std::vector<ByteVector> take_messages(MessageType type);

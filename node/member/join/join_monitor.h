@@ -34,6 +34,7 @@ class JoinMonitor {
   // Whether a join has ended with a table, so that its intent had the clock of a cluster.
   bool has_announced() const { return has_announced_; }
   bool joined_serf_peer() const { return evidence_.joined_serf_peer; }
+  const Endpoint& failed_source() const { return evidence_.failed_source; }
   // Returns a static text with the likely cause of JoinState::refused and its remedy.
   std::string_view refusal() const;
   // Sets a callback that runs from a timer, after a join or a change of the evidence.

@@ -226,6 +226,27 @@ TEST(EventComparison, SlowPeerCannotKeepThePull) {
   EXPECT_EQ(repaired_at(node), 1u);
 }
 
+TEST(EventComparison, ManyInvitationsDoNotDisplaceAnotherAddress) {
+  LoneNode node = quiet_node();
+  const auto invite = [&](const Endpoint& from) {
+    node.receive(extension(SyncCookie{1}, ComparisonMessage{.body = SetProbe{1}}), from);
+    const SyncCookie cookie = sent<ComparisonMessage>(node).back().message().cookie;
+    node.receive(extension(SyncCookie{1},
+                           ComparisonMessage{.echoed_cookie = cookie, .body = SetRoot{{1}, true}}),
+                 from);
+  };
+  const Endpoint honest{IpAddress::v4(10, 0, 0, 1), 1};
+  int turns = 0;
+  for (int round = 0; round < 40; ++round) {
+    invite({default_sender.address, 1});
+    invite(honest);
+    for (std::uint16_t port = 2; port < 20; ++port) invite({default_sender.address, port});
+    node.advance(10s);
+    turns += std::ranges::count(node.take_packets(), honest, &SentPacket::to) > 0;
+  }
+  EXPECT_GT(turns, 10);
+}
+
 TEST(EventComparison, ScansAreRateLimited) {
   LoneNode node = quiet_node();
   give_events(node, 1, 500);

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "core/membership/hosting.h"
+#include "core/sync/digest_sync.h"
 #include "tests/support/bare_shard.h"
 #include "tests/support/lone_node.h"
 
@@ -47,6 +48,17 @@ TEST_F(JoinEvidenceTest, OnlyAPullFromALoadedPeerEndsLoading) {
   note_table_pulled(shard.sync(), {.count = 1});  // a peer that has restarted
   EXPECT_TRUE(evidence.table_loading);
   note_table_pulled(shard.sync(), {.count = 5});
+  EXPECT_FALSE(evidence.table_loading);
+}
+
+TEST_F(JoinEvidenceTest, LoadingPeersDoNotEndALoadWhileAnotherPeerIsAwaited) {
+  session.header = {.nodes = 2, .digests = true, .omitted = 3};
+  receive_state(peer, options.advertise);
+  continue_with_digests(shard.sync(), Instant{}, peer);
+  for (int i = 0; i < 100; ++i) note_table_pulled(shard.sync(), {.count = 2, .loading = true});
+  EXPECT_TRUE(evidence.table_loading);
+  shard.sync().digest_sync->summary_requests = {};
+  note_table_pulled(shard.sync(), {.count = 2, .loading = true});
   EXPECT_FALSE(evidence.table_loading);
 }
 

@@ -185,6 +185,26 @@ TEST(MemberPull, GatewayThatJoinsLoadsAtOnceAndLeavesAnEstablishedSeedLoaded) {
   }
 }
 
+TEST(MemberPull, GatewaysPullFromEachOtherAtTheSameTime) {
+  NodePair pair({.streams = true,
+                 .acquainted = false,
+                 .push_pull_interval = {},
+                 .members_max = 10'002,
+                 .delay = milliseconds(5),
+                 .configure = [](EngineOptions& options) { options.capacity.hosted_max = 5'001; }});
+  for (int i = 0; i < 10'000; ++i) {
+    ShardedNode& node = i % 2 == 0 ? pair.a : pair.b;
+    node.command({.what = commands::Host{node.options().advertise, std::to_string(i)}});
+    node.take_events();
+  }
+  pair.b.command({.what = commands::Establish{}});
+  pair.a.command({.what = commands::Join{.at = pair.b.options().advertise}});
+  for (int i = 0; i < 5'000 && pair.a.stats().counters.syncs_completed == 0; ++i)
+    pair.run(milliseconds(1));
+  EXPECT_EQ(pair.a.stats().members_alive, 10'002U);
+  EXPECT_GT(pair.b.stats().counters.sync_rows_in, 0U);
+}
+
 TEST(MemberPull, NodesThatLoadFromEachOtherBecomeLoaded) {
   NodePair pair({.added_members_respond = true,
                  .streams = true,
@@ -199,6 +219,53 @@ TEST(MemberPull, NodesThatLoadFromEachOtherBecomeLoaded) {
     EXPECT_EQ(node->stats().members_alive, 6'002U);
     EXPECT_FALSE(node->stats().table_loading);
   }
+}
+
+TEST(MemberPull, PagesThatAShardQueueDropsAreRequestedAgain) {
+  NodePair pair({.shards_b = 2,
+                 .streams = true,
+                 .acquainted = false,
+                 .push_pull_interval = {},
+                 .delay = milliseconds(5),
+                 .configure = [](EngineOptions& options) {
+                   options.capacity.shard_queue_bytes = 256 << 10;
+                 }});
+  NodePair::add_members(pair.a, 0, 8'000);
+  pair.b.command({.what = commands::Join{.at = pair.a.options().advertise}});
+  for (int i = 0; i < 1'000 && pair.b.stats().counters.sync_rows_in == 0; ++i)
+    pair.run(milliseconds(1));
+  pair.b.stalled_shard = 0;
+  for (int i = 0; i < 20'000; ++i)
+    pair.b.receive_message(1, Suspect{.node = "unknown-" + std::to_string(i), .from = "a"});
+  pair.run(milliseconds(15));
+  pair.b.stalled_shard.reset();
+  pair.run(seconds(2));
+  const Stats stats = pair.b.stats();
+  EXPECT_GT(stats.counters.shard_messages_dropped, 0U);
+  EXPECT_LT(stats.counters.sync_bytes_in + 1'000, pair.a.stats().counters.sync_bytes_out);
+  EXPECT_EQ(stats.counters.syncs_started, 1U);
+  EXPECT_EQ(stats.members_alive, 8'002U);
+}
+
+TEST(MemberPull, LoadReplacesThePullThatAnotherPeerHasInvited) {
+  NodePair pair({.streams = true, .acquainted = false, .push_pull_interval = {}});
+  NodePair::add_members(pair.a, 0, 3'000);
+  DigestSummaryBuffer buffer;
+  const Bytes summary =
+      write_digest_summary({.root = 1, .count = 1, .cookie = SyncCookie{1}}, buffer);
+  Scratch scratch;
+  pair.b.receive_message(0, Ping{.node = "b", .digest_summary = summary});
+  const ByteVector ack = pair.b.take_messages(MessageType::ack).at(0);
+  const auto theirs = read_digest_summary(decode_ack(body_of(ack), scratch)->digest_summary);
+  pair.b.receive_message(0, SyncMessage{.cookie = theirs->cookie, .body = PullInvitation{}});
+  const ByteVector ping = pair.b.take_messages(MessageType::ping).at(0);
+  pair.b.receive_message(
+      0, Ack{.sequence = decode_ping(body_of(ping), scratch)->sequence, .digest_summary = summary});
+  ASSERT_EQ(pair.b.stats().counters.syncs_started, 1U);
+  pair.b.command({.what = commands::Join{.at = pair.a.options().advertise}});
+  pair.run(Pull::silence_max / 2);
+  EXPECT_EQ(pair.b.stats().members_alive, 3'002U);
+  EXPECT_FALSE(pair.b.stats().table_loading);
 }
 
 TEST(MemberPull, FullTableCompletesItsPulls) {
