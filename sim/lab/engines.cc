@@ -254,7 +254,7 @@ std::vector<NodeId> EngineCluster::power_off_dead(NodeId sender) {
   return dead;
 }
 
-// Sends enough events to fill an id list, so that lists have their usual size.
+// Sends enough events to give comparisons their usual size.
 void EngineCluster::make_history() {
   for (std::uint32_t i = 0; i < listed_events; ++i) {
     send(pick_sender(), "earlier-" + std::to_string(i), "", {});

@@ -6,7 +6,7 @@
 namespace starling::sim::lab {
 namespace {
 
-// A round is long enough for a full exchange: checksum, list, id, request and event.
+// A round is long enough for a full comparison: probe, checksums, request and page.
 constexpr Duration message_in_step = std::chrono::milliseconds(1);
 constexpr Duration round_in_step = 8 * message_in_step;
 
