@@ -12,6 +12,7 @@ namespace {
 constexpr std::uint32_t slab_drops_max = 16;
 // Prefetch distance. Entries that have never been used are not in the cache.
 constexpr std::uint32_t updates_ahead = 8;
+constexpr std::uint32_t short_search_steps = 64;
 
 std::size_t words_per_tier(std::uint32_t message_bytes_max) {
   return message_bytes_max / 64 + 1;
@@ -199,23 +200,27 @@ void Dissemination::link(std::uint32_t update) {
   Update& added = update_at(update);
   List& list = list_of(added.transmits, added.length);
 
-  // Find the next newer update, or nil if this one goes first. Try both ends of the list, then
-  // search from the hint.
+  // Find the next newer update, or nil if this one goes first. The search starts at the closest of
+  // the two ends and the hint, so insertions near an end leave the hint where it is useful.
   std::uint32_t newer = nil;
   if (list.first != nil && added.id < update_at(list.first).id) {
-    newer = added.id < update_at(list.last).id ? list.last
-            : list.latest != nil               ? list.latest
-                                               : list.first;
-    while (update_at(newer).id < added.id) newer = update_at(newer).previous;
-    while (update_at(newer).next != nil && update_at(update_at(newer).next).id > added.id) {
+    const auto distance = [&](std::uint32_t other) {
+      if (other == nil) return UINT64_MAX;
+      return std::max(update_at(other).id, added.id) - std::min(update_at(other).id, added.id);
+    };
+    const std::uint32_t start =
+        std::ranges::min({list.first, list.last, list.latest}, {}, distance);
+    newer = start;
+    std::uint32_t steps = 0;
+    for (; update_at(newer).id < added.id; ++steps) newer = update_at(newer).previous;
+    for (; update_at(newer).next != nil && update_at(update_at(newer).next).id > added.id; ++steps)
       newer = update_at(newer).next;
-    }
+    if (start == list.latest || steps > short_search_steps) list.latest = update;
   }
   added.previous = newer;
   added.next = newer == nil ? list.first : update_at(newer).next;
   (newer == nil ? list.first : update_at(newer).next) = update;
   (added.next == nil ? list.last : update_at(added.next).previous) = update;
-  if (newer != nil && added.next != nil) list.latest = update;
 
   const std::size_t words = words_per_tier(message_bytes_max_);
   lengths_[added.transmits * words + added.length / 64] |= 1ull << (added.length % 64);
