@@ -360,7 +360,7 @@ void compare_with(SyncState& sync, Instant now, std::string_view name, const End
 
 void on_probe_summary(SyncState& sync, Instant now, Slot target, const DigestSummary& theirs) {
   ShardState& shard = sync.shard;
-  if (!shard.digests || shard.is_overloaded()) return;
+  if (!shard.digests || shard.is_overloaded() || shard.pulling) return;
   if (!sync.digest_sync->trigger.on_ack(
           now, {.ours = shard.view->root(), .theirs = {theirs.root, theirs.count}})) {
     return;

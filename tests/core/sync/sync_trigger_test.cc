@@ -53,5 +53,15 @@ TEST(SyncTrigger, LargeClusterTriggersOnlyForMemberThatStaysBehind) {
   EXPECT_EQ(triggered_at(30, behind), std::vector<std::uint64_t>{20});
 }
 
+TEST(SyncTrigger, MemberThatLacksManyRowsComparesAlthoughGossipKeepsAddingSome) {
+  const auto trickle = [](std::uint64_t at) {
+    return SyncTrigger::Roots{{at, 500'000 + static_cast<std::uint32_t>(at)}, {0, 750'000}};
+  };
+  EXPECT_EQ(triggered_at(3, trickle), (std::vector<std::uint64_t>{0, 1, 2}));
+  EXPECT_EQ(triggered_at(3'000, trickle).size(), SyncTrigger::burst + 99);
+  const auto full = [](std::uint64_t) { return SyncTrigger::Roots{{1, 1'000}, {2, 750'000}}; };
+  EXPECT_EQ(triggered_at(1'000, full).size(), 11U);
+}
+
 }  // namespace
 }  // namespace starling
