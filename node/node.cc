@@ -121,7 +121,7 @@ void Node::on_join_update() {
 
 // New seeds and reinstalled ones look alike until the peers of the latter have dialed them. In a
 // fleet, only the bridges do that. A Serf peer cannot be asked, so one that this member has joined
-// counts as established. One that has joined this member may be new.
+// counts as established, unless it lacks a saved peer. One that has joined this member may be new.
 void Node::await_cluster() {
   advance_search(Search::waiting);
   const Duration interval = fleet_ != nullptr
@@ -140,8 +140,8 @@ void Node::find_established_peer() {
       return member_.mirror().row_of(peer.name).has_value();
     };
     return search_ != Search::waiting ||
-           (!earlier_peers_.empty() && std::ranges::all_of(earlier_peers_, is_listed)) ||
-           monitor.joined_serf_peer();
+           (earlier_peers_.empty() ? monitor.joined_serf_peer()
+                                   : std::ranges::all_of(earlier_peers_, is_listed));
   };
   member_.standing().find_established(ends, [this, &monitor](const auto& found) {
     if (search_ != Search::waiting || !admit().empty()) return;

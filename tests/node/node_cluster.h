@@ -18,12 +18,16 @@ inline std::size_t keys_of(const NodeHost& host) {
 
 struct NodeCluster {
   static constexpr std::size_t size = 8;
-  explicit NodeCluster(std::uint64_t seed = 1, std::uint32_t shards = 1)
+  // The machines from `starling_nodes` on act as Serf members.
+  explicit NodeCluster(std::uint64_t seed = 1, std::uint32_t shards = 1,
+                       std::size_t starling_nodes = 2 * size)
       : world({.seed = seed,
                .nodes = size,
                .backbones = true,
                .shards = shards,
                .log_store_bytes = 256u << 10,
+               .serf_share = 1,
+               .starling_nodes = starling_nodes,
                .stats_interval = {},
                .checked = false}) {}
 

@@ -111,6 +111,24 @@ TEST(NodeLifecycle, SeedThatItsPeersReachBeforeItsOwnJoinReplaysOnlyOnRequest) {
   }
 }
 
+TEST(NodeLifecycle, RestartedSerfPeerDoesNotVouchForASavedPeerThatItLacks) {
+  NodeCluster cluster(1, 1, 2);
+  ASSERT_TRUE(cluster.start_all());
+  cluster.run_for(5s);
+  cluster.exit(0, Exit::stop);
+  cluster.isolate(1);
+  cluster.crash(2);
+  cluster.disk(2).erase();
+  cluster.start(2, {});
+  const NodeHost& seed = cluster.start(0);
+  cluster.run_for(2s);
+  ASSERT_EQ(seed.mirror.living(), 2U);
+  EXPECT_FALSE(seed.node.table().incomplete.empty());
+  cluster.world.links().heal_all();
+  ASSERT_TRUE(cluster.within(30s, [&] { return seed.node.table().incomplete.empty(); }));
+  EXPECT_EQ(seed.mirror.living(), 3U);
+}
+
 TEST(NodeLifecycle, NewSeedBecomesReadyAlthoughItsFirstPeerLeavesAtOnce) {
   for (const Duration delay : {1s, 10s}) {
     NodeCluster cluster;

@@ -18,7 +18,6 @@ void MemberClients::on_start(NodeId node, NodeHost& host) {
 }
 
 void MemberClients::on_ready(NodeId node) {
-  if (is_serf_peer(world_.options(), node)) return;  // Serf has no readiness
   look_up(node, Rule::ready_without_members);
   if (site_.has(Feature::serf_peers)) return;
   world_.at_instant(
@@ -154,6 +153,8 @@ void MemberClients::look_up(NodeId observer, Rule rule) {
   if (!site_.has(Feature::lookups) || !site_.calm(world_.now(), {Feature::backbone_blocked}) ||
       !host.ready())
     return;
+  // A Serf member answers from its start, with whatever members it has.
+  if (is_serf_peer(world_.options(), observer) && !site_.is_established(observer)) return;
   for (const NodeId subject : world_.running_nodes()) {
     if (!site_.is_established(subject)) continue;
     if (site_.same_cell(observer, subject) ||
