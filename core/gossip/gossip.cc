@@ -19,7 +19,7 @@ constexpr Duration surplus_interval = std::chrono::milliseconds(20);
 // The maximum number of consecutive empty rounds. A round can be empty despite a backlog, because
 // some updates are only for Serf peers or only for starling peers.
 constexpr int failed_rounds_max = 8;
-constexpr std::uint32_t large_gateway_members = 16'384;
+constexpr std::uint32_t large_table_members = 16'384;
 
 bool gets_gossip(const ShardState& shard, Instant now, Slot slot) {
   if (shard.is_self(slot)) return false;
@@ -164,8 +164,8 @@ bool backlogged(const ShardState& shard) {
 bool may_send_surplus(ShardState& shard, Instant now) {
   // Pending urgent updates have priority on the allowance.
   if (shard.is_overloaded() || shard.urgency.count > 0) return false;
-  // The backlog of a large gateway is its own members, which pulls transfer far more cheaply.
-  if (shard.pulling && shard.hosted.size() > large_gateway_members) return false;
+  // The backlog beside a large pull is part of that table, which pulls transfer far more cheaply.
+  if (shard.pulling && shard.nodes() > large_table_members) return false;
   const std::size_t round_bytes =
       shard.options.swim.gossip_nodes * shard.options.swim.udp_buffer_bytes;
   const std::size_t round_packets = gossip_packets_max(shard);

@@ -5,7 +5,7 @@
 // (8 hash bits each, 0 = empty), which are compared at once, and an overflow count: the entries
 // that found the group full and moved on. A lookup stops at the first group whose count is zero.
 // Erasing an entry decrements the counts along its probe sequence, so there are no tombstones and
-// churn does not slow lookups down. On average, groups are at most 6/7 full.
+// churn does not slow lookups down. On average, groups are at most 4/7 full.
 //
 // Untrusted senders choose the names, so the table must resist hash flooding. The first group is
 // selected by a keyed hash of the name hash. Names with equal hashes are easy to construct and fill
@@ -38,7 +38,9 @@ namespace starling {
 class NameIndex {
  public:
   static constexpr std::uint32_t tags_per_group = 14;
-  static constexpr std::uint32_t entries_per_group = 12;  // average occupancy at full capacity
+  // The average occupancy at full capacity. Under 1% of the entries then overflow. A lookup by hash
+  // alone needs a slow search for those.
+  static constexpr std::uint32_t entries_per_group = 8;
 
   struct Entry {
     Slot slot;

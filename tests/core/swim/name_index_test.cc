@@ -91,6 +91,18 @@ TEST(NameIndex, ErasingAllEntriesClearsOverflowCounts) {
   }
 }
 
+TEST(NameIndex, FullIndexRarelyOverflowsAGroup) {
+  Rng rng(3);
+  constexpr std::uint32_t entries = 100'000;
+  test::ArenaBlock block(NameIndex::footprint(entries));
+  NameIndex index(block.arena(), entries, HashKey(3));
+  for (std::uint32_t i = 0; i < entries; ++i)
+    index.insert(NameHash{rng.next()}, name_of(i), {.slot = Slot{i}, .name = SlabRef{1}});
+  std::uint32_t overflowed = 0;
+  for (std::uint32_t i = 0; i < entries; ++i) overflowed += index.overflowed(NameHash{rng.next()});
+  EXPECT_LT(overflowed, entries / 40);
+}
+
 // The worst lookup cost, in groups read and names compared, while adversarial names are inserted
 // into an index with four times the required capacity.
 struct Search {
