@@ -77,6 +77,7 @@ class Etcd:
                 *prefix,
                 "etcd",
                 f"--name=e{number}",
+                "--bcrypt-cost=4",  # a login would otherwise take 100 ms of a shared CPU
                 f"--data-dir={self.stage.directory}/etcd-{number}",
                 f"--initial-cluster={cluster}",
                 f"--listen-client-urls=https://{address}:2379",
