@@ -85,6 +85,7 @@ core_sources = files(
   'query/open_queries.cc',
   'query/protocol.cc',
   'query/query.cc',
+  'query/unacked_replies.cc',
   'serf/coalesce.cc',
   'serf/coordinate.cc',
   'serf/event_buffer.cc',
@@ -152,6 +153,9 @@ core_sources = files(
   'sync/stream_sessions.cc',
   'sync/sync.cc',
   'sync/sync_trigger.cc',
+  'transport/flight.cc',
+  'transport/path.cc',
+  'transport/reassembly.cc',
 )
 core_lib = static_library('starling_core', core_sources, include_directories: root,
   dependencies: xxhash, cpp_args: engine_arguments, override_options: simulated_options)

@@ -1,4 +1,5 @@
 node_sources = files(
+  'channel/connection.cc',
   'kv/kv_file_format.cc',
   'kv/kv_messages.cc',
   'kv/kv_replica.cc',
@@ -18,7 +19,6 @@ node_sources = files(
   'member/direct/direct_dispatcher.cc',
   'member/direct/path_responder.cc',
   'member/direct/peer_standing.cc',
-  'member/direct/reassembly.cc',
   'member/join/join_loop.cc',
   'member/join/join_monitor.cc',
   'member/join/joiner.cc',
@@ -46,7 +46,6 @@ node_sources = files(
   'order/api.cc',
   'order/archive.cc',
   'order/client.cc',
-  'order/connection.cc',
   'order/cursor.cc',
   'order/directory.cc',
   'order/election.cc',

@@ -13,7 +13,7 @@
 namespace starling {
 
 // Append only: the values are part of the wire protocol. The engine attributes 10 to 15 to the
-// ordering service, and 16 to 31 to the KV store. wire/direct_fragment.h uses 254 and 255.
+// ordering service, and 16 to 31 to the KV store.
 enum class DirectMessageKind : std::uint8_t {
   // Total order. Earlier versions used 1 to 9.
   failed_request = 10,  // a sequencer candidate asks which sequencers have failed

@@ -1,5 +1,6 @@
 // Extension messages, which only starling peers exchange: IHAVE and IWANT for user events and
-// member updates, comparisons of sets, delivery traces, direct messages and clock synchronization.
+// member updates, comparisons of sets, delivery traces, direct messages, clock synchronization,
+// fragments, and replies to queries.
 //
 // They share one memberlist message type that Go peers do not know, so they may only be sent to
 // members that announce support (core/swim/versions.h). Each message is self-contained and is one
@@ -203,10 +204,90 @@ struct ClockSync {
     field("queries", self.queries);
   }
 };
+// One of the equal parts of a message that exceeds the sender's packet size, or that of the path.
+struct Fragment {
+  static constexpr std::uint8_t count_max = 4;
+  // With this much data, an encrypted fragment fits in an IPv4 packet of 576 bytes.
+  static constexpr std::size_t narrow_bytes = 480;
+
+  std::uint32_t id = 0;  // the lower half of the message's XXH3 hash, with the seed `count`
+  std::uint16_t message_bytes = 0;
+  std::uint8_t index = 0, count = 2;
+  bool fleet = false;  // the datagram has the fleet's label, so the message must be a direct one
+  Bytes data = {};
+
+  std::size_t offset(std::size_t part) const { return message_bytes * part / count; }
+
+  static constexpr const char* label = "fragment";
+  static void fields(auto& self, auto&& field) {
+    field("id", self.id);
+    field("message_bytes", self.message_bytes);
+    field("index", self.index);
+    field("count", self.count, field::Number{.min = 2, .max = count_max});
+    field("fleet", self.fleet);
+    field("data", self.data, field::Items{});
+  }
+  bool valid() const { return index < count && data.size() == offset(index + 1U) - offset(index); }
+};
+// A voter's response to the indirect ping of a quorum probe, if it has a transfer with the
+// target, or one that passes a queue.
+struct ProgressReport {
+  SequenceNumber sequence{};
+  std::uint32_t peer =
+      0;  // the low 20 bits of the XXH3 hash of its address, with its port as the seed
+  std::uint16_t age_ms = 0;  // since that transfer last advanced
+
+  static constexpr const char* label = "progress_report";
+  static void fields(auto& self, auto&& field) {
+    field("sequence", self.sequence);
+    field("peer", self.peer);
+    field("age_ms", self.age_ms);
+  }
+};
+// Acks and responses to a query with Query::flag_receipts. They are repeated until a receipt.
+struct QueryReplies {
+  std::uint32_t id = 0;   // random
+  Packed<Bytes> replies;  // Serf's query responses, without their type byte
+
+  static constexpr const char* label = "query_replies";
+  static void fields(auto& self, auto&& field) {
+    field("id", self.id);
+    field("replies", self.replies, field::Records{});
+  }
+};
+struct ReplyReceipt {
+  std::uint32_t id = 0;
+
+  static constexpr const char* label = "reply_receipt";
+  static void fields(auto& self, auto&& field) { field("id", self.id); }
+};
+// Fetches a query that gossip has not delivered, or whose Lamport time precedes the member's start.
+// The originator offers it. A member that lacks it responds with a request, and receives the query
+// if that is younger than the member. Each stage echoes the cookie of the previous one.
+struct QueryFetch {
+  enum class Stage : std::uint8_t { offer = 0, request = 1, query = 2 };
+  Stage stage = Stage::offer;
+  SyncCookie echoed_cookie{};
+  LamportTime time{};
+  std::uint32_t id = 0;
+  std::uint64_t uptime_ms = 0;  // of the member
+  Bytes query = {};             // without its type byte
+
+  static constexpr const char* label = "query_fetch";
+  static void fields(auto& self, auto&& field) {
+    field("stage", self.stage, field::Number{.max = std::to_underlying(Stage::query)});
+    field("echoed_cookie", self.echoed_cookie);
+    field("time", self.time);
+    field("id", self.id);
+    field("uptime_ms", self.uptime_ms, field::u48);
+    field("query", self.query, field::Items{});
+  }
+};
 // Append only: the variant index is the kind on the wire.
 using ExtensionBody =
     std::variant<EventIHave, EventIWant, ComparisonMessage, TraceRequest, TraceResponse,
-                 DirectMessageFrame, MemberIHave, MemberIWant, ClockSync>;
+                 DirectMessageFrame, MemberIHave, MemberIWant, ClockSync, Fragment, ProgressReport,
+                 QueryReplies, ReplyReceipt, QueryFetch>;
 struct ExtensionMessage {
   SyncCookie cookie{};
   ExtensionBody body;

@@ -17,6 +17,7 @@
 #include <variant>
 
 #include "wire/digest_summary.h"
+#include "wire/transport_ack.h"
 
 namespace starling {
 
@@ -59,14 +60,16 @@ struct LogData {
   std::uint32_t age_ms = 0;       // time since the sender appended the packet
   bool serf_copies = false;       // an event that starts here has LogEvent::serf_copy
   bool wants_ack = false;
-  bool repair = false;        // sent in response to a LogRequest, not along the tree
-  std::uint8_t depth = 0;     // see core/swim/tree_position.h
-  std::uint8_t hops = 0;      // 1 for a packet from the sender; saturates
-  std::uint16_t link = 0;     // opaque value that the ack repeats
-  std::uint32_t sent_at = 0;  // opaque value that the ack repeats; not 0 if wants_ack
-  std::uint16_t window = 0;   // flow control window in packets; 0: send no reports
-  std::uint64_t slowest = 0;  // LogReport::delivered of the slowest reporter
-  Bytes bytes;                // part of the stream of wire/log_event.h
+  bool repair = false;             // sent in response to a LogRequest, not along the tree
+  bool two_way = false;            // the parent is receiving acks on this link
+  bool queued = false;             // and they show a queue on the path
+  std::uint8_t depth = 0;          // see core/swim/tree_position.h
+  std::uint8_t hops = 0;           // 1 for a packet from the sender; saturates
+  std::uint16_t link = 0;          // opaque value that the ack repeats
+  std::uint64_t transmission = 0;  // counts the datagrams of the link
+  std::uint16_t window = 0;        // flow control window in packets; 0: send no reports
+  std::uint64_t slowest = 0;       // LogReport::delivered of the slowest reporter
+  Bytes bytes;                     // part of the stream of wire/log_event.h
 
   static constexpr const char* label = "data";
   static void fields(auto& self, auto&& field) {
@@ -76,41 +79,56 @@ struct LogData {
     field("starts", self.starts);
     field("first_start", self.first_start);
     field("age_ms", self.age_ms);
-    field("serf_copies|wants_ack|repair", std::tie(self.serf_copies, self.wants_ack, self.repair),
+    field("serf_copies|wants_ack|repair|two_way|queued",
+          std::tie(self.serf_copies, self.wants_ack, self.repair, self.two_way, self.queued),
           field::Flags{});
     field("depth", self.depth);
     field("hops", self.hops);
     field("link", self.link);
-    field("sent_at", self.sent_at);
+    field("transmission", self.transmission, field::u48);
     field("window", self.window);
     field("slowest", self.slowest, field::u48);
     field("bytes", self.bytes, field::Items{});
   }
   bool valid() const { return std::size_t{first_start} + starts <= bytes.size(); }
 };
-inline constexpr std::size_t log_data_header_bytes = 59;  // including the type byte
+inline constexpr std::size_t log_data_header_bytes = 61;  // including the type byte
 
-// A child's response to a packet with `wants_ack`, or its notice that a repair has made progress.
+// Requests an ack. It has half the size of the largest one.
+struct LogProbe {
+  LogId log;
+  std::uint16_t link = 0;
+  std::uint64_t transmission = 0;
+
+  static constexpr const char* label = "log_probe";
+  static void fields(auto& self, auto&& field) {
+    field("log", self.log);
+    field("link", self.link);
+    field("transmission", self.transmission, field::u48);
+    field("padding", 25U, field::Padding{});
+  }
+};
+
+// A child's response to a probe, or to a packet that has `wants_ack` or is out of order. Without
+// transmissions, it is a notice that a repair has made progress.
 struct LogAck {
   LogId log;
   std::uint16_t link = 0;
-  std::uint32_t sent_at = 0;   // 0 in a notice
   std::uint64_t complete = 0;  // the first packet that the child lacks
-  std::uint16_t received = 0;  // packets of this log received along the tree; wraps around
+  TransportAck received = {};
 
   static constexpr const char* label = "ack";
   static void fields(auto& self, auto&& field) {
     field("log", self.log);
     field("link", self.link);
-    field("sent_at", self.sent_at);
     field("complete", self.complete, field::u48);
     field("received", self.received);
   }
 };
-inline constexpr std::size_t log_ack_bytes = 28;  // including the type byte
+inline constexpr std::size_t log_ack_bytes = 29;  // including the type byte, if nothing is missing
 
 // Requests packet `first` + i for each set bit i of `wanted`, least significant bit first. The
-// response is the packets that the peer has, then a LogStatus.
+// response is a LogStatus. The packets that the peer has follow on a link.
 struct LogRequest {
   static constexpr std::uint32_t any_age = UINT32_MAX;
   static constexpr std::size_t wanted_bytes_max = 512;
@@ -141,6 +159,7 @@ struct LogStatus {
   LogPosition start;         // all earlier packets are older than LogRequest::since_ms
   LogPosition head;          // follows the last packet that the peer knows of
   bool own = false;          // the peer is the run that writes the log, so no later packet exists
+  std::uint64_t coming = 0;  // the peer is sending all requested packets before this one
 
   static constexpr const char* label = "status";
   static void fields(auto& self, auto&& field) {
@@ -151,6 +170,7 @@ struct LogStatus {
     field("start", self.start);
     field("head", self.head);
     field("own", self.own);
+    field("coming", self.coming, field::u48);
   }
 };
 
@@ -227,7 +247,7 @@ struct LogReceipt {
 
 // Append only: the variant index is the kind on the wire.
 using LogMessage = std::variant<LogData, LogAck, LogRequest, LogStatus, LogReport, LogNotice,
-                                LogOffer, LogReceipt>;
+                                LogOffer, LogReceipt, LogProbe>;
 
 // Expects the bytes after the type byte.
 Decoded<LogMessage> decode_log_message(Bytes body);

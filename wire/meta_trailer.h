@@ -13,7 +13,7 @@ namespace starling {
 
 // Members with different versions treat each other as Serf peers. Raise it with each incompatible
 // change of a message that only starling peers exchange.
-inline constexpr std::uint8_t extension_version = 2;
+inline constexpr std::uint8_t extension_version = 3;
 
 // The trailer has four bytes. Metadata that is no tag map needs up to ten more.
 inline constexpr std::size_t wire_meta_bytes_max = meta_bytes_max + 14;

@@ -81,6 +81,8 @@ BytesList read_bytes_list(Reader& in);
 struct Query {
   static constexpr std::uint32_t flag_ack = 1;
   static constexpr std::uint32_t flag_no_broadcast = 2;
+  // The originator accepts QueryReplies (wire/extension.h). Serf ignores and forwards this flag.
+  static constexpr std::uint32_t flag_receipts = 64;
 
   LamportTime time{};
   std::uint32_t id = 0;

@@ -16,6 +16,12 @@ inline constexpr std::uint8_t sync_message_type = 83;
 // Bounds on the space for one message, including the type byte. Any member's row fits the minimum.
 inline constexpr std::size_t sync_message_bytes_min = 900, sync_message_bytes_max = 1400;
 
+// A request with this bit in its id is on a narrow path. It and its response are sent in fragments.
+inline constexpr std::uint32_t narrow_request_bit = 1U << 23;
+constexpr bool is_narrow_request(std::uint32_t id) {
+  return (id & narrow_request_bit) != 0;
+}
+
 // Each entry of a set has a 64-bit key. Both ends of a range are included.
 struct KeyRange {
   std::uint64_t first = 0, last = UINT64_MAX;

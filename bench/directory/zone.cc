@@ -178,7 +178,7 @@ class Zone {
   std::unique_ptr<EngineRunner> feeds_ = start(feed_members_, [](EngineOptions& options) {
     options.capacity.command_ring_bytes = 32u << 20;
   });
-  fleet::Channels channels_{feeds_->member(), random_seed()};
+  fleet::Channels channels_{feeds_->member(), random_seed(), Path::ceiling_max};
   std::deque<MembersMirror> cells_;
   std::deque<fleet::FeedServer> servers_;
 };

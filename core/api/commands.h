@@ -10,7 +10,8 @@
 // command that is forwarded to another shard can also fail with no_capacity.
 //
 // With ClusterProtocol::memberlist, these commands fail with wrong_protocol: Announce, ForceLeave,
-// UserEvent, Coordinate, Query, Respond, Acknowledge, EndQuery, TraceEvent and DirectMessage.
+// UserEvent, Coordinate, Query, Respond, Acknowledge, EndQuery, OfferQuery, TraceEvent and
+// DirectMessage.
 #pragma once
 
 #include <variant>
@@ -204,6 +205,12 @@ struct Acknowledge {
 struct EndQuery {
   std::uint64_t query_request_id = 0;  // request id of the commands::Query
 };
+// Offers an open query to the starling peer at `at`, which fetches it unless it has seen it. Best
+// effort; succeeds even if the query is not open.
+struct OfferQuery {
+  std::uint64_t query_request_id = 0;
+  Endpoint at;
+};
 
 // Traces how the newest user event named `name` spread through the cluster. Asks `sample` random
 // starling peers, and produces one events::DeliveryReport for this node and one for each peer that
@@ -229,7 +236,9 @@ struct DirectMessage {
   Endpoint at;
   SyncCookie echoed_cookie{};  // events::DirectMessage::cookie from the recipient, if known
   Bytes content;               // at most direct_message_bytes_max bytes
-  bool fleet = false;  // use EngineOptions::fleet_label, so that a node of any cell accepts it
+  bool fleet = false;     // use EngineOptions::fleet_label, so that a node of any cell accepts it
+  bool narrow = false;    // the path drops large datagrams, so send fragments
+  bool progress = false;  // a transfer with the recipient has just advanced, so it is alive
   static constexpr auto views = std::tuple(&DirectMessage::to, &DirectMessage::content);
 };
 
@@ -285,7 +294,7 @@ using Any =
     std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, Host, Unhost, Abandon, Fail,
                  Stats, Coordinate, Explain, ChangeKeys, Query, Respond, Acknowledge, EndQuery,
                  TraceEvent, DirectMessage, FinishEvents, SendMessage, Broadcast, SetLocalState,
-                 PingMember, SetLabel, OfferLogs, Establish>;
+                 PingMember, SetLabel, OfferLogs, Establish, OfferQuery>;
 
 }  // namespace commands
 

@@ -19,7 +19,7 @@ struct ReplyTo {
   // True if the sender has proved, by echoing a cookie, that it receives packets at this address.
   // If false, a response must not be larger than the request.
   bool proven = false;
-  bool fleet = false;  // see commands::DirectMessage::fleet
+  bool fleet = false, narrow = false, progress = false;  // see commands::DirectMessage
 };
 
 class DirectSender {

@@ -158,6 +158,10 @@ std::string_view to_text(TraceKind kind) {
       return "process-ended";
     case TraceKind::member_refused:
       return "member-refused";
+    case TraceKind::transfer_stalled:
+      return "transfer-stalled";
+    case TraceKind::path_narrow:
+      return "path-narrow";
     case TraceKind::payload_dropped:
       return "payload-dropped";
   }

@@ -108,10 +108,12 @@ enum class TraceKind : std::uint8_t {
   // The path to `name` is degraded (core/api/detection.h). `text`: its PathState; `number`: the
   // detection time in effect in ns, or 0 if only SWIM applies; `endpoint`: the relay, if indirect
   path_degraded,
-  process_ended,    // `name` failed because its machine refuses connections to it
-  path_recovered,   // the path to `name` is healthy again, or this node no longer observes `name`
-  member_refused,   // no space for the new member `name` at `endpoint`; `number`: refusals so far
-  payload_dropped,  // message or state of `number` bytes from `endpoint`; `text`: reason
+  process_ended,     // `name` failed because its machine refuses connections to it
+  path_recovered,    // the path to `name` is healthy again, or this node no longer observes `name`
+  member_refused,    // no space for the new member `name` at `endpoint`; `number`: refusals so far
+  payload_dropped,   // message or state of `number` bytes from `endpoint`; `text`: reason
+  transfer_stalled,  // a sender log makes no progress towards `endpoint`; `text`: the likely cause
+  path_narrow,       // the path to `endpoint` carries fragments, but not whole packets
 };
 // Returns the static, hyphenated name of `kind`.
 std::string_view to_text(TraceKind kind);

@@ -3,6 +3,7 @@
 #include "core/base/token_bucket.h"
 #include "core/serf/event_limits.h"
 #include "core/swim/admission.h"
+#include "core/transport/path.h"
 #include "wire/tags.h"
 
 namespace starling {
@@ -233,6 +234,11 @@ std::optional<std::string> validate(const EngineOptions& options) {
   if (auto error = at_most("state_bytes_max", memberlist.state_bytes_max, application_bytes_upper))
     return error;
   return std::nullopt;
+}
+
+Duration EngineOptions::delay_ceiling() const {
+  return std::min(Path::ceiling_for(detect_time_of(as_bytes(meta)).within),
+                  Path::ceiling_for(swim.detect_others.within));
 }
 
 }  // namespace starling

@@ -383,6 +383,8 @@ struct EngineOptions {
   // Returns the minimum size of TxPacket::buffer: udp_bytes_max(), plus a margin for packet
   // overhead that is not counted against udp_buffer_bytes.
   std::size_t tx_buffer_bytes() const { return swim.udp_bytes_max() + 512; }
+  // Returns the round trip above which transfers slow down. It derives from the detection time.
+  Duration delay_ceiling() const;
 };
 
 // Returns the options with which an engine runs. ClusterProtocol::memberlist disables digests,

@@ -107,6 +107,11 @@ void Detector::on_ping(Instant now, const Ping& ping, const PingOrigin& origin) 
 
 void Detector::on_indirect_ping(Instant now, const IndirectPing& ping, const PingOrigin& origin) {
   apply_indirect_ping(state_, now, ping, origin);
+  report_progress(state_.shard, now, ping, origin.from);
+}
+
+void Detector::on_progress(Instant now, const ProgressReport& report) {
+  apply_progress_report(state_, now, report);
 }
 
 void Detector::on_ack(Instant now, const Ack& ack, const Endpoint& from) {

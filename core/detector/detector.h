@@ -17,6 +17,7 @@
 #include "core/api/explanation.h"
 #include "core/detector/probe.h"
 #include "core/detector/state.h"
+#include "wire/extension.h"
 
 namespace starling {
 
@@ -46,6 +47,8 @@ class Detector final : private ShardListener {
   void on_indirect_ping(Instant now, const IndirectPing& ping, const PingOrigin& origin);
   void on_ack(Instant now, const Ack& ack, const Endpoint& from);
   void on_nack(const Nack& nack);
+  // Shard 0 only.
+  void on_progress(Instant now, const ProgressReport& report);
   // Returns false if the stream is not a liveness connection.
   bool on_stream(Instant now, const StreamEvent& event);
   // Handles the record of a shard_messages::Detector or DetectorBulk.

@@ -43,10 +43,11 @@ namespace detector_messages {
 struct QuorumRequest {
   QuorumKey key;
   Endpoint at;
-  Duration step{};        // length of a round; for process_exit, of the first round
-  Duration step_max{};    // for process_exit: rounds double up to this length
-  Duration round_trip{};  // to the target; zero if unknown
-  std::string_view name;  // empty: any member at the address may ack
+  Duration step{};                // length of a round; for process_exit, of the first round
+  Duration step_max{};            // for process_exit: rounds double up to this length
+  Duration round_trip{};          // to the target; zero if unknown
+  bool ignores_progress = false;  // of transfers with `at`
+  std::string_view name;          // empty: any member at the address may ack
   static constexpr auto views = std::tuple(&QuorumRequest::name);
   static constexpr bool low_priority = true;
 };

@@ -7,6 +7,7 @@
 #include "core/detector/quorum_round.h"
 #include "core/detector/voters.h"
 #include "core/state/overload.h"
+#include "core/state/send.h"
 
 namespace starling {
 
@@ -28,6 +29,16 @@ constexpr Duration mass_failure_lifetime = std::chrono::seconds(5);
 // Every node of a minority ends each suspicion itself, at about the same time. With more voters
 // than this, their probes would flood a suspect that can still receive.
 constexpr std::uint32_t minority_probe_voters_max = 32;
+// Progress defers the end of a suspicion for this long. Voters report none that is older.
+constexpr Duration progress_lifetime = std::chrono::seconds(2);
+
+// Returns the time after which progress contradicts the reason for the probe.
+Instant silence_start(const QuorumRequest& request, Instant now) {
+  if (request.ignores_progress || request.key.reason == QuorumReason::process_exit)
+    return Instant::max();
+  if (request.key.reason == QuorumReason::suspicion) return now - progress_lifetime;
+  return now - (heartbeat_attempts - 1) * request.step;  // one step allows for packets in transit
+}
 
 std::uint32_t rounds_min(const QuorumProbe& probe) {
   if (probe.checks_exit()) return exit_rounds_min;
@@ -217,6 +228,21 @@ void record_voter_reply(DetectorState& detector, Instant now, QuorumProbe& probe
   probe.replied.insert(sequence.voter);
 }
 
+bool awaits_queued_voter(const QuorumProbe& probe) {
+  return probe.queued_voter && !probe.replied.contains(*probe.queued_voter);
+}
+
+void note_queued_peer(const DetectorState& detector, QuorumProbe& probe,
+                      TransferProgress::Entry progress) {
+  if (progress.at <= probe.silent_since || awaits_queued_voter(probe)) return;
+  const VoterTable& table = detector.voters.table;
+  for (std::uint32_t voter = 0; voter < table.end(); ++voter) {
+    if (table.may_vote(voter, probe.target.rank) &&
+        TransferProgress::id_of(table.address(voter).at) == progress.peer)
+      probe.queued_voter = voter;
+  }
+}
+
 QuorumProbe* probe_of(DetectorState& detector, const QuorumSequence& sequence) {
   QuorumProbe& probe = detector.quorum_probes.entries[sequence.probe];
   return probe.running && probe.generation == sequence.generation ? &probe : nullptr;
@@ -247,8 +273,11 @@ void start_quorum_probe(DetectorState& detector, Instant now, ShardId requester,
 
   const bool floods = request.key.reason == QuorumReason::suspicion && !may_widen &&
                       tally.voters > minority_probe_voters_max;
-  if (floods || !has_capacity(detector, now, request.key.reason, datagrams)) {
-    const QuorumResult result = result_without_probe(detector, now, request.key.reason, tally);
+  const bool advances = shard.view->transfers.last(request.at) > silence_start(request, now);
+  if (advances || floods || !has_capacity(detector, now, request.key.reason, datagrams)) {
+    const QuorumResult result =
+        advances ? QuorumResult::deferred
+                 : result_without_probe(detector, now, request.key.reason, tally);
     send_to_shard(detector, now, requester,
                   QuorumOutcome{.key = request.key, .result = result, .tally = tally});
     return;
@@ -276,6 +305,7 @@ void start_quorum_probe(DetectorState& detector, Instant now, ShardId requester,
            .cursor = first_voter(detector)};
   std::ranges::copy(as_bytes(request.name),
                     probes.names.subspan(index * shard.options.capacity.name_bytes_max).begin());
+  probe.silent_since = silence_start(request, now);
   ++probes.running;
   probes.reserved += datagrams;
   ++shard.counters.quorum_probes;
@@ -294,14 +324,19 @@ void quorum_probe_due(DetectorState& detector, Instant now, std::uint32_t index)
   ShardState& shard = detector.shard;
   QuorumProbe& probe = detector.quorum_probes.entries[index];
   if (!probe.running) return;
-  if (shard_stalled(shard, now, probe))
+  if (shard_stalled(shard, now, probe) ||
+      shard.view->transfers.last(probe.target.at) > probe.silent_since)
     return finish_probe(detector, now, probe, {.result = QuorumResult::deferred});
   if (!probe.round.open) {
     refresh_voters(detector, now);
     probe.lossy = probe.lossy || shows_loss(probe, now);
     const QuorumFacts facts = facts_of(detector, now, probe);
-    if (const std::optional<QuorumResult> result = judge_quorum(facts))
-      return finish_probe(detector, now, probe, {.result = *result});
+    note_queued_peer(detector, probe, shard.view->transfers.last_queued());
+    std::optional<QuorumResult> result = judge_quorum(facts);
+    if (result == QuorumResult::gone && awaits_queued_voter(probe))
+      result =
+          probe.rounds < quorum_rounds_max ? std::nullopt : std::optional(QuorumResult::deferred);
+    if (result) return finish_probe(detector, now, probe, {.result = *result});
     open_round(detector, now, probe, facts);
   }
   if (!send_quorum_round(detector, now, probe))
@@ -335,6 +370,28 @@ void apply_quorum_ack(DetectorState& detector, Instant now, SequenceNumber numbe
     detector.quorum_probes.last_relay = rank_of(from, shard.options.seed);
   }
   finish_probe(detector, now, *probe, outcome);
+}
+
+void report_progress(ShardState& shard, Instant now, const IndirectPing& ping, const Endpoint& to) {
+  if (ping.nack || !is_quorum_ack(ping.sequence)) return;
+  const Endpoint target{IpAddress(ping.target), ping.port};
+  const TransferProgress& transfers = shard.view->transfers;
+  for (const auto& [peer, at] :
+       {{TransferProgress::id_of(target), transfers.last(target)}, transfers.last_queued()}) {
+    if (at < now - progress_lifetime) continue;
+    const auto age_ms =
+        static_cast<std::uint16_t>((now - std::min(now, at)) / std::chrono::milliseconds(1));
+    send_extension(shard, to, {}, ProgressReport{ping.sequence, peer, age_ms});
+  }
+}
+
+void apply_progress_report(DetectorState& detector, Instant now, const ProgressReport& report) {
+  QuorumProbe* const probe = probe_of(detector, QuorumSequence::unpack(report.sequence));
+  const Instant at = now - std::chrono::milliseconds(report.age_ms);
+  if (probe == nullptr || at <= probe->silent_since) return;
+  if (report.peer != TransferProgress::id_of(probe->target.at))
+    return note_queued_peer(detector, *probe, {report.peer, at});
+  finish_probe(detector, now, *probe, {.result = QuorumResult::deferred});
 }
 
 void apply_quorum_stream_ack(DetectorState& detector, Instant now, SequenceNumber sequence) {

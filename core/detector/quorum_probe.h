@@ -8,12 +8,17 @@
 // voters. Then, once a voter has replied, a wide round asks all of them, and later rounds retry
 // those that have not replied. judge_quorum() in rules.h decides between the rounds.
 //
+// A probe is deferred while a transfer between the target and this node or a voter advances. The
+// acks of the target are then probably waiting behind the data. If a transfer with a voter passes a
+// queue, the target may be behind it too, so a verdict needs that voter's reply.
+//
 // Shard 0 runs all probes of a node. They share the voter table, so a voter that is silent for one
 // probe is skipped by the others. They also share a rate limit, from which a probe reserves its
 // datagrams when it starts. Every request gets one QuorumOutcome unless it is canceled.
 #pragma once
 
 #include "core/detector/state.h"
+#include "wire/extension.h"
 
 namespace starling {
 
@@ -28,6 +33,9 @@ constexpr bool is_quorum_ack(SequenceNumber sequence) {
   return (to_number(sequence) & quorum_sequence_bit) != 0;
 }
 
+// Responds to the indirect ping of a quorum probe if a transfer that matters has just advanced.
+void report_progress(ShardState& shard, Instant now, const IndirectPing& ping, const Endpoint& to);
+
 // The functions below run on shard 0.
 
 // Starts a probe for shard `requester`, or sends an outcome at once if the probe cannot run.
@@ -40,6 +48,7 @@ void quorum_probe_due(DetectorState& detector, Instant now, std::uint32_t index)
 // Handles an ack that satisfies is_quorum_ack(). `from` is the source of its datagram.
 void apply_quorum_ack(DetectorState& detector, Instant now, SequenceNumber sequence,
                       const Endpoint& from);
+void apply_progress_report(DetectorState& detector, Instant now, const ProgressReport& report);
 // Handles the ack to a probe's TCP ping.
 void apply_quorum_stream_ack(DetectorState& detector, Instant now, SequenceNumber sequence);
 

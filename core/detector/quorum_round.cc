@@ -86,6 +86,7 @@ void ask_if_needed(DetectorState& detector, Instant now, QuorumProbe& probe, std
   const VoterTable& table = detector.voters.table;
   if (!table.may_vote(voter, probe.target.rank)) return;
   if (probe.replied.contains(voter) && !probe.lossy) return;
+  if (probe.queued_voter == voter) return ask_voter(detector, now, probe, voter, !probe.widened);
   if (table.is_silent(voter, now) || table.is_being_retried(voter, now, probe.step)) return;
   if (probe.majority_round != 0 && !probe.lossy && table.attempts(voter) >= relay_attempts_max)
     return;

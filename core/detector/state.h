@@ -65,8 +65,11 @@ struct QuorumProbe {
   Duration step{}, step_max{}, round_trip{};
 
   Instant began{};
-  Instant due{};                                        // start of the next round
-  std::uint32_t rounds = 0;                             // rounds sent
+  Instant silent_since{};  // later progress of a transfer with the target defers the probe
+  std::optional<std::uint32_t>
+      queued_voter{};        // it is alive behind a queue, so its reply is awaited
+  Instant due{};             // start of the next round
+  std::uint32_t rounds = 0;  // rounds sent
   std::array<Instant, quorum_rounds_max> round_sent{};  // by round
   std::uint32_t reserved = 0;   // datagrams of the rate limit that this probe may still send
   bool may_widen = false;       // `reserved` covers a request to every voter

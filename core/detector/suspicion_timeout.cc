@@ -15,6 +15,14 @@ namespace starling {
 
 namespace {
 
+// Transfers identify only an address, which the suspect may have shared with another member. They
+// therefore extend a suspicion to at most half of the longest timeout.
+Instant progress_deadline(const ShardState& shard, Slot slot) {
+  const SwimOptions& swim = shard.options.swim;
+  return shard.members.state_changed(slot) +
+         swim.probe_interval * swim.suspicion_mult * swim.suspicion_max_timeout_mult / 2;
+}
+
 // The shortest quorum probe of a suspect lasts one probe timeout.
 Duration suspicion_step(const ShardState& shard) {
   return std::max<Duration>(shard.options.swim.probe_timeout / quorum_rounds_min,
@@ -147,10 +155,12 @@ void suspicion_due(DetectorState& detector, Instant now, Slot slot) {
     notify_suspect(detector, now, slot);
   }
   expiry.probe_requested = now;
-  const detector_messages::QuorumRequest request{.key = suspicion_key(shard, slot, now),
-                                                 .at = shard.members.endpoint(slot),
-                                                 .step = suspicion_step(shard),
-                                                 .name = shard.members.name(slot)};
+  const detector_messages::QuorumRequest request{
+      .key = suspicion_key(shard, slot, now),
+      .at = shard.members.endpoint(slot),
+      .step = suspicion_step(shard),
+      .ignores_progress = now > progress_deadline(shard, slot),
+      .name = shard.members.name(slot)};
   shard.wheel.arm(timer, now + quorum_outcome_timeout(request));
   send_to_shard(detector, now, shard_zero, request);
 }

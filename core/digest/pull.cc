@@ -6,12 +6,11 @@
 namespace starling {
 namespace {
 
-constexpr std::uint32_t pull_window_min = 2, pull_window_initial = 16;
+// A node pulls a set from one peer at a time, so its start is no larger than that of a few links.
+constexpr std::uint32_t pull_window_initial = 16;
 constexpr Duration pull_timeout_margin = std::chrono::milliseconds(20);
 // Up to this time, each repetition waits longer than the previous one.
 constexpr Duration pull_backoff_max = std::chrono::milliseconds(150);
-// A longer queue on the path or at the peer would delay heartbeats.
-constexpr Duration pull_queue_delay_max = std::chrono::milliseconds(50);
 
 }  // namespace
 
@@ -19,11 +18,10 @@ void Pull::begin(Instant now, const Plan& plan, const PulledSet& set) {
   plan_ = plan;
   state_ = State::running;
   last_id_ = plan.first_id;
-  window_ = std::min(pull_window_initial, plan.window);
+  // A pull is no evidence of life, so it keeps the queue short.
+  path_ = Path(Path::ceiling_min, pull_window_initial);
   in_flight_ = 0;
   heard_at_ = now;
-  round_trip_ = plan.round_trip;
-  round_trip_min_ = time_max;
   branched_ = 0;
   opened_ = 1;
   open_[0] = is_large(set.size(), plan.peer_entries) ? Open{{}, 0} : Open{plan.scope};
@@ -44,7 +42,12 @@ bool Pull::is_large(std::uint32_t ours, std::uint32_t theirs) const {
 }
 
 Duration Pull::timeout() const {
-  return round_trip_ + round_trip_ / 2 + pull_timeout_margin;
+  return path_.timeout(plan_.round_trip) + pull_timeout_margin;
+}
+
+Instant Pull::send_time() const {
+  const bool has_request = in_flight_ < opened_ || branched_ > 0;
+  return has_request && in_flight_ < plan_.window ? path_.send_time(in_flight_) : Instant::max();
 }
 
 std::optional<Pull::Request> Pull::next_request(Instant now, const PulledSet& set) {
@@ -54,21 +57,18 @@ std::optional<Pull::Request> Pull::next_request(Instant now, const PulledSet& se
   for (Open& request : open()) {
     if (request.due > now) continue;
     request.due = Instant::max();
-    --in_flight_;
-    window_ = std::max(window_ - 1, pull_window_min);
+    path_.release(1, in_flight_--);
+    path_.on_lost(now, {request.last_sent, request.depth ? 0 : sync_message_bytes_max});
   }
-  if (!running() || in_flight_ >= window_) return std::nullopt;
-  if (in_flight_ == opened_) {
-    if (branched_ == 0) return std::nullopt;
-    open_next_part();
-  }
+  if (!running() || now < send_time()) return std::nullopt;
+  if (in_flight_ == opened_) open_next_part();
   return send(now, *std::ranges::find(open(), Instant::max(), &Open::due), set);
 }
 
 Instant Pull::next_due() const {
   if (!running()) return Instant::max();
-  if (in_flight_ < window_ && (in_flight_ < opened_ || branched_ > 0)) return heard_at_;
-  return std::ranges::min_element(std::span(open_).first(opened_), {}, &Open::due)->due;
+  return std::min(std::max(heard_at_, send_time()),
+                  std::ranges::min_element(std::span(open_).first(opened_), {}, &Open::due)->due);
 }
 
 void Pull::open_next_part() {
@@ -87,14 +87,16 @@ void Pull::open_next_part() {
 
 Pull::Request Pull::send(Instant now, Open& request, const PulledSet& set) {
   if (request.attempts == 0) {
-    request.id = last_id_ = (last_id_ & 0xff00'0000) | ((last_id_ + 2) & 0x00ff'fffe);
+    request.id = last_id_ = (last_id_ & 0xff00'0000) | ((last_id_ + 2) & (narrow_request_bit - 2));
     request.first_sent = now;
     --requests_left_;
   }
-  const std::uint32_t id = request.id + (request.attempts > 0 ? 1 : 0);
+  const std::uint32_t id =
+      request.id + (request.attempts > 0 ? 1 : 0) + (path_.is_narrow(now) ? narrow_request_bit : 0);
   if (request.attempts < UINT8_MAX) ++request.attempts;
   request.due = now + std::max(timeout(), std::min(timeout() * request.attempts, pull_backoff_max));
-  ++in_flight_;
+  request.last_sent = now;
+  path_.on_sent(now, in_flight_++);
   if (request.depth) return {id, SumsRequest{request.range.first, *request.depth}};
 
   std::array<PulledSet::Known, PageRequest::known_max + 1> own;
@@ -111,22 +113,19 @@ Pull::Request Pull::send(Instant now, Open& request, const PulledSet& set) {
 
 Pull::Open* Pull::find(std::uint32_t id) {
   const auto found = std::ranges::find_if(open(), [id](const Open& request) {
-    return request.attempts > 0 && request.id == (id & ~1U);
+    return request.attempts > 0 && request.id == (id & ~(narrow_request_bit | 1));
   });
   return running() && found != open().end() ? &*found : nullptr;
 }
 
 void Pull::acknowledge(Instant now, std::uint32_t id, Open& request) {
   heard_at_ = now;
-  if (request.due != Instant::max()) --in_flight_;
-  if (id == request.id) {  // a response to a repetition is ambiguous (Karn and Partridge 1987)
-    const Duration sample = now - request.first_sent;
-    round_trip_ = std::max(sample, round_trip_ + (sample - round_trip_) / 8);
-    round_trip_min_ = std::min(round_trip_min_, sample);
-  }
-  const bool queued =
-      round_trip_ - round_trip_min_ > std::max(pull_queue_delay_max, round_trip_min_ / 2);
-  window_ = std::clamp(queued ? window_ - 1 : window_ + 1, pull_window_min, plan_.window);
+  if (request.due != Instant::max()) path_.release(1, in_flight_--);
+  const bool is_first = id % 2 == 0;  // the others are ambiguous (Karn and Partridge 1987)
+  if (is_first) path_.on_round_trip(now, now - request.first_sent);
+  path_.on_acked(now, 1,
+                 {is_first ? request.first_sent : request.last_sent,
+                  request.depth ? 0 : sync_message_bytes_max});
 }
 
 void Pull::close(Open& request) {

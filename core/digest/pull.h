@@ -3,7 +3,8 @@
 // This is range-based set reconciliation (Meyer 2023), in one direction and with a stateless
 // responder. The pull compares the checksums of 16 parts of a key range, and descends into the
 // parts that differ. For a small part, it lists its own entries and requests the others in pages.
-// Each request is idempotent and has one datagram as its response (wire/sync.h).
+// Each request is idempotent and has one datagram as its response (wire/sync.h). A Path paces the
+// requests, and takes each response as an ack.
 //
 // A pull completes when every range has been answered. It has then seen each entry that the peer
 // held throughout, however much both sets have changed meanwhile.
@@ -16,6 +17,7 @@
 
 #include "core/base/time.h"
 #include "core/digest/kernels.h"
+#include "core/transport/path.h"
 
 namespace starling {
 
@@ -91,13 +93,14 @@ class Pull {
     std::optional<std::uint8_t> depth = {};  // set for a SumsRequest
     std::uint8_t attempts = 0;
     std::uint32_t id = 0;  // even; a repetition has the next number
-    Instant first_sent{};
+    Instant first_sent{}, last_sent{};
     Instant due = Instant::max();  // unless it is in flight
   };
 
   std::span<Open> open() { return std::span(open_).first(opened_); }
   bool is_large(std::uint32_t ours, std::uint32_t theirs) const;
   Duration timeout() const;
+  Instant send_time() const;
   void descend(const SumsRequest& asked, const RangeSums& theirs, const PulledSet& set);
   void open_next_part();
   Request send(Instant now, Open& request, const PulledSet& set);
@@ -109,10 +112,10 @@ class Pull {
   const DigestKernels& kernels_ = fastest_digest_kernels();
   Plan plan_;
   State state_ = State::completed;
-  std::uint32_t last_id_ = 0, window_ = 0, in_flight_ = 0;
+  std::uint32_t last_id_ = 0, in_flight_ = 0;
   std::uint32_t entries_max_ = 0, requests_left_ = 0;
   Instant heard_at_{}, deadline_{};
-  Duration round_trip_{}, round_trip_min_{};
+  Path path_;
   std::size_t opened_ = 0, branched_ = 0;
   std::array<Open, window_max> open_;
   std::array<Branch, 3 * window_max> branches_{};  // a stack; beyond it, ranges are paged

@@ -5,7 +5,6 @@
 #include "core/state/send.h"
 #include "core/swim/rules.h"
 #include "core/swim/versions.h"
-#include "wire/direct_fragment.h"
 
 namespace starling {
 
@@ -60,31 +59,13 @@ std::optional<Endpoint> address_for(ShardState& shard, const commands::DirectMes
 
 constexpr std::size_t direct_header_bytes = extension_header_bytes + sizeof(SyncCookie);
 
-// Sends `content`, which is the command's message or a fragment of it.
 void send_direct_frame(ShardState& shard, const Endpoint& to,
-                       const commands::DirectMessage& command, Bytes content) {
+                       const commands::DirectMessage& command) {
   std::array<std::byte, direct_header_bytes + direct_message_bytes_max> buffer;
   Writer out(buffer);
-  encode(cookie_for(shard, to.address), DirectMessageFrame{command.echoed_cookie, content}, out);
-  if (command.fleet) return send_to_fleet(shard, to, out.written());
-  // Direct messages carry ordered events in bulk, and LZW would cost more than their encryption.
-  send_uncompressed(shard, to, out.written());
-}
-
-// Half a message always fits, because DigestState::possible() requires larger packets.
-void send_direct_fragments(ShardState& shard, const Endpoint& to,
-                           const commands::DirectMessage& command) {
-  const auto id = static_cast<std::uint32_t>(hash_bytes(command.content, 0));
-  const std::size_t half = command.content.size() / 2;
-  for (const std::uint8_t kind : {first_fragment_kind, second_fragment_kind}) {
-    std::array<std::byte, direct_message_bytes_max> buffer;
-    Writer out(buffer);
-    out.u8(kind);
-    out.u32(id);
-    out.put(kind == first_fragment_kind ? command.content.first(half)
-                                        : command.content.subspan(half));
-    send_direct_frame(shard, to, command, out.written());
-  }
+  encode(cookie_for(shard, to.address), DirectMessageFrame{command.echoed_cookie, command.content},
+         out);
+  send_to_peer(shard, to, out.written(), {.narrow = command.narrow, .fleet = command.fleet});
 }
 
 }  // namespace
@@ -103,37 +84,38 @@ void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_i
   if (command.content.size() > direct_message_bytes_max) {
     return shard.report.done(now, request_id, CommandResult::too_large, direct_message_bytes_max);
   }
-  const std::size_t label_bytes = command.fleet ? label_overhead(shard.options.fleet_label) : 0;
-  if (label_bytes + direct_header_bytes + command.content.size() <= packet_payload_bytes(shard)) {
-    send_direct_frame(shard, *to, command, command.content);
-  } else {
-    send_direct_fragments(shard, *to, command);
-  }
+  if (command.progress) shard.view->transfers.record(now, *to);
+  send_direct_frame(shard, *to, command);
   ++shard.counters.direct_messages_sent;
   shard.report.done(now, request_id, CommandResult::ok);
 }
 
-void apply_fleet_packet(ShardState& shard, Instant now, const RxPacket& packet) {
+Bytes apply_fleet_packet(ShardState& shard, Instant now, const RxPacket& packet) {
   const EnvelopeFilter& filter = shard.freshness.filter;
   const auto result = shard.envelope_decoder.decode_envelope(packet.bytes, fleet_policy(shard),
                                                              shard.cipher, shard.parts, filter);
   if (!witness_envelope(shard, now, packet.from, result.envelope, filter)) {
     // Only the envelope of this empty message matters.
-    if (admit_time_notice(shard, now)) send_direct_frame(shard, packet.from, {.fleet = true}, {});
-    return;
+    if (admit_time_notice(shard, now)) send_direct_frame(shard, packet.from, {.fleet = true});
+    return {};
   }
   if (result.parts == 1 && shard.parts[0].front() == std::byte{extension_message_type} &&
       shard.parts[0].size() <= packet.bytes.size()) {
     const Decoded<ExtensionMessage> message = decode_extension(shard.parts[0].subspan(1));
     const auto* frame = message ? std::get_if<DirectMessageFrame>(&message->body) : nullptr;
-    if (frame != nullptr)
-      return apply_direct_message(shard, now, packet.from, message->cookie, *frame, true);
+    if (frame != nullptr) {
+      apply_direct_message(shard, now, packet.from, message->cookie, *frame, true);
+      return {};
+    }
+    const auto* fragment = message ? std::get_if<Fragment>(&message->body) : nullptr;
+    if (fragment != nullptr && fragment->fleet) return shard.parts[0];
   }
   ++shard.counters.packets_dropped;
-  if (!result.faulty) return;
+  if (!result.faulty) return {};
   shard.counters.packets_decrypt_failed += std::string_view(result.fault.layer) == "encryption";
   shard.report.trace(now, TraceKind::packet_dropped,
                      {.endpoint = packet.from, .error = result.fault}, shard.counters);
+  return {};
 }
 
 void apply_direct_message(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,

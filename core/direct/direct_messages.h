@@ -1,6 +1,6 @@
 // Direct messages between the applications of starling peers (wire/direct_message.h).
 //
-// A direct message is one best-effort datagram, or two (wire/direct_fragment.h). Each received
+// A direct message is one best-effort datagram, or its fragments. Each received
 // message is reported with a flag that shows whether the sender echoed this node's cookie, which
 // proves its source address. Until then, the application must not respond with more bytes than it
 // received.
@@ -18,7 +18,8 @@ void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_i
                          const commands::DirectMessage& command);
 void apply_direct_message(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,
                           const DirectMessageFrame& frame, bool fleet = false);
-// Handles a datagram with EngineOptions::fleet_label. Drops and counts all but direct messages.
-void apply_fleet_packet(ShardState& shard, Instant now, const RxPacket& packet);
+// Handles a datagram with EngineOptions::fleet_label. Drops and counts all but direct messages and
+// their fragments. Returns a fragment, including its type byte, or else nothing.
+Bytes apply_fleet_packet(ShardState& shard, Instant now, const RxPacket& packet);
 
 }  // namespace starling

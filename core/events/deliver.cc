@@ -88,10 +88,9 @@ bool waits_for_comparison(LogState& state, Instant now, SenderLog& log) {
     const std::optional<Endpoint> peer = state.random_peer();
     if (!peer || peer == sender) continue;
     state.comparison.probe(*peer);
-    const LogPeer* const known = state.find_peer(*peer);
-    const Duration round_trip = known != nullptr ? known->round_trips.smoothed : Duration();
     log.ordering.compared_until =
-        now + new_run_delay + 2 * std::max(round_trip, state.typical_round_trip[0]);
+        now + new_run_delay +
+        2 * std::max(state.round_trip(*peer, {}), state.typical_round_trip[0]);
     return true;
   }
   return false;

@@ -16,7 +16,7 @@
 namespace starling {
 
 // The window in packets, which the busy logs share, and the least that each of them gets.
-inline constexpr std::uint32_t flow_window_total = 1'024, flow_window_min = 48;
+inline constexpr std::uint32_t flow_window_total = 4'096, flow_window_min = 48;
 inline constexpr std::uint32_t flow_sample = 16;
 inline constexpr Duration flow_report_interval = std::chrono::milliseconds(50);
 

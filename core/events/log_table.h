@@ -18,7 +18,7 @@ inline constexpr std::uint32_t list_end = 0;
 // The duty to forward a log along the tree. Used by relay.
 struct LogRelay {
   std::uint32_t first_link = list_end;
-  std::uint32_t links = 0;
+  std::uint32_t links = 0, repair_links = 0;  // along the tree, and to peers that have asked
   std::uint32_t tree_version = 0;  // of the TreeTable when the links were chosen; 0: choose again
   std::uint8_t depth = tree_leaf_depth;
   Instant depth_until{};  // a larger depth replaces `depth` after this time
@@ -28,9 +28,9 @@ struct LogRelay {
 struct LogParent {
   Endpoint at;
   std::uint16_t link = 0;
-  std::uint16_t received = 0;     // see LogAck::received
   bool waits_for_repair = false;  // the last ack reported a hole
   std::uint64_t acked = 0;        // LogAck::complete of that ack
+  bool queued = false;            // see LogData::queued
   Instant pushed_at = Instant::min();
 };
 
@@ -39,7 +39,7 @@ struct LogRepair {
   Endpoint source;  // the first peer to ask; has no port if none is known
   Endpoint asked;
   std::uint16_t request = 0;
-  std::uint16_t batch = 8;     // packets per request
+  std::uint64_t coming = 0;    // of the last LogStatus
   std::uint32_t attempts = 0;  // since the last progress
   std::uint32_t gone_responses = 0;
   std::uint64_t gone_until = UINT64_MAX;  // lowest LogStatus::oldest among those responses

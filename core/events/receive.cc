@@ -31,15 +31,22 @@ SenderLog& add_log(LogState& state, Instant now, const LogId& id) {
   return state.logs.replace(evicted, id);
 }
 
-void send_log_ack(LogState& state, SenderLog& log, std::uint32_t sent_at) {
-  LogParent& parent = log.parent;
-  parent.waits_for_repair = log.complete < log.received_end;
-  parent.acked = log.complete;
-  state.send(parent.at, LogAck{.log = log.id,
-                               .link = parent.link,
-                               .sent_at = sent_at,
-                               .complete = log.complete,
-                               .received = parent.received});
+// Records a datagram of a link, and acks it if necessary. `log` is nullptr if it is unknown.
+void note_arrival(LogState& state, const Endpoint& from, SenderLog* log, const LogProbe& datagram,
+                  bool wants_ack) {
+  const std::uint64_t key = hash_bytes(
+      from.address.bytes(), datagram.log.sender ^ (std::uint64_t{datagram.log.run} << 32 |
+                                                   std::uint64_t{datagram.link} << 16 | from.port));
+  InboundLink& link = state.inbound[key % state.inbound.size()];
+  if (link.key != key) link = {.key = key};
+  if (link.arrivals.add(datagram.transmission) && !wants_ack) return;
+  if (log != nullptr && log->parent.link == datagram.link) {
+    log->parent.waits_for_repair = log->complete < log->head.packet;
+    log->parent.acked = log->complete;
+  }
+  Arrivals::Buffer buffer;
+  state.send(from, LogAck{datagram.log, datagram.link, log == nullptr ? 0 : log->complete,
+                          link.arrivals.ack(buffer)});
 }
 
 // Returns true if the log has advanced.
@@ -103,23 +110,35 @@ void apply_log_data(LogState& state, Instant now, const Endpoint& from, const Lo
   // For a duplicate, one packet suffices: children request any earlier ones that they lack. An old
   // packet, which an outsider can replay, then does not make the tree resend the log.
   const std::uint64_t first = log.complete - (data.position.packet < log.complete ? 1 : 0);
+  const std::uint64_t hole = log.complete;
   const bool advanced = store_received(state, now, log, data);
   note_flow_window(log, now, data);
+  if (advanced && data.two_way && data.wants_ack)
+    shard.view->transfers.record(now, from, data.queued);
+  if (log.complete > hole) note_repair_progress(state, now, log);
   if (data.repair) {
     shard.counters.log_packets_repaired += advanced;
-    if (advanced) note_repair_progress(state, now, log);
-    return;
+    if (log.complete > hole) log.repair.source = from;
+  } else {
+    log.parent.at = log.repair.source = from;
+    log.parent.link = data.link;
+    log.parent.queued = data.queued;
+    log.parent.pushed_at = now;
+    begin_relay(state, now, log, data.depth, first);
   }
-  log.parent.at = log.repair.source = from;
-  log.parent.link = data.link;
-  log.parent.pushed_at = now;
-  ++log.parent.received;
-  begin_relay(state, now, log, data.depth, first);
-  if (data.wants_ack) send_log_ack(state, log, data.sent_at);
+  note_arrival(state, from, &log, {data.log, data.link, data.transmission}, data.wants_ack);
+}
+
+void apply_log_probe(LogState& state, const Endpoint& from, const LogProbe& probe) {
+  note_arrival(state, from, state.logs.find(probe.log), probe, true);
 }
 
 void notify_parent(LogState& state, SenderLog& log) {
-  if (log.parent.waits_for_repair && log.complete > log.parent.acked) send_log_ack(state, log, 0);
+  LogParent& parent = log.parent;
+  if (!parent.waits_for_repair || log.complete <= parent.acked) return;
+  parent.waits_for_repair = log.complete < log.received_end;
+  parent.acked = log.complete;
+  state.send(parent.at, LogAck{log.id, parent.link, log.complete});
 }
 
 }  // namespace starling

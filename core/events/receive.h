@@ -13,7 +13,8 @@ namespace starling {
 SenderLog& find_or_add_log(LogState& state, Instant now, const LogId& id, std::uint64_t epoch);
 // Stores the packet, takes over the duty to relay it, and acks it if requested.
 void apply_log_data(LogState& state, Instant now, const Endpoint& from, const LogData& data);
-// Tells the parent when a repair has filled the hole that keeps its window closed.
+void apply_log_probe(LogState& state, const Endpoint& from, const LogProbe& probe);
+// Tells the parent when a repair has filled a hole.
 void notify_parent(LogState& state, SenderLog& log);
 
 }  // namespace starling

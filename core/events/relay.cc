@@ -1,6 +1,7 @@
 #include "core/events/relay.h"
 
 #include "core/base/backoff.h"
+#include "core/base/endpoint.h"
 
 namespace starling {
 
@@ -8,11 +9,11 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr Duration link_ack_interval = milliseconds(20);  // in a steady stream
-constexpr Duration link_tail_delay = milliseconds(5);     // until the end of a burst is resent
 constexpr Duration link_idle_time = milliseconds(50);
 constexpr Duration link_repair_time = std::chrono::seconds(1);  // idle, while the child has holes
 constexpr Duration link_ack_timeout_max = std::chrono::seconds(2);
+// A link is abandoned at its first timeout after this long without progress.
+constexpr Duration link_silence_max = std::chrono::seconds(7);
 constexpr Duration relay_avoid_time = std::chrono::seconds(1);
 // A relay is replaced if it is this many packets behind, which flow control allows only to a slow
 // minority. Its successor has some time to catch up.
@@ -23,27 +24,43 @@ constexpr Duration lagging_relay_avoid_time = std::chrono::seconds(10);
 constexpr Duration relay_depth_time = std::chrono::seconds(1);
 // Packets per link and poll: at most what one segmented send holds, and at least this minimum.
 constexpr std::size_t link_run_max = 46, link_run_min = 8;
-// A run of this many packets that ends a burst requests an ack at once, which saves the resend.
-constexpr std::uint64_t link_run_acked_min = 4;
+// A run of this many packets that ends a burst requests an ack at once, which saves the probe.
+constexpr std::size_t link_run_acked_min = 4;
+// Repairs may use half of the links and of the SentPool, and then this many packets each.
+constexpr std::size_t repair_packets_min = 2;
 
 TreeLink& link_at(LogState& state, std::uint32_t link) {
   return state.links[link - 1];
 }
 
 bool crosses_zones(const TreeLink& link) {
-  return level_of(link.branch) < tree_zone_levels;
+  return !link.repair && level_of(link.branch) < tree_zone_levels;
 }
 
-Duration ack_timeout(const LogState& state, const TreeLink& link) {
-  const LogPeer* const peer = state.find_peer(link.child.at);
-  const bool measured = peer != nullptr && peer->round_trips.smoothed > Duration::zero();
-  const Duration round_trip =
-      measured ? peer->round_trips.smoothed : state.typical_round_trip[crosses_zones(link)];
-  // A child that has acked is probably behind a queue, which quick retries would lengthen.
-  const std::uint32_t quick = link.responded ? 1 : tree_attempts_without_backoff;
+// Returns when the link's next attempt has failed, or Instant::max() if it waits for no ack.
+Instant ack_deadline(const LogState& state, const TreeLink& link, const Path& path) {
+  if (link.flight.empty()) return Instant::max();
+  const Duration round_trip = path.round_trip(state.typical_round_trip[crosses_zones(link)]);
+  // A child that has acked is probably behind a queue.
+  const std::uint32_t quick = link.flight.has_ack() ? 1 : tree_attempts_without_backoff;
   const std::uint32_t doublings = std::max<std::uint32_t>(link.attempts + 1u, quick) - quick;
   const Duration first = std::max(tree_ack_timeout_min, 4 * round_trip);
-  return Backoff{first, link_ack_timeout_max}.delay(doublings);
+  return std::max(link.flight.waiting_since(), link.retried_at) +
+         Backoff{first, link_ack_timeout_max}.delay(doublings);
+}
+
+void end_flight(LogState& state, TreeLink& link) {
+  if (link.flight.empty()) return;
+  LogPeer& peer = state.peer(link.child.at);
+  if (!link.flight.has_ack() && peer.silent_since < link.chosen_at - link_silence_max) {
+    peer.silent_tag = link.tag;
+    peer.silent_since = link.flight.waiting_since();
+  }
+  // A replayed request must not receive the window of an earlier transfer again and again.
+  if (state.shard.view->transfers.last(peer.at) < link.retried_at - Path::ceiling_max)
+    peer.path.on_silence();
+  peer.abandoned_at = link.sent_at;
+  link.flight.clear(peer.path);
 }
 
 // Rendezvous hashing (Thaler, Ravishankar 1998) among the candidates that have not missed an ack
@@ -66,16 +83,20 @@ TreeMember choose_relay(const LogState& state, Instant now, const SenderLog& log
 
 // Restarts the link with another child, from the first packet that the previous one did not ack.
 void set_child(LogState& state, Instant now, TreeLink& link, const TreeMember& child) {
+  end_flight(state, link);
   link = {.child = child,
           .branch = link.branch,
           .direct = link.direct,
+          .repair = link.repair,
           .attempts = link.attempts,
           .tag = ++state.last_tag,
           .next_link = link.next_link,
           .next = link.acked,
           .acked = link.acked,
           .chosen_at = now,
-          .sent_at = now};
+          .sent_at = now,
+          .retried_at = now,
+          .flight = Flight(state.sent)};
 }
 
 // Releases the links for which `done` returns true.
@@ -89,8 +110,10 @@ void release_links(LogState& state, SenderLog& log, Done&& done) {
     }
     const std::uint32_t released = std::exchange(*at, link.next_link);
     link.next_link = std::exchange(state.free_link, released);
-    --log.relay.links;
-    log.relay.tree_version = 0;
+    end_flight(state, link);
+    --(link.repair ? log.relay.repair_links : log.relay.links);
+    state.repair_links -= link.repair;
+    if (!link.repair) log.relay.tree_version = 0;
   }
 }
 
@@ -102,7 +125,8 @@ TreeLink* find_link(LogState& state, const SenderLog& log, Matches&& matches) {
   return nullptr;
 }
 
-void add_link(LogState& state, Instant now, SenderLog& log, const TreeLink& initial) {
+// Returns nullptr if all links are in use.
+TreeLink* add_link(LogState& state, Instant now, SenderLog& log, const TreeLink& initial) {
   std::uint32_t at = state.free_link;
   if (at != list_end) {
     state.free_link = link_at(state, at).next_link;
@@ -111,12 +135,14 @@ void add_link(LogState& state, Instant now, SenderLog& log, const TreeLink& init
   } else {
     ++state.shard.counters.log_children_abandoned;
     log.relay.tree_version = 0;
-    return;
+    return nullptr;
   }
   TreeLink& link = link_at(state, at) = initial;
   link.next_link = std::exchange(log.relay.first_link, at);
   set_child(state, now, link, initial.child);
-  ++log.relay.links;
+  ++(link.repair ? log.relay.repair_links : log.relay.links);
+  state.repair_links += link.repair;
+  return &link;
 }
 
 bool is_candidate(const LogState& state, const TreeLink& link) {
@@ -129,6 +155,7 @@ bool is_candidate(const LogState& state, const TreeLink& link) {
 // Brings the links in line with the tree. Links that are still right keep their progress.
 void choose_children(LogState& state, Instant now, SenderLog& log, std::uint64_t first) {
   release_links(state, log, [&](TreeLink& link) {
+    if (link.repair) return false;
     const std::uint32_t level = level_of(link.branch);
     if (level >= log.relay.depth && link.direct == (level >= state.tree.direct_level()) &&
         is_candidate(state, link)) {
@@ -145,7 +172,7 @@ void choose_children(LogState& state, Instant now, SenderLog& log, std::uint64_t
     const bool direct = level_of(branch) >= state.tree.direct_level();
     const auto add = [&](const TreeMember& child) {
       const auto covers = [&](const TreeLink& link) {
-        return link.branch == branch && (!direct || link.child == child);
+        return !link.repair && link.branch == branch && (!direct || link.child == child);
       };
       if (had_links && find_link(state, log, covers) != nullptr) return;
       add_link(state, now, log,
@@ -160,69 +187,90 @@ void choose_children(LogState& state, Instant now, SenderLog& log, std::uint64_t
 }
 
 void send_on_link(LogState& state, Instant now, const SenderLog& log, TreeLink& link,
-                  const StoredPacket& stored, bool wants_ack) {
+                  const StoredPacket& stored, Flight::Stamp stamp, const Path& path) {
   LogData data = state.data_of(log, stored, now);
+  data.wants_ack = stamp.wants_ack;
+  data.repair = link.repair;
+  data.two_way = link.flight.has_ack() && link.attempts == 0;
+  data.queued = path.has_queue();
   data.depth = link.direct ? tree_leaf_depth : static_cast<std::uint8_t>(level_of(link.branch) + 1);
-  data.hops = static_cast<std::uint8_t>(std::min(stored.hops + 1, UINT8_MAX));
+  data.hops = static_cast<std::uint8_t>(link.repair ? 0 : std::min(stored.hops + 1, UINT8_MAX));
   data.link = link.tag;
-  ++link.sent;
-  ++link.unasked;
+  data.transmission = stamp.transmission;
   link.sent_at = now;
-  if (wants_ack) {
-    data.wants_ack = true;
-    data.sent_at = link.last_stamp = SendStamp(now, link.sent).bits();
-    link.unasked = 0;
-    link.asked_at = now;
-    link.waiting_since = std::min(link.waiting_since, now);
-  }
-  state.send(link.child.at, data);
-  ++state.shard.counters.log_packets_out;
-  state.shard.counters.log_packets_to_other_zones += crosses_zones(link);
+  state.send(link.child.at, data, path.is_narrow(now));
+  Counters& counters = state.shard.counters;
+  ++(link.repair ? counters.log_packets_served : counters.log_packets_out);
+  counters.log_packets_to_other_zones += crosses_zones(link);
 }
 
-// Resends the last packet with a request for an ack. A child that lacks earlier packets requests
-// them.
+// Returns the link's last packet if it is small enough to serve as a probe, or else nullptr.
+const StoredPacket* small_tail(const LogState& state, const SenderLog& log, const TreeLink& link) {
+  const StoredPacket* const last = state.packet(log, link.next - 1);
+  return last != nullptr && last->size <= Path::small_bytes_max ? last : nullptr;
+}
+
 void probe_link(LogState& state, Instant now, const SenderLog& log, TreeLink& link) {
-  link.waiting_since = Instant::max();
-  link.unasked = 0;
-  link.sent_at = now;
-  const StoredPacket* const last = state.packet(log, std::max(link.next, log.oldest + 1) - 1);
-  if (last != nullptr) send_on_link(state, now, log, link, *last, true);
+  const Flight::Stamp stamp = link.flight.on_probe(now);
+  if (const StoredPacket* const last = small_tail(state, log, link))
+    return send_on_link(state, now, log, link, *last, stamp, state.peer(link.child.at).path);
+  state.send(link.child.at, LogProbe{log.id, link.tag, stamp.transmission});
 }
 
 // Returns false if the link is to be abandoned.
 bool retry_link(LogState& state, Instant now, const SenderLog& log, TreeLink& link) {
   ++state.shard.counters.log_ack_timeouts;
-  if (++link.attempts >= tree_attempts_max) return false;
-  // One timeout of a child that has been acking is probably a lost packet.
-  if (!link.responded || link.attempts > 1) {
-    state.peer(link.child.at).avoid_until = now + relay_avoid_time;
-    if (!link.direct && state.tree.size(link.branch) > 1) {
-      set_child(state, now, link, choose_relay(state, now, log, link.branch));
-      return true;
-    }
+  if (++link.attempts >= tree_attempts_max ||
+      (link.attempts > 1 && now - link.flight.waiting_since() > link_silence_max)) {
+    state.shard.counters.log_children_abandoned += !link.repair;
+    if (link.repair || is_candidate(state, link))  // otherwise the child has failed or left
+      state.report_stall(now, link.child.at,
+                         link.heard_at > link.retried_at ? stall_with_acks : stall_without_acks);
+    return false;
   }
-  // Before the first ack, a timeout may only mean that the link is longer than expected.
-  if (link.responded && link.attempts == tree_attempts_without_backoff) link.window.reduce();
-  probe_link(state, now, log, link);
+  // A child that has just acked has probably lost a packet.
+  const bool responds = link.heard_at > std::exchange(link.retried_at, now);
+  if (!responds || link.attempts > tree_attempts_without_backoff + 1) {
+    state.peer(link.child.at).avoid_until = now + relay_avoid_time;
+    if (!link.direct && state.tree.size(link.branch) > 1)
+      set_child(state, now, link, choose_relay(state, now, log, link.branch));
+  }
   return true;
 }
 
-void push_on_link(LogState& state, Instant now, const SenderLog& log, TreeLink& link,
-                  std::size_t packets_max) {
-  const std::uint64_t window_end = link.acked + link.window.packets();
-  const std::uint64_t first = link.next;
-  const std::uint64_t end = std::min({log.complete, window_end, first + packets_max});
-  for (; link.next < end; ++link.next) {
-    const StoredPacket* const stored = state.packet(log, link.next);
-    CHECK(stored != nullptr);  // the number is between `oldest` and `complete`
-    const std::uint64_t after = link.next + 1;
-    const bool wants_ack = now - link_ack_interval >= link.asked_at || after == window_end ||
-                           link.unasked + 1 >= link.window.packets() / 4 ||
-                           (after == log.complete && after - first >= link_run_acked_min);
-    send_on_link(state, now, log, link, *stored, wants_ack);
+// Sends lost packets, then new ones. Returns when to continue.
+Instant push_on_link(LogState& state, Instant now, const SenderLog& log, TreeLink& link, Path& path,
+                     std::size_t packets_max) {
+  Flight& flight = link.flight;
+  for (std::size_t count = 0;;) {
+    const SentPacket* const lost = flight.next_lost();
+    if (lost == nullptr && (link.repair || link.next >= log.complete)) return Instant::max();
+    if (lost != nullptr && lost->number < std::max(link.acked, log.oldest)) {
+      flight.drop_lost();
+      continue;
+    }
+    if (const Instant due = flight.send_time(path); due > now) return due;
+    if (lost == nullptr && state.sent.full()) return now + milliseconds(1);
+    const std::uint64_t number = lost != nullptr ? lost->number : link.next;
+    const StoredPacket* const stored = state.packet(log, number);
+    CHECK(stored != nullptr);  // it was stored, and is not older than `oldest`
+    const bool splits = path.is_narrow(now) || stored->size > state.packet_bytes_max;
+    if (count++ == packets_max ||
+        state.shard.out.packets_left() < (splits ? Fragment::count_max : 1U))
+      return now;
+    link.next += lost == nullptr;
+    const bool ends_burst =
+        number + 1 == log.complete && (count >= link_run_acked_min || !flight.has_ack());
+    send_on_link(state, now, log, link, *stored,
+                 flight.on_sent(now, path, number, stored->size, ends_burst), path);
   }
-  if (link.next >= window_end && link.next < log.complete) link.window.on_full();
+}
+
+void report_path_changes(ShardState& shard, Instant now, LogPeer& peer) {
+  const Path::Changes changes = peer.path.take_changes();
+  shard.counters.log_window_reductions += changes.reductions;
+  if (changes.narrowed)
+    shard.report.trace(now, TraceKind::path_narrow, {.endpoint = peer.at}, shard.counters);
 }
 
 // A relay behind a slow link would make its whole branch slow.
@@ -232,7 +280,11 @@ void replace_lagging_relay(LogState& state, Instant now, const SenderLog& log, T
     return;
   }
   state.peer(link.child.at).avoid_until = now + lagging_relay_avoid_time;
-  set_child(state, now, link, choose_relay(state, now, log, link.branch));
+  link.chosen_at = now;
+  // If all candidates have lagged, they share the slow link, and a change would only resend
+  // packets.
+  const TreeMember other = choose_relay(state, now, log, link.branch);
+  if (state.peer(other.at).avoid_until <= now) set_child(state, now, link, other);
 }
 
 // Returns when the link needs attention next, or nullopt if it is to be released.
@@ -241,28 +293,28 @@ std::optional<Instant> serve_link(LogState& state, Instant now, const SenderLog&
   const Outbox& out = state.shard.out;
   if (out.packets_left() == 0) return now;
   // After a pause, the ack may be among the unread datagrams.
-  const bool overdue = link.waiting_since != Instant::max() &&
-                       now >= link.waiting_since + ack_timeout(state, link) &&
+  const bool overdue = now >= ack_deadline(state, link, state.peer(link.child.at).path) &&
                        !state.shard.pause_guard.waits(now);
-  if (overdue && !retry_link(state, now, log, link)) {
-    ++state.shard.counters.log_children_abandoned;
-    return std::nullopt;
-  }
+  if (overdue && !retry_link(state, now, log, link)) return std::nullopt;
   replace_lagging_relay(state, now, log, link);
-  if (link.next < log.oldest) link.next = link.acked = log.oldest;
-  push_on_link(state, now, log, link, std::min(packets_max, out.packets_left()));
+  if (!link.repair && link.next < log.oldest) link.next = link.acked = log.oldest;
+  Flight& flight = link.flight;
+  Path& path = state.peer(link.child.at).path;
+  Instant due = flight.detect_losses(now, path);
+  due = std::min(due, push_on_link(state, now, log, link, path, packets_max));
 
-  const bool has_more = link.next < log.complete;
-  if (has_more && link.next < link.acked + link.window.packets()) return now;
-  if (link.waiting_since == Instant::max() && (link.unasked > 0 || has_more)) {
-    const Instant due =
-        link.sent_at + (link.unasked > 0 ? link_tail_delay : ack_timeout(state, link));
-    if (now < due || out.packets_left() == 0) return std::max(now, due);
+  // Before the first ack, only timeouts cause probes. A new relay gets one with its first large
+  // packets, because its predecessor may have been behind a narrow path.
+  const auto probe_time = [&] {
+    return flight.has_ack() ? flight.probe_time(path, {}) : Instant::max();
+  };
+  const bool probed = link.sent_at == now && small_tail(state, log, link) != nullptr;
+  if (((overdue && !probed) || now >= probe_time()) && out.packets_left() > 0)
     probe_link(state, now, log, link);
-  }
-  if (link.waiting_since != Instant::max()) {
-    return std::max(link.waiting_since + ack_timeout(state, link), now + milliseconds(1));
-  }
+  due = std::min(
+      {due, probe_time(), std::max(ack_deadline(state, link, path), now + milliseconds(1))});
+  if (due != Instant::max()) return due;
+  if (link.repair) return std::nullopt;
   if (link.next < log.received_end) return Instant::max();  // waits for this node's own repair
   const Instant idle_at =
       link.sent_at + (link.acked < link.next ? link_repair_time : link_idle_time);
@@ -270,9 +322,50 @@ std::optional<Instant> serve_link(LogState& state, Instant now, const SenderLog&
   return std::nullopt;
 }
 
+// A cookie proves only the address, so a request can be repeated from any number of ports.
+bool may_add_repair(LogState& state, const SenderLog& log, const Endpoint& to) {
+  constexpr std::uint32_t unacked_links_max = 32;
+  std::uint32_t unacked = 0;
+  const auto exceeds = [&](const TreeLink& link) {
+    return link.repair && !link.flight.has_ack() && link.child.at.address == to.address &&
+           ++unacked == unacked_links_max;
+  };
+  return state.repair_links < state.links.size() / 2 && find_link(state, log, exceeds) == nullptr;
+}
+
+// Queues the stored packets from link.acked to before `end`. Advances link.next up to the first
+// requested one that is missing.
+void queue_requested(LogState& state, Instant now, const SenderLog& log, TreeLink& link,
+                     const LogRequest& request, std::uint64_t end) {
+  const SentPool& pool = state.sent;
+  bool has_all = true;
+  for (std::uint64_t number = link.acked, count = 0; number < end && !pool.full(); ++number) {
+    const std::uint64_t bit = number - request.first;
+    if ((request.wanted[bit / 8] >> bit % 8 & std::byte{1}) == std::byte{0}) continue;
+    const bool stored = state.packet(log, number) != nullptr;
+    has_all &= stored;
+    if (!stored) continue;
+    if (++count > repair_packets_min && pool.size >= pool.entries.size() / 2) return;
+    link.flight.add_lost(now, number);
+    if (has_all) link.next = number + 1;
+  }
+}
+
+// The packets of a link that has ended may still be draining from a queue.
+void apply_late_log_ack(LogState& state, Instant now, const Endpoint& from, const LogAck& ack) {
+  const LogPeer* const known = state.find_peer(from);
+  if (known == nullptr || known->abandoned_at < now - link_silence_max) return;
+  LogPeer& peer = state.peer(from);
+  state.shard.view->transfers.record(now, from, true);
+  // Without this sample, every link on an unexpectedly long path would end before its first ack.
+  if (peer.silent_tag == ack.link && ack.received.largest == 1 &&
+      peer.silent_since != Instant::min())
+    peer.path.on_round_trip(now, now - std::exchange(peer.silent_since, Instant::min()));
+}
+
 // Moves the first link to the end, so that the links take turns when tx buffers are short.
 void rotate_links(LogState& state, SenderLog& log) {
-  if (log.relay.links < 2) return;
+  if (log.relay.links + log.relay.repair_links < 2) return;
   const std::uint32_t first = log.relay.first_link;
   log.relay.first_link = std::exchange(link_at(state, first).next_link, list_end);
   std::uint32_t last = log.relay.first_link;
@@ -295,9 +388,10 @@ void begin_relay(LogState& state, Instant now, SenderLog& log, std::uint8_t dept
 }
 
 Instant relay_log(LogState& state, Instant now, SenderLog& log) {
-  if (log.relay.links == 0) return Instant::max();
+  const std::uint32_t links = log.relay.links + log.relay.repair_links;
+  if (links == 0) return Instant::max();
   const std::size_t share =
-      std::clamp(state.shard.out.packets_left() / log.relay.links, link_run_min, link_run_max);
+      std::clamp(state.shard.out.packets_left() / links, link_run_min, link_run_max);
   Instant next_due = Instant::max();
   release_links(state, log, [&](TreeLink& link) {
     const std::optional<Instant> due = serve_link(state, now, log, link, share);
@@ -308,36 +402,63 @@ Instant relay_log(LogState& state, Instant now, SenderLog& log) {
   return next_due;
 }
 
-void apply_log_ack(LogState& state, Instant now, SenderLog& log, const LogAck& ack) {
+std::uint64_t serve_packets(LogState& state, Instant now, const Endpoint& to, SenderLog& log,
+                            const LogRequest& request, std::uint64_t start) {
+  const std::uint64_t first = std::max(request.first, start);
+  if (first < log.oldest) return 0;
+  const auto link_to_peer = [&](bool repair) {
+    return find_link(state, log, [&](const TreeLink& each) {
+      return each.repair == repair && same_endpoint(each.child.at, to);
+    });
+  };
+  std::uint64_t end = std::min(request.first + request.wanted.size() * 8, log.received_end);
+  // The request shows that the peer is reachable again, so a link need not wait for its timeout.
+  const auto resume = [&](TreeLink& link, std::uint64_t coming) {
+    if (link.attempts > 0) probe_link(state, now, log, link);
+    return coming;
+  };
+  if (TreeLink* const push = link_to_peer(false); push != nullptr && first < log.complete) {
+    const std::uint64_t pushed_from =
+        std::max(push->acked, std::min(push->flight.lowest(), push->next));
+    if (first >= pushed_from) return resume(*push, std::min(end, log.complete));
+    end = std::min(end, pushed_from);
+  }
+  TreeLink* link = link_to_peer(true);
+  if (link != nullptr && first >= link->flight.lowest() && first < link->next)
+    return resume(*link, link->next);
+  if (link == nullptr && may_add_repair(state, log, to))
+    link = add_link(state, now, log, {.child = {.at = to}, .direct = true, .repair = true});
+  if (link == nullptr) return 0;
+  link->acked = first;
+  set_child(state, now, *link, TreeMember(link->child));
+  queue_requested(state, now, log, *link, request, end);
+  state.mark_ready(log);
+  return link->next > first ? link->next : 0;
+}
+
+void apply_log_ack(LogState& state, Instant now, const Endpoint& from, SenderLog& log,
+                   const LogAck& ack) {
   TreeLink* const link =
       find_link(state, log, [&](const TreeLink& each) { return each.tag == ack.link; });
-  if (link == nullptr) return;
-  link->acked = std::max(link->acked, std::min(ack.complete, log.complete));
-  link->next = std::max(link->next, link->acked);
-  if (&log == state.own.log)
-    state.own.acked = std::max(state.own.acked, std::min(ack.complete, log.complete));
+  if (link == nullptr) return apply_late_log_ack(state, now, from, ack);
+  const std::uint64_t complete = std::min(ack.complete, log.complete);
+  link->acked = std::max(link->acked, complete);
+  if (!link->repair) link->next = std::max(link->next, complete);
+  if (&log == state.own.log) state.own.acked = std::max(state.own.acked, complete);
   state.mark_ready(log);
-  if (ack.sent_at == 0) return;
+  if (ack.received.largest == 0) return;
 
-  const SendStamp stamp(ack.sent_at);
-  // A longer time means that one of the two processes was paused.
-  const Duration round_trip = std::min(stamp.age(now), link_ack_timeout_max);
+  link->heard_at = now;
   LogPeer& peer = state.peer(link->child.at);
+  if (!link->flight.on_ack(now, peer.path, ack.received, complete)) return;
+  link->attempts = 0;
+  state.shard.view->transfers.record(now, peer.at, peer.path.has_queue());
+  report_path_changes(state.shard, now, peer);
   if (peer.avoid_until <= now + relay_avoid_time) peer.avoid_until = Instant::min();
-  peer.round_trips.add(now, round_trip);
+  if (link->repair) return;
   // Queueing on a busy link says nothing about other peers, so use the lowest time.
   Duration& typical = state.typical_round_trip[crosses_zones(*link)];
-  typical += (peer.round_trips.base() - typical) / 8;
-  link->responded = true;
-  link->attempts = 0;
-  if (link->waiting_since != Instant::max()) {
-    link->waiting_since = ack.sent_at == link->last_stamp ? Instant::max() : now;
-  }
-  state.shard.counters.log_window_reductions +=
-      link->window.on_ack(now, {.round_trip = round_trip,
-                                .base = peer.round_trips.base(),
-                                .sent = stamp.sent(),
-                                .received = ack.received});
+  typical += (peer.path.base() - typical) / 8;
 }
 
 std::uint64_t unacked_packets(LogState& state) {
@@ -345,7 +466,7 @@ std::uint64_t unacked_packets(LogState& state) {
   const SenderLog& log = *state.own.log;
   std::uint64_t acked = state.own.acked;
   for (std::uint32_t at = log.relay.first_link; at != list_end; at = link_at(state, at).next_link) {
-    acked = std::min(acked, link_at(state, at).acked);
+    if (!link_at(state, at).repair) acked = std::min(acked, link_at(state, at).acked);
   }
   return log.complete - acked;
 }

@@ -1,6 +1,7 @@
 #include "core/events/repair.h"
 
 #include "core/base/backoff.h"
+#include "core/events/relay.h"
 #include "core/state/cookie.h"
 #include "core/state/send.h"
 
@@ -14,28 +15,35 @@ constexpr Duration repair_timeout_min = milliseconds(2), repair_timeout_max = mi
 // The limit instead, while responses arrive after their requests have timed out.
 constexpr Duration slow_repair_timeout_max = std::chrono::seconds(8);
 // Packets after the last one received are probably on their way along the tree. They are requested
-// only if the parent has been silent for this long. A busy log may be waiting in a queue.
+// only if the parent has been silent for this long, plus two round trips. A busy log, or one that
+// has just passed a queue, may be waiting there.
 constexpr Duration repair_tail_delay = milliseconds(100),
                    busy_repair_tail_delay = milliseconds(1'000);
 constexpr Duration repair_patience = std::chrono::seconds(5);
 // The patience if no later event waits, and the packets may still exist beyond a partition.
 constexpr Duration repair_tail_patience = std::chrono::seconds(60);
 constexpr std::uint32_t repair_round_attempts = 4, repair_gone_responses = 3;
-constexpr std::uint16_t repair_batch_min = 4, repair_batch_max = 256;
-// Limit on the packet numbers that one request, or one search for a stored packet, examines.
-constexpr std::uint64_t repair_span = LogRequest::wanted_bytes_max * 8;
+// Limit on the packet numbers that one request, or one search for a stored packet, examines. The
+// request then passes a narrow path.
+constexpr std::uint64_t repair_span = Path::small_bytes_max * 8;
+// After this many attempts, a request without a response is reported.
+constexpr std::uint32_t stalled_repair_attempts = 12;
 
 Duration repair_timeout(const LogState& state, const LogRepair& repair,
                         Duration limit = repair_timeout_max) {
-  const LogPeer* const peer = state.find_peer(repair.asked);
-  const bool measured = peer != nullptr && peer->round_trips.smoothed > Duration::zero();
   const std::span<const BranchId> branches = state.tree.occupied();
   const bool other_zones = !branches.empty() && level_of(branches.front()) < tree_zone_levels;
-  const Duration round_trip =
-      measured ? peer->round_trips.smoothed : state.typical_round_trip[other_zones];
+  const Duration round_trip = state.round_trip(repair.asked, state.typical_round_trip[other_zones]);
   const Duration first = std::max(repair_timeout_min, 3 * round_trip);
   const std::uint32_t doublings = std::max(repair.attempts, 2u) - 2;
   return std::max(first, Backoff{first, limit}.delay(doublings));
+}
+
+// A peer that is sending also retransmits, so the next request only matters if that peer fails.
+void await_packets(const LogState& state, Instant now, SenderLog& log) {
+  LogRepair& repair = log.repair;
+  repair.due =
+      log.complete < repair.coming ? now + repair_tail_delay + repair_timeout(state, repair) : now;
 }
 
 void reset_attempts(LogRepair& repair) {
@@ -44,10 +52,14 @@ void reset_attempts(LogRepair& repair) {
   repair.sender_lacks = false;
 }
 
-std::optional<Endpoint> choose_repair_peer(LogState& state, const SenderLog& log) {
+std::optional<Endpoint> choose_repair_peer(LogState& state, Instant now, const SenderLog& log) {
   const LogRepair& repair = log.repair;
   if (repair.cookie_retry) return repair.asked;
   const std::uint32_t turn = repair.attempts % repair_round_attempts;
+  // A parent that is still pushing knows what is on its way. Another peer would send it again.
+  if (turn < 2 && log.complete == log.received_end &&
+      now < log.parent.pushed_at + 2 * busy_repair_tail_delay)
+    return log.parent.at;
   if (turn < 2 && repair.source.port != 0) return repair.source;
   const std::optional<Endpoint> sender = state.sender_endpoint(log);
   if (turn == 3 && sender) return sender;
@@ -57,22 +69,20 @@ std::optional<Endpoint> choose_repair_peer(LogState& state, const SenderLog& log
 
 void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t end) {
   LogRepair& repair = log.repair;
-  const std::optional<Endpoint> peer = choose_repair_peer(state, log);
+  const std::optional<Endpoint> peer = choose_repair_peer(state, now, log);
+  if (repair.pending && repair.asked_sender && repair.attempts == stalled_repair_attempts)
+    state.report_stall(now, repair.asked, stall_without_acks);
   if (!repair.cookie_retry) ++repair.attempts;
   repair.repeated = repair.cookie_retry;
   repair.due = now + repair_timeout_max;
   if (!peer) return;
 
   std::array<std::byte, LogRequest::wanted_bytes_max> wanted{};
-  // Without a response, the packets may still be in a queue. Requesting all again would lengthen
-  // it.
-  const std::size_t batch = repair.pending ? 1 : repair.batch;
-  std::size_t wanted_bytes = 0, count = 0;
-  for (std::uint64_t i = 0; i < std::min(end - log.complete, repair_span) && count < batch; ++i) {
+  std::size_t wanted_bytes = 0;
+  for (std::uint64_t i = 0; i < std::min(end - log.complete, repair_span); ++i) {
     if (state.packet(log, log.complete + i) != nullptr) continue;
     wanted[i / 8] |= std::byte{1} << i % 8;
     wanted_bytes = i / 8 + 1;
-    ++count;
   }
   repair.asked = *peer;
   repair.asked_sender = state.sender_endpoint(log) == peer;
@@ -139,39 +149,13 @@ LogPosition first_since(const LogState& state, const SenderLog& log, Instant cut
   return start;
 }
 
-void serve_packets(LogState& state, Instant now, const Endpoint& to, const SenderLog& log,
-                   const LogRequest& request, std::uint64_t start) {
-  const Outbox& out = state.shard.out;
-  std::size_t examined = 0;
-  for (std::uint64_t i = 0; i < request.wanted.size() * 8 && examined < repair_batch_max; ++i) {
-    if ((request.wanted[i / 8] >> i % 8 & std::byte{1}) == std::byte{0}) continue;
-    ++examined;
-    const StoredPacket* const stored = state.packet(log, request.first + i);
-    if (stored == nullptr || request.first + i < start) continue;
-    if (out.packets_left() <= out.packets_reserved() + 1) return;  // the status needs one
-    LogData data = state.data_of(log, *stored, now);
-    data.repair = true;
-    state.send(to, data);
-    ++state.shard.counters.log_packets_served;
-  }
-}
-
-// Sizes the next request so that its response queues for no longer than a pushed packet would.
-void pace_repair(LogRepair& repair, LogPeer& peer, Instant now) {
-  const Duration round_trip = std::max(now - repair.asked_at, Duration(1));
-  peer.round_trips.add(now, round_trip);
-  const bool queued = round_trip - peer.round_trips.base() > CongestionWindow::queue_delay_max;
-  repair.batch = static_cast<std::uint16_t>(std::clamp<int>(
-      queued ? repair.batch / 2 : repair.batch * 2, repair_batch_min, repair_batch_max));
-}
-
 }  // namespace
 
 Instant repair_log(LogState& state, Instant now, SenderLog& log) {
   LogRepair& repair = log.repair;
-  const Instant tail_due =
-      log.parent.pushed_at +
-      (log.reporting.counted_busy ? busy_repair_tail_delay : repair_tail_delay);
+  const Instant tail_due = log.parent.pushed_at + 2 * state.round_trip(log.parent.at, {}) +
+                           (log.reporting.counted_busy || log.parent.queued ? busy_repair_tail_delay
+                                                                            : repair_tail_delay);
   const std::uint64_t end = now >= tail_due ? log.head.packet : log.received_end;
   if (log.complete >= end) {
     reset_attempts(repair);
@@ -196,9 +180,11 @@ Instant repair_log(LogState& state, Instant now, SenderLog& log) {
 
 void note_repair_progress(LogState& state, Instant now, SenderLog& log) {
   LogRepair& repair = log.repair;
-  if (!repair.pending) return;
+  if (repair.stuck_since == Instant::max()) return;
+  repair.stuck_since = now;
   repair.progressed = true;
-  repair.due = std::max(repair.due, now + repair_timeout(state, repair));  // more may follow
+  reset_attempts(repair);
+  if (!repair.pending) await_packets(state, now, log);
 }
 
 void apply_log_request(LogState& state, Instant now, const Endpoint& from,
@@ -206,7 +192,7 @@ void apply_log_request(LogState& state, Instant now, const Endpoint& from,
   LogStatus status{.log = request.log,
                    .request = request.request,
                    .cookie = cookie_for(state.shard, from.address)};
-  if (const SenderLog* const log = state.logs.find(request.log)) {
+  if (SenderLog* const log = state.logs.find(request.log)) {
     status.oldest = log->oldest;
     status.head = log->head;
     status.own = log == state.own.log;
@@ -214,7 +200,7 @@ void apply_log_request(LogState& state, Instant now, const Endpoint& from,
       status.start = first_since(state, *log, now - milliseconds(request.since_ms));
     }
     if (request.cookie == status.cookie) {
-      serve_packets(state, now, from, *log, request, status.start.packet);
+      status.coming = serve_packets(state, now, from, *log, request, status.start.packet);
     }
   }
   state.send(from, status);
@@ -233,8 +219,9 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
   state.mark_ready(log);
   LogPeer& peer = state.peer(repair.asked);
   // A response long after the timeout has waited in the socket while this process was paused.
-  if (now < repair.due + repair_tail_delay) pace_repair(repair, peer, now);
+  if (now < repair.due + repair_tail_delay) peer.path.on_round_trip(now, now - repair.asked_at);
   peer.cookie = status.cookie;
+  repair.coming = status.coming;
   state.extend(log, status.head, now);
   const std::uint64_t hole = log.complete;
   if (!log.started && status.start.packet > log.mark.packet && now > repair.age_valid_until) {
@@ -251,8 +238,10 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
   } else if (log.complete > hole || (repair.progressed && status.oldest <= log.complete)) {
     reset_attempts(repair);
     repair.source = repair.asked;
-    repair.due = now;
     repair.stuck_since = now;
+    await_packets(state, now, log);
+  } else if (status.coming > log.complete) {
+    await_packets(state, now, log);
   } else if (status.oldest > log.complete) {
     // An eviction may have moved the hole beyond the earlier responses.
     if (repair.gone_until <= log.complete) reset_attempts(repair);

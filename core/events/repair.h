@@ -1,7 +1,8 @@
 // Requests the missing packets of a log, and serves such requests.
 //
 // A member has one request pending per log. It asks its parent twice, then a random peer, then the
-// sender, and stays with any peer that helps. It gives up on a hole in two cases, and then delivers
+// sender, and stays with any peer that helps. That peer sends the packets on a link (relay.h).
+// The member gives up on a hole in two cases, and then delivers
 // a gap:
 // - Three responses, one of them from the sender, say that the packets are evicted.
 // - No peer has supplied them for five seconds, and the sender has failed or lacks them, or three
@@ -14,9 +15,9 @@ namespace starling {
 
 // Sends a request if one is due. Returns when to call it again.
 Instant repair_log(LogState& state, Instant now, SenderLog& log);
-// Call when a requested packet has arrived.
+// Call when the first missing packet has arrived.
 void note_repair_progress(LogState& state, Instant now, SenderLog& log);
-// Responds to a request. Uses the tx buffers that are not reserved for timers.
+// Responds to a request.
 void apply_log_request(LogState& state, Instant now, const Endpoint& from,
                        const LogRequest& request);
 void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogStatus& status);

@@ -30,8 +30,9 @@ struct LogMessageVisitor {
 
   void operator()(const LogData& data) { apply_log_data(state, now, from, data); }
   void operator()(const LogAck& ack) {
-    if (SenderLog* const log = state.logs.find(ack.log)) apply_log_ack(state, now, *log, ack);
+    if (SenderLog* const log = state.logs.find(ack.log)) apply_log_ack(state, now, from, *log, ack);
   }
+  void operator()(const LogProbe& probe) { apply_log_probe(state, from, probe); }
   void operator()(const LogRequest& request) { apply_log_request(state, now, from, request); }
   void operator()(const LogStatus& status) {
     SenderLog* const log = state.logs.find(status.log);

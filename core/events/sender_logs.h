@@ -6,7 +6,7 @@
 // (repair.h), and compare log heads to find those that they do not know of (heads.h). A member
 // delivers each sender's events once and in order, or delivers a gap with their number (deliver.h).
 // Flow control holds the sender back for slow members (flow_control.h), and congestion control for
-// slow links (congestion.h). Serf members receive copies by gossip (serf_copies.h). A node that
+// slow links (core/transport). Serf members receive copies by gossip (serf_copies.h). A node that
 // ends passes its log to a peer that stays (custody.h).
 //
 // A log belongs to the shard that owns its sender's row. The component owns its state (state.h), a

@@ -9,6 +9,7 @@ namespace starling {
 namespace {
 
 constexpr std::size_t log_peers_max = 256, log_peers_per_set = 8;
+constexpr std::size_t inbound_links_max = 256;
 
 std::span<LogPeer> peer_set(std::span<LogPeer> peers, const Endpoint& at) {
   const std::size_t set =
@@ -19,6 +20,11 @@ std::span<LogPeer> peer_set(std::span<LogPeer> peers, const Endpoint& at) {
 // Enough for 100 simultaneous logs at the top of the tree of a million members.
 std::size_t links_max(const CapacityOptions& capacity) {
   return std::min<std::size_t>(8'192, std::size_t{capacity.logs_max} * 16);
+}
+
+// One packet for each link, and a flow control window for each of 4 to 16 children.
+std::size_t sent_packets_max(const CapacityOptions& capacity) {
+  return links_max(capacity) + std::min<std::size_t>(capacity.log_store_bytes / 1'024, 65'536);
 }
 
 // Each store holds at least a few of the largest packets.
@@ -55,6 +61,10 @@ LogState::LogState(Arena& arena, ShardState& its_shard, EventGossipState& its_ev
       ready(arena.make<std::uint32_t>(shard.options.capacity.logs_max)),
       is_ready(arena.make<bool>(shard.options.capacity.logs_max)),
       links(arena.make_zeroed<TreeLink>(links_max(shard.options.capacity))),
+      last_tag(static_cast<std::uint16_t>(own_id.run)),
+      sent{arena.make_zeroed<SentPacket>(sent_packets_max(shard.options.capacity))},
+      inbound(arena.make_zeroed<InboundLink>(inbound_links_max)),
+      delay_ceiling(shard.options.delay_ceiling()),
       peers(arena.make_zeroed<LogPeer>(log_peers_max)),
       tree(arena, shard.shards),
       rows{.branch_of = arena.make<std::uint8_t>(shard.options.capacity.members_max)},
@@ -70,6 +80,8 @@ std::size_t LogState::footprint(const EngineOptions& options) {
   need.make<std::uint32_t>(capacity.logs_max);
   need.make<bool>(capacity.logs_max);
   need.make_zeroed<TreeLink>(links_max(capacity));
+  need.make_zeroed<SentPacket>(sent_packets_max(capacity));
+  need.make_zeroed<InboundLink>(inbound_links_max);
   need.make_zeroed<LogPeer>(log_peers_max);
   need.add(TreeTable::footprint(options.shards));
   need.make<std::uint8_t>(capacity.members_max);
@@ -159,7 +171,7 @@ LogPeer& LogState::peer(const Endpoint& at) {
   auto entry = std::ranges::find(set, at, &LogPeer::at);
   if (entry == set.end()) {
     entry = std::ranges::min_element(set, {}, &LogPeer::last_use);
-    *entry = {.at = at};
+    *entry = {.at = at, .path = Path(delay_ceiling)};
   }
   entry->last_use = ++peer_uses;
   return *entry;
@@ -208,11 +220,22 @@ LogData LogState::data_of(const SenderLog& log, const StoredPacket& stored, Inst
 }
 
 // Encryption authenticates the message. Without it, the CRC detects what UDP's checksum misses.
-void LogState::send(const Endpoint& to, const LogMessage& message) {
+void LogState::send(const Endpoint& to, const LogMessage& message, bool narrow) {
   Writer out(shard.user_scratch);
   encode_log_message(message, out);
   CHECK(out.ok());  // no stored packet is larger than a datagram
-  send_uncompressed(shard, to, out.written(), !is_encrypting(shard));
+  send_to_peer(shard, to, out.written(), {.narrow = narrow, .with_crc = !is_encrypting(shard)});
+}
+
+void LogState::report_stall(Instant now, const Endpoint& with, std::string_view cause) {
+  ++shard.counters.log_transfers_stalled;
+  shard.report.trace(now, TraceKind::transfer_stalled, {.endpoint = with, .text = cause},
+                     shard.counters);
+}
+
+Duration LogState::round_trip(const Endpoint& to, Duration estimate) const {
+  const LogPeer* const known = find_peer(to);
+  return known == nullptr ? estimate : known->path.round_trip(estimate);
 }
 
 std::uint32_t age_ms_of(Instant now, Instant then) {

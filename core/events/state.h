@@ -5,11 +5,11 @@
 
 #include "core/api/log_reader.h"
 #include "core/event_gossip/event_gossip.h"
-#include "core/events/congestion.h"
 #include "core/events/flow_control.h"
 #include "core/events/head_comparison.h"
 #include "core/events/tree_table.h"
 #include "core/state/shard_state.h"
+#include "core/transport/flight.h"
 
 namespace starling {
 
@@ -18,24 +18,32 @@ struct TreeLink {
   TreeMember child;
   BranchId branch{};
   bool direct = false;        // the child only delivers, so no other member can replace it
-  bool responded = false;     // this child has acked
-  std::uint8_t attempts = 0;  // timeouts since the last ack
+  bool repair = false;        // carries only the packets of a LogRequest; implies `direct`
+  std::uint8_t attempts = 0;  // timeouts since a packet was last acked
   std::uint16_t tag = 0;      // LogData::link; changes with the child
   std::uint32_t next_link = list_end;
-  std::uint32_t sent = 0, unasked = 0;  // packets in total, and since the last one with wants_ack
-  std::uint32_t last_stamp = 0;
-  std::uint64_t next = 0;   // the next packet to send
-  std::uint64_t acked = 0;  // the window starts here
-  Instant chosen_at{}, sent_at{}, asked_at = Instant::min();
-  Instant waiting_since = Instant::max();  // for an ack
-  CongestionWindow window;
+  std::uint64_t next = 0;   // the next packet to send; for a repair, LogStatus::coming
+  std::uint64_t acked = 0;  // the child needs no earlier packet from this link
+  Instant chosen_at{}, sent_at{}, retried_at{}, heard_at = Instant::min();
+  Flight flight;
+};
+
+// The receiving end of a link. Used by receive.
+struct InboundLink {
+  std::uint64_t key = 0;
+  Arrivals arrivals;
 };
 
 // What this shard has learned about the peer at one address. An entry may be replaced at any time.
 struct LogPeer {
   Endpoint at;
   SyncCookie cookie{};  // issued by the peer
-  RoundTrips round_trips;
+  Path path;
+  // A link that ended without an ack, and its start. A late ack still yields a round trip.
+  std::uint16_t silent_tag = 0;
+  Instant silent_since = Instant::min();
+  Instant abandoned_at =
+      Instant::min();  // the last send of a link that ended with packets in flight
   std::uint64_t last_use = 0;
   Instant avoid_until = Instant::min();  // the peer missed an ack, so other relays are preferred
 };
@@ -140,7 +148,11 @@ struct LogState {
 
   // Returns the LogData for a stored packet, without the fields that depend on the recipient.
   LogData data_of(const SenderLog& log, const StoredPacket& stored, Instant now) const;
-  void send(const Endpoint& to, const LogMessage& message);
+  void send(const Endpoint& to, const LogMessage& message, bool narrow = false);
+  // Counts and traces a transfer that has made no progress despite all retries.
+  void report_stall(Instant now, const Endpoint& with, std::string_view cause);
+  // Returns the smoothed round trip to a peer, or `estimate` if it is unknown.
+  Duration round_trip(const Endpoint& to, Duration estimate) const;
 
   ShardState& shard;
   EventGossipState& event_gossip;
@@ -164,7 +176,12 @@ struct LogState {
 
   std::span<TreeLink> links;
   std::uint32_t links_used = 0, free_link = list_end;
-  std::uint16_t last_tag = 0;
+  std::uint32_t repair_links = 0;
+  std::uint16_t last_tag;
+  SentPool sent;
+  // A direct-mapped cache. LogAck::complete makes up for an entry that was replaced.
+  std::span<InboundLink> inbound;
+  const Duration delay_ceiling;
   std::span<LogPeer> peers;  // a set-associative cache
   std::uint64_t peer_uses = 0;
   // Estimates for peers without an entry: in this zone, and in another.

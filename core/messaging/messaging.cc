@@ -20,7 +20,8 @@ bool protocol_supports(ClusterProtocol protocol, const commands::Any& command) {
   }
   return !is_one_of<commands::Announce, commands::ForceLeave, commands::UserEvent,
                     commands::Coordinate, commands::Query, commands::Respond, commands::Acknowledge,
-                    commands::EndQuery, commands::TraceEvent, commands::DirectMessage>(command);
+                    commands::EndQuery, commands::OfferQuery, commands::TraceEvent,
+                    commands::DirectMessage>(command);
 }
 
 struct MessagingState final : PayloadListener {

@@ -32,6 +32,7 @@ struct AnswerableQuery {
   std::uint8_t relay_factor = 0;
   bool answered = false;
   bool filtered = false;  // the query has filters
+  bool receipts = false;  // see Query::flag_receipts
   std::uint16_t source_bytes = 0;
 };
 

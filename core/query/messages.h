@@ -15,7 +15,17 @@ struct ResponseRelays {
   static constexpr bool low_priority = true;
 };
 
-using Any = std::variant<ResponseRelays>;
+// A QueryReplies to repeat, if the receiving shard lists its originator at that address.
+struct RepeatedReplies {
+  NameHash originator{};
+  Endpoint at;
+  bool narrow = false;
+  Bytes message;
+  static constexpr auto views = std::tuple(&RepeatedReplies::message);
+  static constexpr bool low_priority = true;
+};
+
+using Any = std::variant<ResponseRelays, RepeatedReplies>;
 using Codec = ChannelRecords<Channel::query, Any>;
 Codec records_of(const auto& message);
 

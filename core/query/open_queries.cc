@@ -102,15 +102,17 @@ void OpenQueries::unlink(std::uint32_t entry) {
   *link = answers_[entry - 1].next;
 }
 
+void OpenQueries::forget_reply(OpenQuery& query) {
+  Reply& answer = answers_[query.answers - 1];
+  unlink(query.answers);
+  answer.next = free_;
+  free_ = query.answers;
+  query.answers = answer.next_of_query;
+}
+
 void OpenQueries::close(OpenQuery& query) {
   CHECK(query.used);
-  for (std::uint32_t at = query.answers; at != 0;) {
-    Reply& answer = answers_[at - 1];
-    unlink(at);
-    answer.next = free_;
-    free_ = at;
-    at = answer.next_of_query;
-  }
+  while (query.answers != 0) forget_reply(query);
   query = {};
   --size_;
   while (end_ > 0 && !queries_[end_ - 1].used) --end_;

@@ -35,7 +35,8 @@ struct OpenQuery {
   std::uint32_t answers = 0;  // head of its reply list, as entry index + 1; 0 if empty
   LamportTime time{};
   std::uint64_t request_id = 0;  // of the command that started the query
-  Instant deadline{};
+  Instant deadline{}, started_at{};
+  Bytes message = {};  // the encoded query, in QueryState::messages
 };
 
 enum class ReplyKind : std::uint8_t { ack, response };
@@ -59,6 +60,8 @@ class OpenQueries {
 
   enum class Verdict : std::uint8_t { fresh, duplicate, no_space };
   Verdict add_reply(OpenQuery& query, ReplyKind kind, NameHash from);
+  // Removes the reply that was added last, so that its repetition counts as fresh.
+  void forget_reply(OpenQuery& query);
 
  private:
   struct Reply {

@@ -6,8 +6,10 @@
 #include "core/base/endpoint.h"
 #include "core/serf/query_filter.h"
 #include "core/state/broadcast.h"
+#include "core/state/cookie.h"
 #include "core/state/route.h"
 #include "core/state/send.h"
+#include "core/swim/rules.h"
 #include "core/swim/scaling.h"
 
 namespace starling {
@@ -22,6 +24,13 @@ constexpr std::size_t relays_max = 255;
 // Limit on random picks when choosing relays. As in PeerList::sample, it is enough even if only one
 // member in a thousand qualifies.
 constexpr std::uint64_t relay_samples_max = 16'384;
+// The first repetition of a reply follows after a sixteenth of the remaining time, within these
+// bounds. After the first few, every second one is sent in fragments.
+constexpr Duration first_repeat_min = std::chrono::milliseconds(10),
+                   first_repeat_max = std::chrono::milliseconds(200);
+constexpr std::uint32_t whole_repeats = 2;
+// An old query can be replayed, and can name any address.
+constexpr Duration old_query_request_interval = std::chrono::milliseconds(20);
 
 Duration timeout_of(std::int64_t nanoseconds) {
   return std::clamp(Duration(nanoseconds), Duration(-1), timeout_max);
@@ -85,7 +94,7 @@ std::size_t sample_reply_relays(ShardState& shard, std::span<Slot> chosen, std::
 }
 
 void send_to_relays(ShardState& shard, Bytes message, std::size_t requested) {
-  if (shard.out.full()) return;
+  if (shard.out.full()) return void(shard.counters.packets_not_sent += requested);
   std::array<Slot, relays_max> chosen;
   const std::size_t count = sample_reply_relays(shard, chosen, requested);
   for (const Slot slot : std::span(chosen).first(count)) {
@@ -112,7 +121,14 @@ struct QueryOriginator {
   Endpoint endpoint;
   std::string_view name;
   std::uint8_t relay_factor = 0;
+  bool receipts = false;
+  Instant deadline{};
 };
+
+QueryOriginator originator_of(const QueryState& queries, const AnswerableQuery& query) {
+  return {query.origin, queries.answerable.source(query), query.relay_factor, query.receipts,
+          query.deadline};
+}
 
 // Sends a reply through the originator's `relay_factor` random members. Returns false, and relays
 // nothing, if the reply with its relay header exceeds the size limit.
@@ -152,6 +168,67 @@ bool deliver_reply_locally(QueryState& queries, Instant now, const QueryOriginat
   return true;
 }
 
+// Sends replies to one originator, dozens per datagram. Uses the shard's scratch buffers until
+// send() is called.
+class ReplyBatch {
+ public:
+  ReplyBatch(QueryState& queries, Instant now, const QueryOriginator& to)
+      : queries_(queries),
+        now_(now),
+        to_(to),
+        for_serf_(queries.shard, to.endpoint),
+        out_(queries.shard.user_scratch) {}
+
+  // `message` is `reply` as a user message.
+  void add(const QueryResponse& reply, Bytes message) {
+    ShardState& shard = queries_.shard;
+    if (deliver_reply_locally(queries_, now_, to_, reply)) return;
+    if (!to_.receipts) return void(shard.counters.packets_not_sent += !for_serf_.add(message));
+    if (out_.size() + message.size() > packet_payload_bytes(shard)) send();
+    if (out_.size() == 0) encode({}, QueryReplies{id_ = shard.rng.below(UINT32_MAX), {}}, out_);
+    put_sized(message.subspan(2), out_);
+  }
+
+  void send() {
+    for_serf_.send();
+    if (out_.size() == 0) return;
+    ShardState& shard = queries_.shard;
+    const bool sent = may_respond(shard);
+    if (sent) send_to_peer(shard, to_.endpoint, out_.written());
+    // The replies of a large cluster collide at the originator, so their repetitions must not.
+    const Duration mean =
+        std::clamp((to_.deadline - now_) / 16, first_repeat_min, first_repeat_max);
+    const Duration interval = mean * (48 + id_ % 32) / 64;
+    shard.counters.query_answers_abandoned +=
+        !queries_.unacked.add({.id = id_,
+                               .originator = hash_name(to_.name),
+                               .at = to_.endpoint,
+                               .deadline = to_.deadline,
+                               .interval = interval,
+                               .due = sent ? now_ + interval : now_,
+                               .message = out_.written()});
+    shard.wheel.arm(queries_.repeat_timer(), queries_.unacked.next_due());
+    out_ = Writer(shard.user_scratch);
+  }
+
+ private:
+  QueryState& queries_;
+  const Instant now_;
+  const QueryOriginator& to_;
+  PacketBatcher for_serf_;
+  Writer out_;
+  std::uint32_t id_ = 0;
+};
+
+// Sends one reply directly and through relays. Returns the result of relay_reply().
+bool send_query_reply(QueryState& queries, Instant now, const QueryOriginator& to,
+                      const QueryResponse& reply, Bytes message) {
+  ReplyBatch direct(queries, now, to);
+  direct.add(reply, message);
+  direct.send();
+  return relay_reply(queries.shard, to, message.subspan(1));
+}
+
 // One member's ack, encoded as a user message.
 class AckMessage {
  public:
@@ -187,9 +264,8 @@ Addressees acknowledge_all(QueryState& queries, Instant now, const Query& query,
   Addressees to;
   const Hosted* const first = first_member(shard);
   const bool acks = (query.flags & Query::flag_ack) != 0 && !originator.endpoint.address.empty();
-  // A poll has a limited number of tx buffers, and any excess is dropped. Acks are therefore
-  // batched, dozens per packet, and the relayed copies are sent last.
-  PacketBatcher direct(shard, originator.endpoint);
+  // A poll has a limited number of tx buffers, so the relayed copies are sent last.
+  ReplyBatch direct(queries, now, originator);
   shard.hosted.for_each([&](Hosted& member) {
     const std::string_view name = shard.hosted.name(member);
     const FilterMatch match = evaluate_filters(query.filters, name);
@@ -197,7 +273,7 @@ Addressees acknowledge_all(QueryState& queries, Instant now, const Query& query,
     to.first |= match != FilterMatch::no && &member == first;
     if (!acks || match != FilterMatch::yes) return;
     const AckMessage ack(query.time, query.id, name);
-    if (!deliver_reply_locally(queries, now, originator, ack.response)) direct.add(ack.message());
+    direct.add(ack.response, ack.message());
   });
   direct.send();
   if (!acks || originator.relay_factor == 0) return to;
@@ -214,7 +290,7 @@ void report_query(ShardState& shard, Instant now, const Query& query, const Answ
   events::Query event{.number = stored.number,
                       .time = query.time,
                       .id = query.id,
-                      .flags = query.flags,
+                      .flags = query.flags & ~Query::flag_receipts,
                       .deadline = stored.deadline,
                       .requester = stored.origin,
                       .relayed = query.relay_factor != 0,
@@ -228,29 +304,48 @@ void report_query(ShardState& shard, Instant now, const Query& query, const Answ
   if (!shard.report.send(now, event)) ++shard.counters.queries_lost;
 }
 
+void send_fetch(ShardState& shard, Instant now, const Endpoint& to, QueryFetch fetch) {
+  fetch.uptime_ms =
+      static_cast<std::uint64_t>((now - shard.created) / std::chrono::milliseconds(1));
+  // A narrow path may be the reason why gossip has failed.
+  send_extension(shard, to, cookie_for(shard, to.address), fetch, {.narrow = true});
+}
+
 }  // namespace
 
-bool apply_query(QueryState& queries, Instant now, const Query& query) {
+bool apply_query(QueryState& queries, Instant now, const Query& query, bool is_new) {
   ShardState& shard = queries.shard;
-  if (shard.queries.accept(query.time, query.id) != QueryBuffer::Verdict::fresh) return false;
+  const QueryOriginator originator{
+      .endpoint = {IpAddress(query.address), query.port},
+      .name = query.source_node,
+      .relay_factor = query.relay_factor,
+      .receipts = shard.digests && (query.flags & Query::flag_receipts) != 0,
+      .deadline = now + timeout_of(query.timeout_ns)};
+  const QueryBuffer::Verdict verdict = shard.queries.accept(query.time, query.id, is_new);
+  // The originator may have missed the queries that have set this node's minimum.
+  if (verdict == QueryBuffer::Verdict::before_minimum && originator.receipts &&
+      !originator.endpoint.address.empty() && now >= queries.next_request &&
+      !shard.queries.contains(query.time, query.id)) {
+    queries.next_request = now + old_query_request_interval;
+    send_fetch(shard, now, originator.endpoint,
+               {QueryFetch::Stage::request, {}, query.time, query.id});
+  }
+  if (verdict != QueryBuffer::Verdict::fresh) return false;
   ++shard.counters.queries_seen;
   shard.report.trace(now, TraceKind::query_seen, {.name = query.name, .from = query.source_node},
                      shard.counters);
-  const QueryOriginator originator{.endpoint = {IpAddress(query.address), query.port},
-                                   .name = query.source_node,
-                                   .relay_factor = query.relay_factor};
   const Addressees to = acknowledge_all(queries, now, query, originator);
   // The application evaluates tag filters, so it needs the query even if only another hosted member
   // may match.
   if (to.first || to.by_tags) {
-    const AnswerableQuery& stored =
-        queries.answerable.add({.time = query.time,
-                                .id = query.id,
-                                .origin = originator.endpoint,
-                                .deadline = now + timeout_of(query.timeout_ns),
-                                .relay_factor = query.relay_factor,
-                                .filtered = query.filters.size() > 0},
-                               query.source_node);
+    const AnswerableQuery& stored = queries.answerable.add({.time = query.time,
+                                                            .id = query.id,
+                                                            .origin = originator.endpoint,
+                                                            .deadline = originator.deadline,
+                                                            .relay_factor = query.relay_factor,
+                                                            .filtered = query.filters.size() > 0,
+                                                            .receipts = originator.receipts},
+                                                           query.source_node);
     report_query(shard, now, query, stored, to.by_tags);
   } else {
     shard.report.trace(now, TraceKind::query_for_others, {.name = query.name}, shard.counters);
@@ -285,8 +380,9 @@ void respond_to_query(QueryState& queries, Instant now, std::uint64_t request_id
                                .payload = command.payload};
   std::array<std::byte, 36'864> buffer;  // the maximum response limit plus a name
   Writer out(buffer);
+  out.u8(static_cast<std::uint8_t>(MessageType::user));
   encode(response, out);
-  if (!out.ok() || out.size() > limit) {
+  if (!out.ok() || out.size() - 1 > limit) {
     return refuse(CommandResult::too_large, too_long.text());
   }
   if (first ? query->answered : has_responded(*self, query->number)) {
@@ -298,16 +394,10 @@ void respond_to_query(QueryState& queries, Instant now, std::uint64_t request_id
   } else {
     record_responded(*self, query->number);
   }
-  const QueryOriginator originator{.endpoint = query->origin,
-                                   .name = queries.answerable.source(*query),
-                                   .relay_factor = query->relay_factor};
-  if (originator.endpoint.address.empty()) {
+  if (query->origin.address.empty()) {
     return refuse(CommandResult::refused, "query has no reply address");
   }
-  if (!deliver_reply_locally(queries, now, originator, response)) {
-    send_user_message(shard, originator.endpoint, out.written());
-  }
-  if (!relay_reply(shard, originator, out.written())) {
+  if (!send_query_reply(queries, now, originator_of(queries, *query), response, out.written())) {
     return refuse(CommandResult::too_large, LimitMessage("relayed response", limit).text());
   }
   shard.report.done(now, request_id, CommandResult::ok);
@@ -321,17 +411,79 @@ void acknowledge_query(QueryState& queries, Instant now, std::uint64_t request_i
   if (shard.hosted.find(command.name) == nullptr) {
     return shard.report.done(now, request_id, CommandResult::not_hosted);
   }
-  const QueryOriginator originator{.endpoint = query->origin,
-                                   .name = queries.answerable.source(*query),
-                                   .relay_factor = query->relay_factor};
-  if (!originator.endpoint.address.empty()) {
+  if (!query->origin.address.empty()) {
     const AckMessage ack(query->time, query->id, command.name);
-    if (!deliver_reply_locally(queries, now, originator, ack.response)) {
-      send_user_message(shard, originator.endpoint, ack.serf_message());
-    }
-    relay_reply(shard, originator, ack.serf_message());
+    send_query_reply(queries, now, originator_of(queries, *query), ack.response, ack.message());
   }
   shard.report.done(now, request_id, CommandResult::ok);
+}
+
+void repeat_replies(QueryState& queries, Instant now) {
+  ShardState& shard = queries.shard;
+  while (!shard.out.full()) {
+    const UnackedReplies::Entry* const entry = queries.unacked.take_due(now);
+    if (entry == nullptr) break;
+    const query_messages::RepeatedReplies replies{
+        entry->originator, entry->at, entry->repeats > whole_repeats && entry->repeats % 2 == 1,
+        entry->message};
+    if (shard.owns(entry->originator)) {
+      send_repeated_replies(shard, replies);
+    } else {
+      post(shard, shard.buckets.owner(entry->originator), replies);
+    }
+  }
+  if (const Instant due = queries.unacked.next_due(); due != Instant::max())
+    shard.wheel.arm(queries.repeat_timer(), std::max(due, now + std::chrono::milliseconds(1)));
+}
+
+// A forged query can name any address, which must not receive more than one reply.
+void send_repeated_replies(ShardState& shard, const query_messages::RepeatedReplies& replies) {
+  const std::optional<Slot> slot = shard.members.find(replies.originator);
+  if (!slot || !is_exposed(shard.members.state(*slot)) ||
+      !speaks_extensions(shard.members.versions(*slot)) ||
+      !same_endpoint(shard.members.endpoint(*slot), replies.at))
+    return;
+  ++shard.counters.query_answers_repeated;
+  send_to_peer(shard, replies.at, replies.message, {.narrow = replies.narrow});
+}
+
+void apply_reply_receipt(QueryState& queries, Instant now, const ReplyReceipt& receipt) {
+  queries.unacked.confirm(now, receipt.id);
+}
+
+void apply_query_fetch(QueryState& queries, Instant now, const Endpoint& from, SyncCookie cookie,
+                       const QueryFetch& fetch) {
+  using Stage = QueryFetch::Stage;
+  ShardState& shard = queries.shard;
+  if (shard.options.plain_memberlist()) return void(++shard.counters.messages_dropped);
+  const bool proven = fetch.echoed_cookie == cookie_for(shard, from.address);
+  const auto respond = [&](Stage stage, Bytes query = {}) {
+    send_fetch(shard, now, from, {stage, cookie, fetch.time, fetch.id, 0, query});
+  };
+  if (fetch.stage == Stage::offer) {
+    if (!shard.queries.contains(fetch.time, fetch.id)) respond(Stage::request);
+  } else if (fetch.stage == Stage::request) {
+    const OpenQuery* const own = queries.started.find(fetch.time);
+    if (own == nullptr || own->id != fetch.id ||
+        std::cmp_greater_equal((now - own->started_at) / std::chrono::milliseconds(1),
+                               fetch.uptime_ms))
+      return;
+    if (proven) return respond(Stage::query, own->message.subspan(1));
+    if (fetch.echoed_cookie == SyncCookie{}) respond(Stage::offer);
+  } else if (proven) {
+    shard.decode_scratch.reset();
+    const Decoded<Query> query = decode_query(fetch.query, shard.decode_scratch);
+    shard.counters.messages_dropped += !query;
+    if (query) apply_query(queries, now, *query, true);
+  }
+}
+
+void offer_query(QueryState& queries, Instant now, std::uint64_t request_id,
+                 const commands::OfferQuery& command) {
+  const OpenQuery* const query = queries.started.find_by_request_id(command.query_request_id);
+  if (query != nullptr && queries.shard.digests && !command.at.address.empty())
+    send_fetch(queries.shard, now, command.at, {.time = query->time, .id = query->id});
+  queries.shard.report.done(now, request_id, CommandResult::ok);
 }
 
 // ---- queries started by this node ---------------------------------------------------------------
@@ -356,7 +508,8 @@ void start_query(QueryState& queries, Instant now, std::uint64_t request_id,
                     .port = self->advertise.port,
                     .source_node = shard.hosted.name(*self),
                     .filters = BytesList(command.filters, command.filter_count),
-                    .flags = command.flags | (command.want_acks ? Query::flag_ack : 0),
+                    .flags = command.flags | (command.want_acks ? Query::flag_ack : 0) |
+                             (shard.digests ? Query::flag_receipts : 0),
                     .relay_factor = command.relay_factor,
                     .timeout_ns = timeout.count(),
                     .name = command.name,
@@ -367,16 +520,20 @@ void start_query(QueryState& queries, Instant now, std::uint64_t request_id,
     return shard.report.done(now, request_id, CommandResult::too_large, limit,
                              LimitMessage("query", limit).text());
   }
-  const OpenQuery* const open = queries.started.open({.want_acks = command.want_acks,
-                                                      .id = query.id,
-                                                      .time = query.time,
-                                                      .request_id = request_id,
-                                                      .deadline = now + timeout});
+  OpenQuery* const open = queries.started.open({.want_acks = command.want_acks,
+                                                .id = query.id,
+                                                .time = query.time,
+                                                .request_id = request_id,
+                                                .deadline = now + timeout,
+                                                .started_at = now});
   if (open == nullptr) {
     return shard.report.done(now, request_id, CommandResult::no_capacity,
                              shard.options.capacity.open_queries_max, "too many queries are open");
   }
   ++shard.counters.queries_asked;
+  Writer copy(queries.messages.subspan(open->index * limit, limit));
+  copy.put(out.written());
+  open->message = copy.written();
   shard.wheel.arm(queries.timer(open->index), open->deadline);
   broadcast_serf(shard, SerfQueue::queries, out.written());
   // Report completion before the first reply, which may come from this node.
@@ -396,35 +553,54 @@ void report_unmatched_reply(ShardState& shard, Instant now, const QueryResponse&
 
 }  // namespace
 
-void apply_query_response(QueryState& queries, Instant now, const QueryResponse& response) {
+bool apply_query_response(QueryState& queries, Instant now, const QueryResponse& response) {
   ShardState& shard = queries.shard;
   shard.report.trace(now, TraceKind::reply_received, {.from = response.from}, shard.counters);
   OpenQuery* const query = queries.started.find(response.time);
-  if (query == nullptr)
-    return report_unmatched_reply(shard, now, response, "reply for non-running query");
-  if (query->id != response.id)
-    return report_unmatched_reply(shard, now, response, "query reply ID mismatch");
-  if (now > query->deadline) return;
+  if (query == nullptr || query->id != response.id) {
+    report_unmatched_reply(
+        shard, now, response,
+        query == nullptr ? "reply for non-running query" : "query reply ID mismatch");
+    return true;
+  }
+  if (now > query->deadline) return true;
   const bool is_ack = (response.flags & QueryResponse::flag_ack) != 0;
-  if (is_ack && !query->want_acks) return;
+  if (is_ack && !query->want_acks) return true;
   const ReplyKind kind = is_ack ? ReplyKind::ack : ReplyKind::response;
   switch (queries.started.add_reply(*query, kind, hash_name(response.from))) {
     case OpenQueries::Verdict::duplicate:
       ++(is_ack ? shard.counters.query_acks_duplicate : shard.counters.query_responses_duplicate);
-      return;
+      return true;
     case OpenQueries::Verdict::no_space:
       ++shard.counters.query_answers_lost;
-      return;
+      return query->ended;
     case OpenQueries::Verdict::fresh:
       break;
   }
-  if (query->ended) return;
-  ++(is_ack ? shard.counters.query_acks : shard.counters.query_responses);
+  if (query->ended) return true;
   const bool kept =
       is_ack ? shard.report.offer(now, events::QueryAck{query->request_id, response.from})
              : shard.report.offer(
                    now, events::QueryResponse{query->request_id, response.from, response.payload});
-  if (!kept) ++shard.counters.query_answers_lost;
+  (is_ack ? shard.counters.query_acks : shard.counters.query_responses) += kept;
+  shard.counters.query_answers_lost += !kept;
+  if (!kept) queries.started.forget_reply(*query);
+  return kept;
+}
+
+void apply_query_replies(QueryState& queries, Instant now, const Endpoint& from,
+                         const QueryReplies& message) {
+  ShardState& shard = queries.shard;
+  bool kept = true;
+  message.replies.for_each([&](Bytes body) {
+    ++shard.counters.serf_messages_in;
+    shard.counters.serf_message_bytes_in += 1 + body.size();
+    shard.decode_scratch.reset();
+    const Decoded<QueryResponse> reply = decode_query_response(body, shard.decode_scratch);
+    shard.counters.messages_dropped += !reply;
+    kept &= reply && apply_query_response(queries, now, *reply);
+  });
+  if (kept) send_extension(shard, from, {}, ReplyReceipt{message.id});
 }
 
 namespace {

@@ -26,5 +26,8 @@ void send_reply_relays(ShardState& shard, const query_messages::ResponseRelays& 
 
 // Timer handler of an open query: its deadline or early end has been reached.
 void query_due(QueryState& queries, Instant now, std::uint32_t index);
+// Timer handler: repeats the replies that have no receipt.
+void repeat_replies(QueryState& queries, Instant now);
+void send_repeated_replies(ShardState& shard, const query_messages::RepeatedReplies& replies);
 
 }  // namespace starling

@@ -17,6 +17,12 @@ AnswerableQueryLimits answerable_limits(const CapacityOptions& capacity) {
           .name_bytes_max = static_cast<std::uint32_t>(capacity.name_bytes_max)};
 }
 
+std::size_t replies_bytes_max(const EngineOptions& options) {
+  constexpr std::size_t header_bytes = 16;
+  return std::max(options.swim.udp_buffer_bytes, options.serf.query_response_bytes_max) +
+         header_bytes;
+}
+
 struct QueryMessageVisitor {
   QueryState& queries;
   Instant now;
@@ -24,6 +30,9 @@ struct QueryMessageVisitor {
 
   void operator()(const query_messages::ResponseRelays& incoming) {
     send_reply_relays(queries.shard, incoming);
+  }
+  void operator()(const query_messages::RepeatedReplies& incoming) {
+    send_repeated_replies(queries.shard, incoming);
   }
 };
 
@@ -34,13 +43,17 @@ QueryState::QueryState(const ComponentSetup& setup)
       first_timer(setup.first_timer),
       started(setup.arena, open_query_limits(shard.options.capacity),
               table_hash_key(setup.given, shard.id)),
-      answerable(setup.arena, answerable_limits(shard.options.capacity)) {}
+      answerable(setup.arena, answerable_limits(shard.options.capacity)),
+      unacked(setup.arena, replies_bytes_max(shard.options)),
+      messages(setup.arena.bytes(started.capacity() * shard.options.serf.query_bytes_max)) {}
 
 ComponentNeeds query_needs(const EngineOptions& options) {
   Footprint need;
   need.add(OpenQueries::footprint(open_query_limits(options.capacity)));
   need.add(AnswerableQueries::footprint(answerable_limits(options.capacity)));
-  return {.timers = options.capacity.open_queries_max, .arena_bytes = need.total()};
+  need.add(UnackedReplies::footprint(replies_bytes_max(options)));
+  need.bytes(options.capacity.open_queries_max * options.serf.query_bytes_max);
+  return {.timers = options.capacity.open_queries_max + 1, .arena_bytes = need.total()};
 }
 
 Component<QueryState> make_query(const ComponentSetup& setup) {
@@ -52,6 +65,7 @@ void on_shard_message(QueryState& queries, Instant now, ShardId from, Bytes reco
 }
 
 void on_timer(QueryState& queries, Instant now, TimerId id) {
+  if (id == queries.repeat_timer()) return repeat_replies(queries, now);
   query_due(queries, now, static_cast<std::uint32_t>(id) - queries.first_timer);
 }
 

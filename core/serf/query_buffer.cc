@@ -20,10 +20,10 @@ QueryBuffer::QueryBuffer(Arena& arena, QueryBufferLimits limits)
   ids_ = arena.make<std::uint32_t>(std::size_t{limits.slots} * limits.ids_per_slot_max);
 }
 
-QueryBuffer::Verdict QueryBuffer::accept(LamportTime time, std::uint32_t id) {
+QueryBuffer::Verdict QueryBuffer::accept(LamportTime time, std::uint32_t id, bool is_new) {
   if (!clock_.is_plausible(time)) return Verdict::implausible;
   clock_.witness(time);
-  if (time < minimum_) return Verdict::before_minimum;
+  if (time < minimum_ && !is_new) return Verdict::before_minimum;
   const std::uint64_t now = to_number(clock_.time());
   if (now > slots_.size() && to_number(time) < now - slots_.size()) return Verdict::too_old;
 
@@ -32,12 +32,17 @@ QueryBuffer::Verdict QueryBuffer::accept(LamportTime time, std::uint32_t id) {
   if (slot.time != time) slot.count = 0;
 
   const std::span<std::uint32_t> ids = ids_.subspan(at * ids_per_slot_max_, ids_per_slot_max_);
-  const std::span<std::uint32_t> seen = ids.first(slot.count);
-  if (std::find(seen.begin(), seen.end(), id) != seen.end()) return Verdict::duplicate;
+  if (contains(time, id)) return Verdict::duplicate;
   if (slot.count == ids.size()) return Verdict::full;
   slot.time = time;
   ids[slot.count++] = id;
   return Verdict::fresh;
+}
+
+bool QueryBuffer::contains(LamportTime time, std::uint32_t id) const {
+  const std::size_t at = to_number(time) % slots_.size();
+  return slots_[at].time == time &&
+         std::ranges::count(ids_.subspan(at * ids_per_slot_max_, slots_[at].count), id) > 0;
 }
 
 void QueryBuffer::raise_minimum(LamportTime minimum) {

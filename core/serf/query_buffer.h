@@ -36,8 +36,10 @@ class QueryBuffer {
   QueryBuffer(Arena& arena, QueryBufferLimits limits);
   static std::size_t footprint(QueryBufferLimits limits);
 
-  // Witnesses the time of a received or sent query, then checks and stores its id.
-  Verdict accept(LamportTime time, std::uint32_t id);
+  // Witnesses the time of a received or sent query, then checks and stores its id. The minimum does
+  // not apply to a query that `is_new` by other evidence.
+  Verdict accept(LamportTime time, std::uint32_t id, bool is_new = false);
+  bool contains(LamportTime time, std::uint32_t id) const;
 
   LamportTime time() const { return clock_.time(); }
   // Witnesses a peer's clock from a push/pull.

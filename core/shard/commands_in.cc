@@ -76,6 +76,9 @@ struct CommandVisitor {
   void operator()(const commands::Acknowledge& command) {
     acknowledge_query(*components.query, now, request_id, command);
   }
+  void operator()(const commands::OfferQuery& command) {
+    offer_query(*components.query, now, request_id, command);
+  }
   void operator()(const commands::EndQuery& command) {
     end_query(*components.query, now, request_id, command);
   }

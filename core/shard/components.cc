@@ -2,6 +2,16 @@
 
 namespace starling {
 
+namespace {
+
+std::size_t fragmented_bytes_max(const EngineOptions& options) {
+  constexpr std::size_t header_bytes = 32;
+  return std::max({options.tx_buffer_bytes(), options.serf.query_bytes_max + header_bytes,
+                   options.serf.query_response_bytes_max + header_bytes});
+}
+
+}  // namespace
+
 TimerLayout::TimerLayout(const EngineOptions& options)
     : gossip(first_component_timer),
       membership(gossip + gossip_needs(options).timers),
@@ -17,7 +27,8 @@ std::uint32_t Components::timer_count(const EngineOptions& options) {
 }
 
 std::size_t Components::footprint(const EngineOptions& options) {
-  std::size_t bytes = Detector::footprint(options) + SenderLogs::footprint(options);
+  std::size_t bytes = Detector::footprint(options) + SenderLogs::footprint(options) +
+                      Reassembly::footprint(fragmented_bytes_max(options));
   for (const auto needs : {coordinates_needs, gossip_needs, membership_needs, event_gossip_needs,
                            sync_needs, query_needs, stats_needs, messaging_needs}) {
     bytes += needs(options).arena_bytes;
@@ -38,7 +49,8 @@ Components::Components(Arena& arena, ShardState& shard, const EngineOptions& opt
       stats(make_stats({arena, shard, options, start}, *sync)),
       detector(arena, shard, detector_dependencies(), timers.detector),
       logs(arena, shard, *event_gossip, std::move(log_ring), timers.logs, start),
-      messaging(make_messaging({arena, shard, options, start}, *sync)) {}
+      messaging(make_messaging({arena, shard, options, start}, *sync)),
+      fragments(arena, fragmented_bytes_max(options)) {}
 
 void Components::fire(Instant now, TimerId id) {
   const auto number = static_cast<std::uint32_t>(id);

@@ -12,6 +12,7 @@
 #include "core/query/query.h"
 #include "core/stats/stats.h"
 #include "core/sync/sync.h"
+#include "core/transport/reassembly.h"
 
 namespace starling {
 
@@ -49,6 +50,7 @@ struct Components {
   Detector detector;
   SenderLogs logs;
   const Component<MessagingState> messaging;
+  Reassembly fragments;  // shard 0 only
 };
 
 }  // namespace starling

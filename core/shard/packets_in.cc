@@ -74,6 +74,29 @@ void apply_alive_message(ShardState& shard, Components& components, Instant now,
                 });
 }
 
+void dispatch_messages(ShardState& shard, Components& components, Instant now,
+                       std::span<RoutedMessage> messages, const Endpoint& from);
+
+void apply_fragment(ShardState& shard, Components& components, Instant now, const Endpoint& from,
+                    const Fragment& fragment) {
+  RoutedMessage whole{.message = components.fragments.add(from, fragment)};
+  if (whole.message.empty()) return;
+  if (is_extension<DirectMessageFrame>(whole.message)) {
+    apply_decoded(shard, now, from, decode_extension(whole.message.subspan(1)),
+                  [&](const ExtensionMessage& direct) {
+                    apply_direct_message(shard, now, from, direct.cookie,
+                                         std::get<DirectMessageFrame>(direct.body), fragment.fleet);
+                  });
+  } else if (fragment.fleet || whole.message.front() < std::byte{sync_message_type} ||
+             is_extension<Fragment>(whole.message)) {
+    ++shard.counters.messages_dropped;
+  } else if (whole.message.front() == std::byte{log_message_type}) {
+    components.logs.on_message(now, whole.message, from);
+  } else {
+    dispatch_messages(shard, components, now, std::span(&whole, 1), from);
+  }
+}
+
 // Visitor that passes each extension message to its component.
 struct ExtensionVisitor {
   ShardState& shard;
@@ -84,6 +107,19 @@ struct ExtensionVisitor {
 
   void operator()(const DirectMessageFrame& message) {
     apply_direct_message(shard, now, from, cookie, message);
+  }
+  void operator()(const Fragment& message) {
+    apply_fragment(shard, components, now, from, message);
+  }
+  void operator()(const ProgressReport& message) { components.detector.on_progress(now, message); }
+  void operator()(const QueryReplies& message) {
+    apply_query_replies(*components.query, now, from, message);
+  }
+  void operator()(const ReplyReceipt& message) {
+    apply_reply_receipt(*components.query, now, message);
+  }
+  void operator()(const QueryFetch& message) {
+    apply_query_fetch(*components.query, now, from, cookie, message);
   }
   void operator()(const MemberIHave& message) {
     apply_member_ihave(*components.membership, now, {from, cookie}, message);
@@ -349,7 +385,9 @@ bool apply_packet(ShardState& shard, Components& components, Instant now, const 
   shard.envelope_decoder.reset();
   if (const std::string& fleet = shard.options.fleet_label;
       !fleet.empty() && label_of(packet.bytes) == fleet) {
-    apply_fleet_packet(shard, now, packet);
+    RoutedMessage fragment{.message = apply_fleet_packet(shard, now, packet)};
+    if (!fragment.message.empty())
+      dispatch_messages(shard, components, now, std::span(&fragment, 1), packet.from);
     return false;
   }
   const EnvelopeDecoder::Result result = shard.envelope_decoder.decode_envelope(

@@ -173,7 +173,9 @@ ShardImpl::Commands ShardImpl::take_commands(Instant now, const Budget& budget) 
     if (commands_.drain(1, take) == 0) break;
     commands.more = ++commands.taken == commands_per_poll || budget.spent();
     // A burst of best-effort messages waits for the tx buffers of the next poll.
-    commands.more |= shard_.options.messages.bytes_max > 0 && shard_.out.full();
+    commands.more |=
+        shard_.out.filled() > 0 &&
+        shard_.out.packets_left() < shard_.out.packets_reserved() + Fragment::count_max;
   }
   return commands;
 }

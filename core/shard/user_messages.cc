@@ -56,7 +56,7 @@ void apply_user_message(ShardState& shard, Components& components, Instant now, 
     case SerfType::query_response: {
       const Decoded<QueryResponse> response = decode_query_response(body, shard.decode_scratch);
       if (!response) return report_fault(shard, now, response.error(), from);
-      return apply_query_response(*components.query, now, *response);
+      return void(apply_query_response(*components.query, now, *response));
     }
     case SerfType::push_pull:
     case SerfType::conflict_response:

@@ -71,7 +71,10 @@ void Comparison::send(const Peer& to, const Body& body, std::uint64_t floor) {
   encode(cookie_for(shard_, to.at.address), ComparisonMessage{set_, to.cookie, floor, body}, out);
   CHECK(out.ok());
   // The CRC detects what UDP's checksum misses. Damage before the pull changes no entry.
-  send_uncompressed(shard_, to.at, out.written(), std::holds_alternative<PullStep>(body));
+  const auto* const step = std::get_if<PullStep>(&body);
+  send_to_peer(
+      shard_, to.at, out.written(),
+      {.narrow = step != nullptr && is_narrow_request(step->id), .with_crc = step != nullptr});
 }
 
 bool Comparison::may_scan(SyncCookie cookie) {

@@ -20,6 +20,7 @@
 #include "core/digest/digest_table.h"
 #include "core/state/bucket_map.h"
 #include "core/state/serf_endpoints.h"
+#include "core/state/transfer_progress.h"
 #include "core/state/ungrouped_peers.h"
 #include "core/swim/known_alives.h"
 #include "wire/log_messages.h"
@@ -92,6 +93,7 @@ class NodeView {
   std::optional<KnownAlives> known;
   SharedLogView logs;
   UngroupedPeers ungrouped;
+  TransferProgress transfers;
   std::optional<SerfEndpoints> serf_endpoints;  // set before the shards run
   std::atomic<EnvelopeTime> cluster_time{};     // see ClusterClock
   std::atomic<bool> table_loading{false};       // JoinEvidence::table_loading of shard 0

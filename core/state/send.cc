@@ -7,6 +7,7 @@
 #include "core/state/cookie.h"
 #include "core/state/freshness.h"
 #include "core/swim/versions.h"
+#include "core/transport/reassembly.h"
 #include "wire/extension.h"
 
 namespace starling {
@@ -136,8 +137,26 @@ EnvelopePolicy fleet_policy(const ShardState& shard) {
   return policy;
 }
 
-void send_to_fleet(ShardState& shard, const Endpoint& to, Bytes message) {
-  send_encoded(shard, to, message, false, fleet_policy(shard), datagram_envelope(shard, to));
+void send_to_peer(ShardState& shard, const Endpoint& to, Bytes message, PeerSend how) {
+  EnvelopePolicy policy = how.fleet ? fleet_policy(shard) : shard.policy;
+  policy.compress = false;
+  const EnvelopeKind envelope = datagram_envelope(shard, to);
+  const std::size_t bytes_max =
+      how.narrow
+          ? Fragment::narrow_bytes
+          : packet_payload_bytes(shard) - (how.fleet ? label_overhead(policy.label.label) : 0);
+  if (message.size() <= bytes_max)
+    return send_encoded(shard, to, message, how.with_crc, policy, envelope);
+  ++shard.counters.messages_fragmented;
+  const auto count = static_cast<std::uint8_t>(
+      std::min<std::size_t>((message.size() + bytes_max - 1) / bytes_max, Fragment::count_max));
+  for (std::uint8_t index = 0; index < count; ++index) {
+    Fragment fragment = fragment_of(message, index, count);
+    fragment.fleet = how.fleet;
+    Writer out(shard.packet_scratch);
+    encode({}, fragment, out);
+    send_encoded(shard, to, out.written(), false, policy, envelope);
+  }
 }
 
 void send_in_envelope(ShardState& shard, const Endpoint& to,
@@ -215,16 +234,15 @@ void send_user_message(ShardState& shard, const Endpoint& to, Bytes message) {
   if (out.ok()) send_datagram(shard, to, out.written(), false);
 }
 
-void send_clocks(ShardState& shard, const Endpoint& to, SyncCookie cookie,
-                 const ClockSync& message) {
-  std::array<std::byte, 32> buffer;
-  Writer out(buffer);
-  encode(cookie, message, out);
-  send_uncompressed(shard, to, out.written());
+void send_extension(ShardState& shard, const Endpoint& to, SyncCookie cookie,
+                    const ExtensionBody& body, PeerSend how) {
+  Writer out(shard.user_scratch);
+  encode(cookie, body, out);
+  if (out.ok()) send_to_peer(shard, to, out.written(), how);
 }
 
 void request_clocks(ShardState& shard, const Endpoint& peer) {
-  send_clocks(shard, peer, cookie_for(shard, peer.address), {.is_request = true});
+  send_extension(shard, peer, cookie_for(shard, peer.address), ClockSync{.is_request = true});
 }
 
 }  // namespace starling

@@ -17,9 +17,15 @@ void send_datagram(ShardState& shard, const Endpoint& to, Bytes message, bool wi
 // Sends `message` without gossip or compression. Digests and bare acks do not
 // compress.
 void send_uncompressed(ShardState& shard, const Endpoint& to, Bytes message, bool with_crc = false);
-// Like send_uncompressed(), with EngineOptions::fleet_label.
-void send_to_fleet(ShardState& shard, const Endpoint& to, Bytes message);
-// Returns the envelope policy of such messages.
+struct PeerSend {
+  bool narrow = false;  // see Path::is_narrow()
+  bool fleet = false;   // use EngineOptions::fleet_label
+  bool with_crc = false;
+};
+// Sends `message` to a starling peer, uncompressed. Uses up to Fragment::count_max fragments, and
+// shard.packet_scratch, if it is too large for one datagram.
+void send_to_peer(ShardState& shard, const Endpoint& to, Bytes message, PeerSend how = {});
+// Returns the envelope policy of messages with the fleet's label.
 EnvelopePolicy fleet_policy(const ShardState& shard);
 // Sends `message` with as many queued broadcasts as fit, or only a few while the shard is
 // overloaded. Used for pings, indirect pings, acks and nacks. `gossip_bytes_max` limits
@@ -96,9 +102,10 @@ class PacketBatcher {
 // Returns the Source fields for a hosted member's pings: its name and advertised address.
 Source own_source(const ShardState& shard, const Hosted& member);
 
-// Send a ClockSync message, or a request for one; see sync/clock_sync.h.
-void send_clocks(ShardState& shard, const Endpoint& to, SyncCookie cookie,
-                 const ClockSync& message);
+// Encodes an extension message in shard.user_scratch, and passes it to send_to_peer().
+void send_extension(ShardState& shard, const Endpoint& to, SyncCookie cookie,
+                    const ExtensionBody& body, PeerSend how = {});
+// See sync/clock_sync.h.
 void request_clocks(ShardState& shard, const Endpoint& peer);
 
 }  // namespace starling

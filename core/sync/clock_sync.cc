@@ -8,10 +8,10 @@
 namespace starling {
 
 void send_clock_response(ShardState& shard, const Endpoint& to, SyncCookie cookie) {
-  send_clocks(shard, to, cookie,
-              {.members = shard.member_time(),
-               .events = shard.events.time(),
-               .queries = shard.queries.time()});
+  send_extension(shard, to, cookie,
+                 ClockSync{.members = shard.member_time(),
+                           .events = shard.events.time(),
+                           .queries = shard.queries.time()});
 }
 
 void apply_clocks(SyncState& sync, Instant now, const ClockSync& theirs, const DialOptions& dial) {

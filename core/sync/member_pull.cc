@@ -15,7 +15,7 @@ using SyncBuffer = std::array<std::byte, sync_message_bytes_max>;
 
 // An id is random, because responses are not matched by their source address.
 std::uint32_t new_sync_id(ShardState& shard) {
-  return static_cast<std::uint32_t>(shard.id) << 24 | shard.rng.below(std::uint32_t{1} << 24);
+  return static_cast<std::uint32_t>(shard.id) << 24 | shard.rng.below(narrow_request_bit);
 }
 
 MutableBytes page_space(const ShardState& shard, SyncBuffer& buffer) {
@@ -79,7 +79,7 @@ void send_sync(ShardState& shard, const Endpoint& to, const SyncMessage& message
   encode(message, out);
   CHECK(out.ok());
   shard.counters.sync_bytes_out += out.size();
-  send_uncompressed(shard, to, out.written());
+  send_to_peer(shard, to, out.written(), {.narrow = is_narrow_request(message.id)});
 }
 
 void begin_pull(SyncState& sync, Instant now, const PullSource& source) {

@@ -2,14 +2,12 @@
 
 #include <algorithm>
 
-#include "wire/fields.h"
-
 namespace starling::fleet {
 
 namespace {
 
 // The first byte of each message. Append only: the values are part of the wire protocol.
-enum class CallPart : char { accepted = 1, request = 2, response = 3, consumed = 4, end = 5 };
+enum class CallPart : char { request = 2, response = 3, end = 5 };
 
 void send_part(Channel& channel, CallPart part, std::string_view body = {}) {
   channel.send(std::string(1, std::to_underlying(part)).append(body));
@@ -40,7 +38,8 @@ void Call::attempt() {
   std::shared_ptr<Channel>& channel = open_[server];
   if (channel) return;
   channel = channels_.open(options_.servers[server], options_.kind);
-  channel->on_message = [this, server](Bytes message) { on_message(server, message); };
+  channel->on_open = [this, server] { on_open(server); };
+  channel->on_message = [this](Bytes message) { on_message(message); };
   channel->on_closed = [this, server] {
     if (server_) return end("the connection was lost");
     refused_ = true;
@@ -49,30 +48,32 @@ void Call::attempt() {
   };
 }
 
-void Call::on_message(std::size_t server, Bytes message) {
+void Call::on_open(std::size_t server) {
+  deadline_ = channels_.context().host.now() + options_.response_timeout;
+  server_ = options_.servers[server];
+  std::erase_if(open_, [&](const auto& entry) { return entry.first != server; });
+  send_part(*open_[server], CallPart::request, options_.request);
+}
+
+void Call::on_message(Bytes message) {
   const auto part = static_cast<CallPart>(message.front());
   const Bytes body = message.subspan(1);
   deadline_ = channels_.context().host.now() + options_.response_timeout;
-  if (!server_) {
-    if (part != CallPart::accepted) return end("invalid response");
-    server_ = options_.servers[server];
-    std::erase_if(open_, [&](const auto& entry) { return entry.first != server; });
-    return send_part(*open_[server], CallPart::request,
-                     std::string(as_text(body)) + options_.request);
-  }
   if (part == CallPart::end) {
     const std::string error(as_text(body).substr(0, 1024));
     return options_.failover && !error.empty() && unconsumed_ == 0 ? fail_over(error) : end(error);
   }
   unconsumed_ += message.size();
-  if (unconsumed_ > options_.response_bytes_max) return end("the response is too large");
+  if (unconsumed_ > options_.response_bytes_max) {
+    if (!options_.streams) return end("the response is too large");
+    open_.begin()->second->pause();
+  }
   if (part == CallPart::response) options_.on_response(body);
 }
 
 void Call::resume() {
-  if (open_.empty() || unconsumed_ < Reply::window_bytes / 4) return;
-  send_part(*open_.begin()->second, CallPart::consumed,
-            encode_fields(std::exchange(unconsumed_, 0)));
+  unconsumed_ = 0;
+  if (!open_.empty()) open_.begin()->second->resume();
 }
 
 void Call::fail_over(std::string error) {
@@ -92,7 +93,6 @@ void Call::end(std::string_view error) {
 }
 
 void Reply::send(std::string_view response) {
-  unconsumed_ += 1 + response.size();
   send_part(*channel_, CallPart::response, response);
 }
 
@@ -115,34 +115,20 @@ void CallServer::accept(const std::shared_ptr<Channel>& channel) {
     replies_.erase(idlest);
   }
   const auto entry = replies_.insert(replies_.end(), std::make_shared<Reply>(channel, now));
-  const std::string nonce = encode_fields(channels_.nonce());
   channel->on_closed = [this, entry] { replies_.erase(entry); };
-  channel->on_message = [this, entry, nonce](Bytes message) {
-    if (!on_message(*entry, nonce, message)) replies_.erase(entry);
+  channel->on_message = [this, entry](Bytes message) {
+    if (std::exchange((*entry)->requested_, true) ||
+        static_cast<CallPart>(message.front()) != CallPart::request || !options_.available())
+      return void(replies_.erase(entry));
+    options_.handler(message.subspan(1), *entry);
   };
-  send_part(*channel, CallPart::accepted, nonce);
-}
-
-bool CallServer::on_message(const std::shared_ptr<Reply>& reply, std::string_view nonce,
-                            Bytes message) {
-  const auto part = static_cast<CallPart>(message.front());
-  const Bytes body = message.subspan(1);
-  if (!std::exchange(reply->requested_, true)) {
-    if (part != CallPart::request || !as_text(body).starts_with(nonce) || !options_.available())
-      return false;
-    options_.handler(body.subspan(nonce.size()), reply);
-    return true;
-  }
-  if (part != CallPart::consumed) return true;
-  const std::uint64_t consumed = read_message<std::uint64_t>(body).value_or(0);
-  // An honest client cannot consume unsent bytes, so its backlog stays near the window.
-  if (consumed < Reply::window_bytes / 4 || consumed > reply->unconsumed_ ||
-      reply->channel_->unsent_bytes() > 8 * Reply::window_bytes)
-    return false;
-  reply->unconsumed_ -= consumed;
-  reply->active_at_ = channels_.context().host.now();
-  reply->on_space();
-  return true;
+  channel->on_frame = [this, &reply = **entry] {
+    if (reply.channel_->acked_bytes() >= reply.acked_bytes_ + Channel::message_bytes_max) {
+      reply.acked_bytes_ = reply.channel_->acked_bytes();
+      reply.active_at_ = channels_.context().host.now();
+    }
+    if (reply.has_space()) reply.on_space();
+  };
 }
 
 }  // namespace starling::fleet

@@ -1,7 +1,7 @@
 // Calls: one request and a stream of responses over a channel.
 //
 // A client opens channels to its servers in turn, and sends the request only to the first that
-// accepts. The request echoes that server's nonce, so even a replay cannot execute it twice.
+// accepts. The channel's handshake keeps a replay from executing it twice.
 // Control thread only.
 #pragma once
 
@@ -24,8 +24,9 @@ class Call {
     bool failover = false;  // if a server returns only an error, the call tries the others
     Duration accept_timeout = std::chrono::seconds(6);
     Duration response_timeout = std::chrono::minutes(1);  // between two responses
-    // Bounds the responses, or with resume() those that the client has not consumed.
     std::size_t response_bytes_max = 1u << 20;
+    bool streams =
+        false;  // beyond response_bytes_max, the call waits for resume() instead of failing
     std::function<void(Bytes)> on_response = [](Bytes) {};
     // Called once, never during the constructor. `error` is empty if the responses are complete.
     std::function<void(std::string_view error)> on_end;
@@ -33,14 +34,15 @@ class Call {
   // `channels` must outlive the call.
   Call(Channels& channels, Options options);
 
-  // Reports that all responses so far are consumed; see Reply::has_space().
+  // Reports that all responses so far are consumed. May run the callbacks.
   void resume();
   // Returns the server that has accepted the call.
   const std::optional<Endpoint>& server() const { return server_; }
 
  private:
   void attempt();
-  void on_message(std::size_t server, Bytes message);
+  void on_open(std::size_t server);
+  void on_message(Bytes message);
   void fail_over(std::string error);
   void end(std::string_view error);
 
@@ -59,7 +61,6 @@ class Call {
 // The server's end of one call. It exists until the client closes its channel.
 class Reply {
  public:
-  static constexpr std::size_t window_bytes = 256u << 10;
   Reply(std::shared_ptr<Channel> channel, Instant now)
       : channel_(std::move(channel)), active_at_(now) {}
 
@@ -68,7 +69,7 @@ class Reply {
   // Ends the call. An empty `error` means success.
   void finish(std::string_view error = {});
   // A server of a long stream sends only while this is true, and continues in `on_space`.
-  bool has_space() const { return unconsumed_ < window_bytes; }
+  bool has_space() const { return channel_->unsent_bytes() < Channel::message_bytes_max; }
 
   std::function<void()> on_space = [] {};
   std::shared_ptr<void> state;  // of the handler; destroyed with the reply
@@ -76,8 +77,9 @@ class Reply {
  private:
   friend class CallServer;
   const std::shared_ptr<Channel> channel_;
-  std::uint64_t unconsumed_ = 0;
-  Instant active_at_;  // when the client last made progress
+  // When the client last made progress, and the bytes that it had acked by then.
+  Instant active_at_;
+  std::uint64_t acked_bytes_ = 0;
   bool requested_ = false;
 };
 
@@ -103,8 +105,6 @@ class CallServer {
 
  private:
   void accept(const std::shared_ptr<Channel>& channel);
-  // Returns false if the client has violated the protocol.
-  bool on_message(const std::shared_ptr<Reply>& reply, std::string_view nonce, Bytes message);
 
   Channels& channels_;
   const Options options_;

@@ -1,7 +1,7 @@
 // Channels: reliable, ordered message streams between agents of any cells.
 //
-// A channel is an order::Connection whose frames travel as direct messages with the fleet label.
-// The accepting side keeps no state until the opener has proved its address. Control thread only.
+// A channel is a channel::Connection whose frames travel as direct messages with the fleet label.
+// The channels of one kind and side share their receive windows. Control thread only.
 #pragma once
 
 #include <map>
@@ -9,9 +9,9 @@
 #include <set>
 
 #include "core/base/rng.h"
+#include "node/channel/connection.h"
 #include "node/member/commands/timer.h"
 #include "node/member/member.h"
-#include "node/order/connection.h"
 
 namespace starling::fleet {
 
@@ -36,33 +36,40 @@ enum class ChannelKind : std::uint32_t {
 class Channels;
 
 // One end of a channel. Its single owner closes it by releasing it, also from its callbacks.
-class Channel {
+class Channel : public std::enable_shared_from_this<Channel> {
  public:
-  // The receiver closes a channel whose incomplete message exceeds this size.
+  // The receiver closes a channel whose message exceeds this size.
   static constexpr std::size_t message_bytes_max = 65u << 10;
   using Key = std::pair<std::uint64_t, bool>;  // the connection, and whether this side accepted it
-  Channel(Channels& channels, Key key, Instant now)
-      : channels_(channels), key_(key), connection_(now), written_at_(now) {}
+  Channel(Channels& channels, ChannelKind kind, const channel::Connection::Options& options);
   ~Channel();
 
   // Queues a message of 1 to message_bytes_max bytes. The queue has no bound, so
   // the caller must watch unsent_bytes().
   void send(std::string_view message);
   std::size_t unsent_bytes() const { return connection_.unsent_bytes(); }
+  std::uint64_t acked_bytes() const { return connection_.acked(); }
+  // While the channel is paused, on_message is not called, and the peer's messages wait.
+  void pause() { paused_ = true; }
+  // Calls on_message for the messages that have waited. Must not be called from a callback.
+  void resume();
 
+  std::function<void()> on_open = [] {};                 // the handshake has completed
   std::function<void(Bytes)> on_message = [](Bytes) {};  // the bytes are valid during the call
   std::function<void()> on_frame = [] {};   // a frame has arrived, which may have freed space
   std::function<void()> on_closed = [] {};  // the peer has closed the channel or timed out
 
  private:
   friend class Channels;
+  // Returns false if a callback has released the channel.
+  static bool deliver(const std::shared_ptr<Channel>& channel);
+
   Channels& channels_;
   const Key key_;
   Instant due_ = Instant::max();
-  order::Connection connection_;
+  channel::Connection connection_;
   Instant written_at_;
-  ReplyTo peer_;
-  ChannelKind kind_{};
+  bool paused_ = false;
   bool closed_ = false;  // by the peer or a timeout
 };
 
@@ -74,12 +81,10 @@ class Channels {
   using Accept = std::function<void(std::shared_ptr<Channel>)>;
 
   // `cell` must outlive this object, and this object its channels. `seed` differs at each start.
-  Channels(member::Member& cell, std::uint64_t seed);
+  Channels(member::Member& cell, std::uint64_t seed, Duration delay_ceiling);
   ~Channels();
 
   member::Context& context() { return cell_.context(); }
-  // Returns a number that no earlier channel has used.
-  std::uint64_t nonce() { return rng_.next(); }
   // Opens a channel to the agent with the gossip address `to`. A failure calls on_closed.
   std::shared_ptr<Channel> open(const Endpoint& to, ChannelKind kind);
   // Passes incoming channels of `kind` to `accept`, which refuses one by releasing it.
@@ -88,21 +93,24 @@ class Channels {
  private:
   friend class Channel;
   using Key = Channel::Key;
-  std::shared_ptr<Channel> add(Key key, const ReplyTo& peer, ChannelKind kind);
-  std::shared_ptr<Channel> accept(const ReplyTo& from, const order::Frame& frame);
-  void receive(const ReplyTo& from, const order::Frame& frame);
-  void send(const ReplyTo& to, const order::Frame& frame);
+  channel::Budget& budget(ChannelKind kind, bool accepted);
+  std::shared_ptr<Channel> add(ChannelKind kind, const channel::Connection::Options& options);
+  bool accept(const ReplyTo& from, const channel::Frame& frame);
+  void receive(const ReplyTo& from, const channel::Frame& frame);
+  void send(const ReplyTo& to, const channel::Frame& frame);
   void schedule(Channel& channel, Instant due);
   void flush_due();
   void flush(Instant now, Channel& channel);
 
   member::Member& cell_;
   Rng rng_;
+  const Duration delay_ceiling_;
+  std::map<std::pair<ChannelKind, bool>, channel::Budget> budgets_;
   member::Timer flush_;
   std::map<ChannelKind, Accept> listeners_;
   std::map<Key, std::weak_ptr<Channel>> channels_;
-  std::set<std::pair<Instant, Key>> due_;          // one entry for each channel
-  std::vector<std::pair<ReplyTo, Key>> released_;  // their peers need a reset
+  std::set<std::pair<Instant, Key>> due_;                   // one entry for each channel
+  std::vector<std::pair<ReplyTo, channel::Frame>> resets_;  // of released channels
 };
 
 }  // namespace starling::fleet

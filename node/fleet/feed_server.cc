@@ -40,28 +40,13 @@ FeedServer::FeedServer(member::Context& context, member::MembersMirror& rows)
       continue_(context, [this] { continue_snapshots(); }),
       changes_(rows.changes().add([this](const auto& change) { on_change(change); })) {}
 
-void FeedServer::Client::send(std::string message) {
-  backlog_bytes += message.size();
-  backlog.push_back(std::move(message));
-  flush();
-}
-
-void FeedServer::Client::flush() {
-  for (; credit_bytes > 0 && !backlog.empty(); backlog.pop_front()) {
-    credit_bytes -= std::ssize(backlog.front());
-    backlog_bytes -= backlog.front().size();
-    channel->send(backlog.front());
-  }
-}
-
 void FeedServer::accept(std::shared_ptr<Channel> channel, std::size_t clients_max) {
   if (clients_.size() >= clients_max)
     return context_.log.refused("limit:feed_clients").warn("fleet: Refused a feed client");
   const ClientId id = ++last_id_;
   channel->on_closed = [this, id] { remove(id); };
   channel->on_message = [this, id](Bytes message) {
-    const bool first = !std::exchange(clients_.at(id).requested, true);
-    if (!(first ? read_request(id, message) : read_credit(id, message))) remove(id);
+    if (std::exchange(clients_.at(id).requested, true) || !read_request(id, message)) remove(id);
   };
   channel->on_frame = [this, id] {
     if (loading_.contains(id)) continue_.after({});
@@ -79,15 +64,6 @@ bool FeedServer::read_request(ClientId id, Bytes message) {
   if (keys->empty()) unfiltered_.insert(id);
   clients_.at(id).keys = std::move(*keys);
   loading_.insert(id);
-  return true;
-}
-
-bool FeedServer::read_credit(ClientId id, Bytes message) {
-  Client& client = clients_.at(id);
-  const auto bytes = read_message<std::uint32_t>(message);
-  if (!bytes || client.credit_bytes > INT32_MAX) return false;
-  client.credit_bytes += *bytes;
-  client.flush();
   return true;
 }
 
@@ -128,8 +104,8 @@ std::vector<FeedServer::ClientId> FeedServer::subscribers_of(std::string_view ta
 }
 
 void FeedServer::continue_snapshots() {
-  // Two windows of the connection, and less than a millisecond of the control thread.
-  constexpr std::size_t queued_bytes_max = 160u << 10;
+  // Enough until the next ack, and less than a millisecond of the control thread.
+  constexpr std::size_t queued_bytes_max = 32u << 10;
   std::ptrdiff_t comparisons_left = 2048;
   for (auto next = loading_.begin(); next != loading_.end();) {
     const ClientId id = *next++;
@@ -137,13 +113,13 @@ void FeedServer::continue_snapshots() {
     const auto send = [&](const member::MemberView& row) {
       const auto matches = std::bind_front(has_subscribed_tag, row.tags);
       if (client.keys.empty() || std::ranges::any_of(client.keys, matches))
-        client.send(encode_row(row));
+        client.channel->send(encode_row(row));
     };
-    while (client.credit_bytes > 0 && client.channel->unsent_bytes() < queued_bytes_max) {
+    while (client.channel->unsent_bytes() < queued_bytes_max) {
       comparisons_left -= 1 + std::ssize(client.keys);
       if (comparisons_left < 0) return continue_.after({});
       if (rows_.visit_more(client.walk, 1, send)) continue;
-      client.send(std::string(1, static_cast<char>(RowKind::end_of_snapshot)));
+      client.channel->send(std::string(1, static_cast<char>(RowKind::end_of_snapshot)));
       loading_.erase(id);
       break;
     }
@@ -166,9 +142,9 @@ void FeedServer::on_change(const member::MembersMirror::Change& change) {
 
 void FeedServer::send_change(ClientId id, const std::string& message) {
   Client& client = clients_.at(id);
-  client.send(message);
+  client.channel->send(message);
   const std::size_t share = std::min(backlog_bytes_max, all_backlogs_bytes_max / clients_.size());
-  if (client.backlog_bytes + client.channel->unsent_bytes() <= share) return;
+  if (client.channel->unsent_bytes() <= share) return;
   remove(id);
   context_.log.refused("limit:feed_backlog")
       .warn("fleet: Disconnected a slow feed client, which will reload");

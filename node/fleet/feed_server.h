@@ -1,12 +1,10 @@
 // FeedServer: sends the rows of a mirror to clients once, and then each change once.
 //
-// A client's first message is the list of its subscriptions. With an empty list it receives all
-// rows. Each later message grants credit in bytes, and the server sends a message only while
-// credit remains. A client that falls backlog_bytes_max behind is disconnected, and starts again
-// with a snapshot. Control thread only.
+// A client's only message is the list of its subscriptions. With an empty list it receives all
+// rows. A client that falls backlog_bytes_max behind is disconnected, and starts again with
+// a snapshot. Control thread only.
 #pragma once
 
-#include <deque>
 #include <map>
 #include <set>
 
@@ -38,15 +36,8 @@ class FeedServer {
     bool requested = false;
     std::vector<std::string> keys;
     member::MembersMirror::Walk walk;
-    std::int64_t credit_bytes = 0;    // the last message may exceed it
-    std::deque<std::string> backlog;  // messages that wait for credit
-    std::size_t backlog_bytes = 0;
-
-    void send(std::string message);
-    void flush();
   };
   bool read_request(ClientId id, Bytes message);
-  bool read_credit(ClientId id, Bytes message);
   void remove(ClientId id);
   std::vector<ClientId> subscribers_of(std::string_view tags) const;  // sorted
   void continue_snapshots();

@@ -14,7 +14,7 @@ class Node final : member::FleetLink {
   // Create the node before the first poll of `cell`, whose engine needs the labels_of() `options`.
   // `engine` has that engine's options. `cell` must outlive it, and must not be polled afterwards.
   Node(member::Member& cell, const EngineOptions& engine, const FleetOptions& options)
-      : topology(cell, engine, options), channels(cell, ~options.seed) {
+      : topology(cell, engine, options), channels(cell, ~options.seed, engine.delay_ceiling()) {
     cell.context().fleet = this;
   }
   ~Node() override { channels.context().fleet = nullptr; }

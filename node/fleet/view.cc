@@ -9,9 +9,6 @@ namespace {
 constexpr Duration feed_retry_delay = std::chrono::milliseconds(500);
 // More concurrent snapshots would overflow the directory's socket buffer.
 constexpr std::ptrdiff_t loading_feeds_max = 256;
-// The feeds share this much credit, so that a change in all cells at once fits the event ring.
-constexpr std::int64_t feed_windows_bytes = 6 << 20;
-constexpr std::int64_t feed_window_bytes_min = 4 << 10, feed_window_bytes_max = 128 << 10;
 constexpr std::size_t directories_max = 256, subscribers_max = 4096;
 // The members of a cell that has left stay listed for this long.
 constexpr Duration left_cell_time = std::chrono::minutes(1);
@@ -46,7 +43,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster)
       context_(topology.cell().context()),
       cell_server_(context_, topology.cell().mirror()),
       connect_(context_, [this] { connect_feeds(); }),
-      apply_(context_, [this] { apply_received(); }) {
+      apply_(context_, [this] { resume_feeds(); }) {
   const FleetOptions& options = topology.options();
   channels.listen(ChannelKind::cell_feed, [this](std::shared_ptr<Channel> channel) {
     if (topology_.backbone() != nullptr && topology_.has_cell_table())
@@ -177,21 +174,10 @@ void View::connect(Feed& feed, const Endpoint& server) {
   };
   feed.channel->send(
       encode_fields(options.directory ? std::vector<std::string>() : options.subscriptions));
-  grant_credit(feed);
-}
-
-void View::grant_credit(Feed& feed) {
-  const std::int64_t window = std::clamp(feed_windows_bytes / std::ssize(feeds_),
-                                         feed_window_bytes_min, feed_window_bytes_max);
-  if (feed.credit_bytes > window / 2) return;
-  feed.channel->send(encode_fields(static_cast<std::uint32_t>(window - feed.credit_bytes)));
-  feed.credit_bytes = window;
 }
 
 void View::disconnect(Feed& feed, Duration retry_delay) {
   feed.channel = nullptr;
-  feed.received.clear();
-  feed.received_bytes = feed.credit_bytes = 0;
   std::erase(waiting_, &feed);
   feed.current = false;
   stale_ = true;
@@ -199,31 +185,19 @@ void View::disconnect(Feed& feed, Duration retry_delay) {
 }
 
 void View::on_message(Feed& feed, Bytes message) {
-  if (feed.received_bytes >= feed.credit_bytes) {
-    context_.log.refused("feed row")
-        .warn("fleet: Received a row without credit, reloading the feed");
-    return disconnect(feed, feed_retry_delay);
-  }
-  if (feed.received.empty()) waiting_.push_back(&feed);
-  feed.received.emplace_back(as_text(message));
-  feed.received_bytes += std::ssize(message);
   apply_.after({});
+  if (++applied_rows_ >= applied_rows_max) {
+    feed.channel->pause();
+    waiting_.push_back(&feed);
+  }
+  apply_message(feed, message);
 }
 
-// A feed gets new credit only after all of its messages, so the feeds take turns.
-void View::apply_received() {
-  for (std::size_t applied = 0; !waiting_.empty(); ++applied) {
-    if (applied == applied_rows_max) return apply_.after({});
+void View::resume_feeds() {
+  for (applied_rows_ = 0; applied_rows_ < applied_rows_max && !waiting_.empty();) {
     Feed& feed = *waiting_.front();
-    const std::string message = std::move(feed.received.front());
-    feed.received.pop_front();
-    feed.received_bytes -= std::ssize(message);
-    feed.credit_bytes -= std::ssize(message);
-    if (feed.received.empty()) {
-      waiting_.pop_front();
-      grant_credit(feed);
-    }
-    apply_message(feed, as_bytes(message));
+    waiting_.pop_front();
+    feed.channel->resume();
   }
 }
 

@@ -45,13 +45,10 @@ class View {
     std::string_view cell;       // its key in feeds_
     Instant retry_at{};
     MemberStatus status = MemberStatus::alive;  // of the cell
-    Instant status_at{};               // its last change, or the last time with a live bridge
-    bool loaded = false;               // a snapshot has ended at some time
-    bool current = false;              // the snapshot of `channel` has ended
-    bool refused = false;              // a row of `channel` exceeded FleetOptions::rows_max
-    std::deque<std::string> received;  // messages that have not been applied yet
-    std::int64_t received_bytes = 0;
-    std::int64_t credit_bytes = 0;    // granted, minus the applied messages
+    Instant status_at{};              // its last change, or the last time with a live bridge
+    bool loaded = false;              // a snapshot has ended at some time
+    bool current = false;             // the snapshot of `channel` has ended
+    bool refused = false;             // a row of `channel` exceeded FleetOptions::rows_max
     std::vector<std::uint32_t> rows;  // those whose source it is
 
     std::vector<Endpoint> live_bridges() const;
@@ -73,9 +70,8 @@ class View {
   void connect_feeds();
   void connect(Feed& feed, const Endpoint& server);
   void disconnect(Feed& feed, Duration retry_delay);
-  void grant_credit(Feed& feed);
   void on_message(Feed& feed, Bytes message);
-  void apply_received();
+  void resume_feeds();
   void apply_message(Feed& feed, Bytes message);
   void set_source(std::uint32_t index, Source source);
   void apply(Source source, member::MemberView row);
@@ -95,7 +91,8 @@ class View {
   std::deque<Source> sources_;                      // by row
   std::map<std::string, Feed, std::less<>> feeds_;  // by cell; a subscriber's has the key ""
   std::map<std::string, std::string, std::less<>> bridge_cells_;
-  std::deque<Feed*> waiting_;                                  // the feeds with received messages
+  std::deque<Feed*> waiting_;                                  // the paused feeds
+  std::size_t applied_rows_ = 0;                               // since resume_feeds()
   std::multimap<std::string, HiddenRow, std::less<>> hidden_;  // by name
   bool complete_ = true, loading_ = false, stale_ = false;
   std::size_t feeds_loaded_ = 0;  // when the view last had all snapshots

@@ -379,11 +379,13 @@ MapSummary KvReplica::summary(std::uint32_t token) const {
   return {loading_ ? loading_->awaits : Awaits::nothing, map_.total(), history_, token};
 }
 
-std::size_t KvReplica::send(const std::optional<ReplyTo>& to, const KvMessage& message) {
+std::size_t KvReplica::send(std::optional<ReplyTo> to, const KvMessage& message) {
   std::array<std::byte, direct_message_bytes_max> bytes;
   Writer out(bytes);
   write_fields(message, out);
   CHECK(out.ok());
+  const auto* const step = std::get_if<PullStep>(&message.body);
+  if (to && step != nullptr) to->narrow = is_narrow_request(step->id);
   to ? sender_.reply(*to, out.written()) : sender_.send_to_random_peer(out.written());
   budget_.spend(out.size());
   ++counters_.direct_messages_sent;

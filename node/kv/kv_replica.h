@@ -170,7 +170,7 @@ class KvReplica {
   Duration pause_after_request();
   MapSummary summary(std::uint32_t token = 0) const;
   // Without `to`, the recipient is a random peer. Returns the size in bytes.
-  std::size_t send(const std::optional<ReplyTo>& to, const KvMessage& message);
+  std::size_t send(std::optional<ReplyTo> to, const KvMessage& message);
   void apply(const ReplyTo& from, const MapProbe& probe, Time time);
   void apply(const ReplyTo& from, const MapOffer& offer, Time time);
   void apply(const ReplyTo& from, const MapState& state, Time time);

@@ -32,7 +32,9 @@ struct Publication {
   // An idempotency key of at most client_id_bytes_max bytes. While the journal retains an event
   // with this key and topic, a further one is not sequenced and gets the first one's position.
   std::string_view client_id;
-  Duration timeout{};       // zero selects 5 s; capped at an hour
+  // Zero selects 5 s; capped at an hour. Without the next two options, it restarts whenever the
+  // queue to the sequencer advances.
+  Duration timeout{};
   bool fallback = false;    // after the timeout, send the event in FIFO order instead of failing
   bool optimistic = false;  // also deliver the event as tentative; timeout at most a minute
 };

@@ -1,7 +1,5 @@
 #include "node/order/client.h"
 
-#include "core/base/backoff.h"
-
 namespace starling::order {
 
 namespace {
@@ -10,7 +8,9 @@ using std::chrono::milliseconds;
 
 // Half of the time after which the sequencer forgets a connection.
 constexpr Duration client_silence_max = milliseconds(5'000);
-constexpr Backoff attempt_backoff{.first = milliseconds(20), .max = milliseconds(320)};
+// A call cannot be withdrawn from the connection, so most of them wait outside it.
+constexpr std::size_t unsent_calls_bytes_max = 128u << 10;
+constexpr Duration recent_progress = milliseconds(1'000);
 // Deadlines are checked at most this often, because a check visits every call.
 constexpr Duration deadline_resolution = milliseconds(5);
 
@@ -18,8 +18,8 @@ constexpr Duration deadline_resolution = milliseconds(5);
 
 void Client::disconnect() {
   connection_.reset();
-  server_.reset();
-  written_ = written_bytes_ = 0;
+  for (auto& [number, call] : calls_) call.stream_end = UINT64_MAX;
+  acked_ = written_ = written_bytes_ = 0;
 }
 
 void Client::add(std::uint64_t number, Call call) {
@@ -39,14 +39,26 @@ void Client::cancel(std::uint64_t number) {
 }
 
 void Client::on_frame(const ReplyTo& from, const Frame& frame) {
-  if (!connection_ || frame.connection != id_ || !from.proven) return;
-  server_ = from;
-  connection_->receive(state_.now.at, frame);
+  if (connection_ && frame.connection == connection_->id())
+    connection_->receive(state_.now.at, from, frame);
+}
+
+// The queue advances while its oldest call is being transferred, unless this leader has had it
+// before.
+void Client::note_progress() {
+  if (!connection_) return;
+  const std::uint64_t before = std::exchange(acked_, connection_->acked());
+  if (calls_.empty()) return;
+  Call& oldest = calls_.begin()->second;
+  if (before < std::min(acked_, oldest.stream_end) && oldest.transferred_in != epoch_)
+    progress_at_ = state_.now.at;
+  if (acked_ >= oldest.stream_end) oldest.transferred_in = epoch_;
 }
 
 void Client::finish_calls(const OnEnd& on_end) {
   while (const std::optional<Bytes> message = connection_ ? connection_->read() : std::nullopt) {
     const Decoded<Response> response = read_message<Response>(*message);
+    if (response) progress_at_ = state_.now.at;
     if (!response) {
       state_.reject("response", "malformed");
     } else if (const auto found = calls_.find(response->number); found != calls_.end()) {
@@ -55,10 +67,12 @@ void Client::finish_calls(const OnEnd& on_end) {
     }
   }
   const Instant now = state_.now.at;
+  note_progress();
   if (now < next_deadline_) return;
   next_deadline_ = Instant::max();
   for (auto at = calls_.begin(); at != calls_.end();) {
     const std::uint64_t number = at->first;
+    at->second.deadline = std::max(at->second.deadline, progress_at_ + at->second.patience);
     if (at->second.deadline > now) {
       next_deadline_ =
           std::min(next_deadline_, std::max(at->second.deadline, now + deadline_resolution));
@@ -66,32 +80,24 @@ void Client::finish_calls(const OnEnd& on_end) {
       continue;
     }
     Call call = extract(at);
+    call.was_queued = call.patience == Duration::zero() && progress_at_ > now - recent_progress;
     on_end(group_, number, call, nullptr);
     at = calls_.upper_bound(number);
   }
 }
 
-void Client::send_frame(Frame frame) {
-  frame.group = group_;
-  frame.connection = id_;
-  frame.opening = !connection_->any_acked();
-  std::array<std::byte, direct_message_bytes_max> buffer;
-  Writer out(buffer);
-  write_fields(frame, out);
-  if (server_) return state_.reply(*server_, out.written());
-  state_.send(leader_, out.written());
-}
-
 void Client::write_calls(const Group& group) {
   for (auto at = calls_.upper_bound(written_); at != calls_.end(); ++at) {
     Call& call = at->second;
-    if (written_bytes_ >= window_bytes || connection_->unsent_bytes() >= window_bytes) return;
+    if (written_bytes_ >= window_bytes || connection_->unsent_bytes() >= unsent_calls_bytes_max)
+      return;
     std::array<std::byte, message_header_bytes_max> buffer;
     Writer header(buffer);
     const Duration age = state_.now.at - call.age_from.value_or(state_.now.at);
     const auto age_us = static_cast<std::uint64_t>(age / std::chrono::microseconds(1));
     write_fields(Request{call.kind, at->first, group.head, call.sent_after, age_us}, header);
     connection_->write(header.written(), call.body);
+    call.stream_end = connection_->written();
     call.sent_after = call.sent_after.value_or(group.head);
     written_ = at->first;
     written_bytes_ += call.body.size();
@@ -109,26 +115,20 @@ Instant Client::flush() {
   }
   if (!connection_) {
     if (calls_.empty()) return Instant::max();
-    connection_.emplace(now);
-    id_ = state_.rng.next();
+    connection_.emplace(now, state_.client_budget,
+                        channel::Connection::Options{.id = state_.rng.next(),
+                                                     .service = {group_.high, group_.low}});
     leader_ = group->leader;
     epoch_ = group->head.epoch;
-    next_attempt_ = now;
-    attempt_interval_ = attempt_backoff.first;
   }
-  const Instant due = std::min(next_deadline_, connection_->heard_at() + client_silence_max);
   // No request is sent before the leader has responded. One that expires until then has certainly
   // had no effect.
-  if (server_) {
-    write_calls(*group);
-    return std::min(due, connection_->flush(now, [this](Frame frame) { send_frame(frame); }));
-  }
-  if (now >= next_attempt_) {
-    send_frame({});
-    next_attempt_ = now + attempt_interval_;
-    attempt_interval_ = attempt_backoff.after(attempt_interval_);
-  }
-  return std::min(due, next_attempt_);
+  if (connection_->is_open()) write_calls(*group);
+  const Instant due = connection_->flush(now, [this](const ReplyTo& to, const Frame& frame) {
+    state_.send_frame(to, frame, leader_);
+  });
+  if (const auto warning = connection_->take_warning()) state_.host.warn(leader_, *warning);
+  return std::min({due, next_deadline_, connection_->heard_at() + client_silence_max});
 }
 
 }  // namespace starling::order

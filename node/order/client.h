@@ -4,7 +4,6 @@
 // again and resends every request that has no response. Sans-I/O and single-threaded.
 #pragma once
 
-#include "node/order/connection.h"
 #include "node/order/state.h"
 
 namespace starling::order {
@@ -12,12 +11,18 @@ namespace starling::order {
 class Client {
  public:
   // The bytes of requests that may await a response. A single request may be larger.
-  static constexpr std::size_t window_bytes = 1u << 20;
+  static constexpr std::size_t window_bytes = 4u << 20;
 
   struct Call {
     Request::Kind kind = Request::Kind::submit;
     Buffer body = {};
     Instant deadline = Instant::max();
+    // The call also lasts this long after each progress of the queue, so a slow path or a busy
+    // sequencer only delays it.
+    Duration patience{};
+    bool was_queued = false;                  // it has expired although the queue was advancing
+    std::uint64_t stream_end = UINT64_MAX;    // in the current connection, once it is written
+    std::uint64_t transferred_in = 0;         // the last epoch in which all of it was acked
     std::optional<Position> sent_after = {};  // the group's head when the request was first sent
     std::optional<Instant> age_from = {};     // the origin of Request::age_us
     // For the owner.
@@ -51,19 +56,19 @@ class Client {
   Call extract(Calls::iterator call);
   void write_calls(const Group& group);
   void disconnect();
-  void send_frame(Frame frame);
+  void note_progress();
 
   OrderState& state_;
   const GroupId group_;
   Calls calls_;
   Instant next_deadline_ = Instant::max();  // may be too early
 
-  std::optional<Connection> connection_;
-  std::uint64_t id_ = 0, epoch_ = 0;
+  Instant progress_at_ = Instant::min();
+
+  std::optional<channel::Connection> connection_;
+  std::uint64_t acked_ = 0;  // at the last poll
+  std::uint64_t epoch_ = 0;
   std::string leader_;
-  std::optional<ReplyTo> server_;  // set once the leader has responded
-  Instant next_attempt_{};
-  Duration attempt_interval_{};
   std::uint64_t written_ = 0;  // the last call that was written to this connection
   std::size_t written_bytes_ = 0;
 };

@@ -4,6 +4,7 @@
 
 #include "core/api/commands.h"
 #include "core/api/direct_sender.h"
+#include "node/channel/connection.h"
 #include "node/error.h"
 #include "node/order/api.h"
 
@@ -39,6 +40,8 @@ class Host : public DirectSender {
   enum class Severity : std::uint8_t { info, warning, error };
   // `key` is a static string that identifies the kind of line, so that the host can limit its rate.
   virtual void log(Severity severity, const char* key, std::string_view text) = 0;
+  // Reports a problem of a connection to the sequencer `leader`, or from a client if that is empty.
+  virtual void warn(std::string_view /*leader*/, const channel::Connection::Warning&) {}
 };
 
 }  // namespace starling::order

@@ -6,6 +6,7 @@
 
 #include <vector>
 
+#include "node/channel/frame.h"
 #include "node/order/api.h"
 #include "node/order/directory.h"
 #include "node/order/journal.h"
@@ -35,34 +36,7 @@ struct StoredBatch {
 
 // ---- direct messages ----------------------------------------------------------------------------
 
-// One packet of a connection (node/order/connection.h).
-struct Frame {
-  bool from_server = false;
-  GroupId group{};
-  std::uint64_t connection = 0;  // random; chosen by the client
-  bool opening = false;          // the client has not had a packet acked yet
-  bool reset = false;            // the server does not know the connection
-  std::uint64_t ack = 0;         // all packets below this number have been received
-  std::uint64_t also_acked = 0;  // bit i: packet ack + i has been received
-  std::uint64_t packet = 0;      // the number of `data`
-  Bytes data;                    // empty in a pure ack
-
-  static constexpr const char* label = "frame";
-  static void fields(auto& self, auto&& field) {
-    field("from_server", self.from_server,
-          field::Number{.offset = std::to_underlying(DirectMessageKind::client_frame)});
-    field("group", self.group);
-    field("connection", self.connection);
-    field("opening|reset", std::tie(self.opening, self.reset), field::Flags{});
-    field("ack", self.ack, field::Varint{});
-    field("also_acked", self.also_acked);
-    field("packet", self.packet, field::Varint{});
-    field("data", self.data, field::Items{});
-  }
-};
-// A full frame fits in one datagram of the default size, with encryption and 40 bytes of labels.
-inline constexpr std::size_t frame_data_bytes_max = 1'084;
-static_assert(frame_data_bytes_max + 58 <= direct_message_bytes_max);
+using channel::Frame;
 
 // Informs a leader that a member has seen a higher epoch than the leader's.
 struct HeadNotice {
@@ -135,7 +109,7 @@ struct Response {
     denied,            // by OrderOptions::authorize
     unknown_consumer,  // see Fetch::Start::stored
   };
-  std::uint64_t number = 0;
+  std::uint64_t number = 0;  // 0: the client's requests are waiting for their turn
   Status status = Status::ok;
   Position position = {};
   Bytes body = {};  // for a fetch: a sized BatchStamp, then a Fetched

@@ -34,6 +34,7 @@ struct OrderOptions {
   Duration gap_time = std::chrono::seconds(30);           // wait for a causal dependency
   Duration time_delay = std::chrono::milliseconds(1400);  // hold of a time order event
   Duration spread_time = std::chrono::seconds(2);         // for a tag change to reach all members
+  Duration delay_ceiling = Path::ceiling_max;             // see EngineOptions::delay_ceiling()
   // Bytes of recent events kept for consumers: this much per group, for the other orders, and for
   // held events.
   std::size_t retention_bytes = 16u << 20;

@@ -95,6 +95,7 @@ std::expected<void, std::string> Publisher::publish(Publication event,
   const Duration timeout =
       event.timeout > Duration::zero() ? std::min(event.timeout, timeout_max) : default_timeout;
   Client::Call call{.deadline = state_.now.at + timeout,
+                    .patience = event.optimistic || event.fallback ? Duration::zero() : timeout,
                     .listener = std::move(listener),
                     .tag = tag,
                     .fallback = event.fallback && !state_.is_verified(event.topic),
@@ -141,6 +142,7 @@ std::expected<void, std::string> Publisher::commit(std::string_view name,
     const Duration timeout = group == GroupId::local ? Duration::zero() : default_timeout;
     Client::Call call{.kind = Request::Kind::commit,
                       .deadline = state_.now.at + timeout,
+                      .patience = timeout,
                       .listener = outcomes,
                       .tag = tag};
     append_fields(Commit{name, position}, call.body);
@@ -218,12 +220,17 @@ Instant Publisher::route_waiting() {
   return due;
 }
 
-std::string Publisher::error_of(GroupId id, const Response* response) const {
+std::string Publisher::error_of(GroupId id, const Client::Call& call,
+                                const Response* response) const {
   if (response == nullptr) {
     if (id == GroupId::local)
       return "no sequencer serves the topic; start an agent with -sequencer";
     const Group* const group = state_.find_group(id);
     if (group == nullptr) return "timed out: no sequencer is serving; check the sequencers' logs";
+    if (call.was_queued) {
+      return "timed out in the queue to sequencer " + group->leader +
+             "; publish more slowly, or raise the timeout";
+    }
     return "timed out waiting for sequencer " + group->leader +
            ": it is unreachable, or its journal is unavailable";
   }
@@ -252,7 +259,8 @@ std::string Publisher::error_of(GroupId id, const Response* response) const {
 void Publisher::on_end(GroupId group, Client::Call& call, const Response* response) {
   state_.publication_bytes -= call.body.size() + call_overhead_bytes;
   const bool is_commit = call.kind == Request::Kind::commit;
-  const std::string error = is_commit && group == GroupId::local ? "" : error_of(group, response);
+  const std::string error =
+      is_commit && group == GroupId::local ? "" : error_of(group, call, response);
   Outcome outcome{.error = error, .order = Order::total, .group = group};
   if (response == nullptr) {
     outcome.uncertain = call.sent_after.has_value();
@@ -282,9 +290,7 @@ void Publisher::on_end(GroupId group, Client::Call& call, const Response* respon
 }
 
 void Publisher::on_frame(const ReplyTo& from, const Frame& frame) {
-  if (const auto client = clients_.find(frame.group); client != clients_.end()) {
-    client->second.on_frame(from, frame);
-  }
+  for (auto& [group, client] : clients_) client.on_frame(from, frame);
 }
 
 Instant Publisher::poll() {

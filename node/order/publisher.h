@@ -37,7 +37,7 @@ class Publisher {
   void add_call(std::optional<GroupId> group, std::uint64_t number, Client::Call call);
   Instant route_waiting();
   void on_end(GroupId group, Client::Call& call, const Response* response);
-  std::string error_of(GroupId group, const Response* response) const;
+  std::string error_of(GroupId group, const Client::Call& call, const Response* response) const;
 
   OrderState& state_;
   HoldbackQueue& holdback_;

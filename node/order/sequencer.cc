@@ -19,9 +19,8 @@ constexpr std::size_t fetch_bytes_max = 256u << 10;
 static_assert(fetch_bytes_max / batch_header_bytes < Fetched::batches_max);
 // Bytes that one connection may read in a turn, and may have unsent before it reads more.
 constexpr std::size_t turn_bytes = 128u << 10;
-// A connection needs one of a few permits to buffer more than its client's normal window.
-constexpr std::size_t unread_bytes_max = 2u << 20, large_permits_max = 8;
 constexpr Duration peer_silence_max = std::chrono::seconds(10);
+constexpr Duration waiting_notice_interval = milliseconds(500);
 constexpr Duration journal_retry_interval = milliseconds(500);
 constexpr Duration prompt_heartbeat_interval = milliseconds(100);
 // A member's epoch above this is ignored, so that no member can exhaust the epochs.
@@ -59,7 +58,7 @@ void Sequencer::close() {
   holder_ = {};
   error_.clear();
   last_ = {};
-  pending_bytes_ = permits_ = 0;
+  pending_bytes_ = 0;
   append_ = Append::idle;
   append_at_ = {};
   reopen_at_ = heartbeat_at_ = Instant::max();
@@ -236,41 +235,20 @@ void Sequencer::on_head_notice(const HeadNotice& notice) {
 
 // ---- requests -----------------------------------------------------------------------------------
 
-void Sequencer::send_frame(const ReplyTo& to, std::uint64_t connection, Frame frame) {
-  frame.from_server = true;
-  frame.group = group_;
-  frame.connection = connection;
-  std::array<std::byte, direct_message_bytes_max> buffer;
-  Writer out(buffer);
-  write_fields(frame, out);
-  state_.reply(to, out.written());
-}
-
 void Sequencer::on_frame(const ReplyTo& from, const Frame& frame) {
-  if (!is_serving() || frame.group != group_) return;
-  auto found = peers_.find(frame.connection);
-  // The empty response carries this node's cookie. A connection has no state before its client has
-  // proved its address with that cookie.
-  if (!from.proven || (found == peers_.end() && (!frame.opening || frame.data.empty()))) {
-    return send_frame(from, frame.connection, {.reset = !frame.opening, .data = {}});
+  if (!is_serving() ||
+      (frame.opening && frame.service != channel::Service{group_.high, group_.low}))
+    return;
+  const auto found = peers_.find(frame.connection);
+  if (found != peers_.end() && found->second.connection.receive(state_.now.at, from, frame)) return;
+  if (found != peers_.end() || !may_accept(from, frame)) return refuse(from, frame, send_);
+  if (peers_.size() >= connections_max) {
+    return state_.host.log(Host::Severity::warning, "limit:sequencer_connections",
+                           "Sequencer has too many connections; further members wait: limit=" +
+                               std::to_string(connections_max));
   }
-  if (found == peers_.end()) {
-    if (peers_.size() >= connections_max) {
-      return state_.host.log(Host::Severity::warning, "limit:sequencer_connections",
-                             "Sequencer has too many connections; further members wait: limit=" +
-                                 std::to_string(connections_max));
-    }
-    found = peers_.emplace(frame.connection, Peer{from, Connection(state_.now.at)}).first;
-  }
-  Peer& peer = found->second;
-  const std::size_t unread = peer.connection.unread_bytes();
-  if (unread >= unread_bytes_max && !peer.has_permit && permits_ < large_permits_max) {
-    peer.has_permit = true;
-    ++permits_;
-  }
-  const std::size_t limit =
-      unread_bytes_max + (peer.has_permit ? Connection::message_bytes_max : 0);
-  peer.connection.receive(state_.now.at, frame, unread < limit);
+  peers_.try_emplace(frame.connection, state_.now.at, state_.server_budget,
+                     channel::Connection::Options{from, frame.connection, state_.rng.next() | 1});
 }
 
 bool Sequencer::has_space() const {
@@ -291,6 +269,7 @@ void Sequencer::read_requests() {
       bytes += message->size() + 1;
       if (!execute(id, peer, *message)) state_.reject("request", "malformed");
     }
+    if (bytes > 0) peer.notice_at = Instant::max();
     idle = bytes == 0 ? idle + 1 : 0;
   }
 }
@@ -428,23 +407,39 @@ void Sequencer::send_reply(const Reply& reply) {
   found->second.connection.write(header.written(), body);
 }
 
+// Keeps a client from timing out while the journal works, and its requests wait for the broadcast,
+// for other clients or for memory. Returns when the next notice is due.
+Instant Sequencer::notify_waiting(Peer& peer) {
+  const Instant now = state_.now.at;
+  if (!peer.connection.has_waiting_input()) return peer.notice_at = Instant::max();
+  if (now < peer.notice_at)
+    return peer.notice_at = std::min(peer.notice_at, now + waiting_notice_interval);
+  const bool journal_works =
+      error_.empty() && (append_ != Append::running || now < append_at_ + waiting_notice_interval);
+  if (journal_works && peer.connection.unsent_bytes() == 0) {
+    peer.connection.write({}, as_bytes(encode_fields(Response{})));
+    if (now >= std::exchange(delayed_at_, now) + peer_silence_max) {
+      state_.host.log(Host::Severity::warning, "sequencer-busy",
+                      "Sequencer is delaying requests: topics=" + topics_text_ +
+                          "; publish less, or look for slow members and links");
+    }
+  }
+  return peer.notice_at = now + waiting_notice_interval;
+}
+
 Instant Sequencer::flush_peers() {
   const Instant now = state_.now.at;
   Instant due = Instant::max();
   for (auto at = peers_.begin(); at != peers_.end();) {
     Peer& peer = at->second;
     const Instant silent_at = peer.connection.heard_at() + peer_silence_max;
-    const bool ended = peer.connection.broken() || now >= silent_at;
-    if (ended || peer.connection.unread_bytes() < unread_bytes_max) {
-      permits_ -= std::exchange(peer.has_permit, false);
-    }
-    if (ended) {
+    if (peer.connection.broken() || now >= silent_at) {
       at = peers_.erase(at);
       continue;
     }
-    const auto send = [this, at](Frame frame) { send_frame(at->second.address, at->first, frame); };
     const bool was_full = peer.connection.unsent_bytes() >= turn_bytes;
-    due = std::min({due, silent_at, peer.connection.flush(now, send)});
+    due = std::min({due, silent_at, notify_waiting(peer), peer.connection.flush(now, send_)});
+    if (const auto warning = peer.connection.take_warning()) state_.host.warn({}, *warning);
     if (was_full && peer.connection.unsent_bytes() < turn_bytes) due = now;
     ++at;
   }

@@ -10,7 +10,6 @@
 #pragma once
 
 #include "node/order/archive.h"
-#include "node/order/connection.h"
 #include "node/order/state.h"
 
 namespace starling::order {
@@ -42,10 +41,11 @@ class Sequencer final : private Journal::User {
 
  private:
   struct Peer {
-    ReplyTo address;
-    Connection connection;
-    bool has_permit = false;  // may buffer a large request
-    bool fetching = false;    // one of its fetches waits for an append
+    Peer(Instant now, channel::Budget& budget, const channel::Connection::Options& options)
+        : connection(now, budget, options) {}
+    channel::Connection connection;
+    bool fetching = false;               // one of its fetches waits for an append
+    Instant notice_at = Instant::max();  // while its requests wait
   };
   struct Reply {
     std::uint64_t connection = 0;
@@ -85,7 +85,7 @@ class Sequencer final : private Journal::User {
   Buffer stamp_for(TokenKeys::Purpose purpose, Bytes content, bool repeated);
   void broadcast(Bytes batch, bool repeated);
   void broadcast_serf_copies(const Batch& batch);
-  void send_frame(const ReplyTo& to, std::uint64_t connection, Frame frame);
+  Instant notify_waiting(Peer& peer);
   Instant flush_peers();
 
   OrderState& state_;
@@ -111,7 +111,10 @@ class Sequencer final : private Journal::User {
 
   std::map<std::uint64_t, Peer> peers_;  // by connection
   std::uint64_t last_read_ = 0;          // the connection that had the last turn
-  std::size_t permits_ = 0;
+  Instant delayed_at_ = Instant::min();  // the last notice to any waiting client
+  const channel::SendFrame send_ = [this](const ReplyTo& to, const Frame& frame) {
+    state_.send_frame(to, frame);
+  };
 };
 
 }  // namespace starling::order

@@ -33,6 +33,13 @@ void OrderState::reply(const ReplyTo& to, Bytes message) {
   loopback.emplace_back(message.begin(), message.end());
 }
 
+void OrderState::send_frame(const ReplyTo& to, const Frame& frame, std::string_view leader) {
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  write_fields(frame, out);
+  to.proven || leader.empty() ? reply(to, out.written()) : send(leader, out.written());
+}
+
 void OrderState::broadcast(commands::UserEvent event, Broadcast pending) {
   event.starling_only = true;  // Ordering::publish() has applied Serf's limit
   pending.bytes =

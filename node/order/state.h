@@ -40,6 +40,8 @@ struct OrderState {
   // its return address has no port.
   void send(std::string_view member, Bytes message);
   void reply(const ReplyTo& to, Bytes message);
+  // Sends to `leader` while the address is not yet proven.
+  void send_frame(const ReplyTo& to, const Frame& frame, std::string_view leader = {});
 
   // A broadcast that the engine has not completed.
   struct Broadcast {
@@ -67,6 +69,12 @@ struct OrderState {
   const std::uint64_t run;  // see Stamp::run
   TokenKeys keys;
   OrderCounters counters;
+  // For the connections to sequencers, and to clients.
+  channel::Budget client_budget{.bytes = 64u << 20,
+                                .window_bytes_max = 4u << 20,
+                                .message_bytes_max = 10u << 20,
+                                .delay_ceiling = options.delay_ceiling};
+  channel::Budget server_budget = client_budget;
 
   Directory directory;
   // Peers by status. The local member and those that it hosts are not peers.

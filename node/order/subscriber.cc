@@ -18,9 +18,7 @@ constexpr Duration name_warning_delay = std::chrono::seconds(5);
 // ---- Subscribers --------------------------------------------------------------------------------
 
 void Subscribers::on_frame(const ReplyTo& from, const Frame& frame) {
-  if (const auto client = clients_.find(frame.group); client != clients_.end()) {
-    client->second.on_frame(from, frame);
-  }
+  for (auto& [group, client] : clients_) client.on_frame(from, frame);
 }
 
 void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::Call& call,

@@ -26,6 +26,7 @@ MAY_INCLUDE = {
 # The directories of core, lowest first. Those on one line must not include each other.
 CORE_LAYERS = [
     "base",
+    "transport",
     "swim digest",
     "serf stream",
     "api",

@@ -80,6 +80,7 @@ struct LogText {
   std::string operator()(const LogAck& ack) const {
     return of("log-ack", ack.log) + field("complete", ack.complete);
   }
+  std::string operator()(const LogProbe& probe) const { return of("log-probe", probe.log); }
   std::string operator()(const LogRequest& request) const {
     return of("log-request", request.log) + field("first", request.first);
   }

@@ -59,7 +59,6 @@ core_tests = files(
   'event_gossip/rounds_test.cc',
   'event_gossip/user_events_test.cc',
   'events/append_test.cc',
-  'events/congestion_test.cc',
   'events/deliver_test.cc',
   'events/flow_control_test.cc',
   'events/heads_test.cc',
@@ -98,6 +97,7 @@ core_tests = files(
   'query/answerable_queries_test.cc',
   'query/asked_test.cc',
   'query/open_queries_test.cc',
+  'query/unacked_replies_test.cc',
   'query/protocol_test.cc',
   'query/query_test.cc',
   'serf/coalesce_test.cc',
@@ -176,6 +176,9 @@ core_tests = files(
   'sync/stream_sessions_test.cc',
   'sync/sync_test.cc',
   'sync/sync_trigger_test.cc',
+  'transport/flight_test.cc',
+  'transport/path_test.cc',
+  'transport/reassembly_test.cc',
 )
 test_programs += {
   'program': executable('core_test', core_tests, dependencies: [test_support, alloc_counter, threads, gtest]),

@@ -1,6 +1,7 @@
 // Fuzzes the decoders of node/order/messages.h, and a Connection with the frames among them. The
 // input is a list of sized messages. Each frame that the connection sends must be valid.
-#include "node/order/connection.h"
+#include "node/channel/connection.h"
+#include "node/order/messages.h"
 #include "tests/fuzz/round_trip.h"
 
 namespace starling::order {
@@ -20,10 +21,12 @@ void decode_every_way(Bytes message) {
 
 void check_order_messages(Bytes input) {
   Instant now{};
-  Connection connection(now);
-  connection.write(input, Buffer(4 * frame_data_bytes_max));
+  channel::Budget budget{
+      .bytes = 1u << 20, .window_bytes_max = 4u << 10, .message_bytes_max = 1u << 16};
+  channel::Connection connection(now, budget, {.nonce = 1});
+  connection.write(input, Buffer(4 * Frame::data_bytes_max));
   for (Reader in(input); in.ok() && in.left() > 0; now += std::chrono::milliseconds(7)) {
-    connection.flush(now, [](Frame frame) {
+    connection.flush(now, [](const ReplyTo&, const Frame& frame) {
       std::array<std::byte, direct_message_bytes_max> buffer;
       Writer out(buffer);
       write_fields(frame, out);
@@ -31,8 +34,9 @@ void check_order_messages(Bytes input) {
     });
     const Bytes message = read_sized(in, input.size());
     decode_every_way(message);
-    if (const auto frame = read_message<Frame>(message)) connection.receive(now, *frame);
-    CHECK(connection.unread_bytes() <= input.size());
+    if (const auto frame = read_message<Frame>(message))
+      connection.receive(now, {.proven = true}, *frame);
+    CHECK(budget.reserved <= budget.bytes && connection.acked() <= connection.written());
     while (const std::optional<Bytes> received = connection.read()) decode_every_way(*received);
   }
 }

@@ -6,6 +6,7 @@ import http.client
 import re
 import secrets
 import socket
+import time
 
 from dpdk import client_in, counters, in_namespace, start
 from harness import ROOT, Space, check, expect, expect_equal
@@ -179,8 +180,15 @@ def events_cross_a_smaller_path_mtu(stage, dpdk):
     net = Routed(stage, dpdk, "-packet-size=1400")
     for space in (net.router, net.far):
         space.ip("link set onward mtu 1280")
-    exchange_events(stage, net.join(agent_in(stage, net.far, "peer", PEER, "-packet-size=1400")))
-    expect(min(net.by_kernel()) >= 20, f"the kernel did not carry the large datagrams: {net.by_kernel()}")
+    agents = net.join(agent_in(stage, net.far, "peer", PEER, "-packet-size=1400"))
+
+    def probe():
+        exchange_events(stage, agents)
+        time.sleep(2)
+        return min(seen := net.by_kernel()) >= 20, seen
+
+    # The agent may find the narrow path first, and then sends its own fragments for 30 s.
+    stage.wait("the kernel carries the large datagrams", probe, 60)
     net.await_fast_path()
 
 

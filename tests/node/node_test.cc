@@ -113,13 +113,15 @@ TEST(NodeLifecycle, SeedThatItsPeersReachBeforeItsOwnJoinReplaysOnlyOnRequest) {
 
 TEST(NodeLifecycle, RestartedSerfPeerDoesNotVouchForASavedPeerThatItLacks) {
   NodeCluster cluster(1, 1, 2);
-  ASSERT_TRUE(cluster.start_all());
+  for (const std::size_t each : {0U, 1U, 2U})
+    cluster.start(each, {.options = {.retry_join = {"n000"}}, .kv = false});
+  ASSERT_TRUE(cluster.all_ready());
   cluster.run_for(5s);
   cluster.exit(0, Exit::stop);
   cluster.isolate(1);
   cluster.crash(2);
   cluster.disk(2).erase();
-  cluster.start(2, {});
+  cluster.start(2, {.kv = false});
   const NodeHost& seed = cluster.start(0);
   cluster.run_for(2s);
   ASSERT_EQ(seed.mirror.living(), 2U);
@@ -187,7 +189,7 @@ TEST(KnownDefects, SavedEventClockStillDropsAGossipedEvent) {
   GTEST_SKIP() << "expected failure saved-clock-drops-gossip (Resume)";
 }
 
-TEST(KnownDefects, NewMemberStillIgnoresAQueryFromALaggingClock) {
+TEST(NodeLifecycle, NewMemberReceivesAQueryFromALaggingClock) {
   NodeCluster cluster;
   ASSERT_TRUE(cluster.start_all());
   const auto query_from = [&](std::size_t sender) {
@@ -202,10 +204,7 @@ TEST(KnownDefects, NewMemberStillIgnoresAQueryFromALaggingClock) {
   cluster.run_for(1s);
   cluster.world.links().heal_all();
   query_from(1);
-  ASSERT_EQ(received, 0) << "remove it from docs/known-issues.md";
-  query_from(1);
-  ASSERT_EQ(received, 1);
-  GTEST_SKIP() << "expected failure lagging-clock-drops-query (Complete queries)";
+  EXPECT_EQ(received, 1);
 }
 
 TEST(NodeStorage, FullOrFrozenDiskIsReportedAndWritingResumes) {

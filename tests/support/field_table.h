@@ -47,7 +47,7 @@ std::string field_text(const Value& value, Format format) {
            (format.bytes == 1 ? "" : " × " + to_string(format.bytes)) + " bytes";
   } else if constexpr (is_same_v<Format, field::Records>) {
     return "the rest" + bounds(0, format.bytes_max) + " as " +
-           decltype(value.to_vector())::value_type::label;
+           text_of(typename decltype(value.to_vector())::value_type{});
   } else if constexpr (requires { Format::text; }) {
     return Format::text;
   } else {

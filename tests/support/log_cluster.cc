@@ -201,7 +201,12 @@ void LogCluster::transmit(int from, const TxPacket& packet) {
   std::array<Bytes, 256> parts;
   decoder_.reset();
   const std::size_t count = decoder_.decode_envelope(datagram, {}, cipher_, parts).parts;
-  for (const Bytes message : std::span(parts).first(count)) {
+  for (Bytes message : std::span(parts).first(count)) {
+    if (is_extension<Fragment>(message)) {  // the filters decide on the last one
+      message =
+          fragments_.add(packet.to, std::get<Fragment>(decode_extension(message.subspan(1))->body));
+      if (message.empty()) continue;
+    }
     if (on_comparison && is_extension<ComparisonMessage>(message)) {
       const auto body = std::get<ComparisonMessage>(decode_extension(message.subspan(1))->body);
       if (body.set == ComparisonMessage::Set::heads && !on_comparison(from, to, body)) return;

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "core/transport/reassembly.h"
 #include "tests/support/lone_node.h"
 #include "wire/log_messages.h"
 
@@ -118,6 +119,8 @@ class LogCluster {
   std::vector<TxPacket> tx_;
   Cipher cipher_{Keyring{}};
   EnvelopeDecoder decoder_;
+  ArenaBlock fragment_memory_{Reassembly::footprint(2'048)};
+  Reassembly fragments_{fragment_memory_.arena(), 2'048};
 };
 
 }  // namespace starling::test

@@ -25,14 +25,32 @@ Decoded<LogMessage> decode_log_bytes(Bytes message) {
 
 // One message of each kind, with a distinct value in each field.
 std::vector<LogMessage> sample_log_messages() {
-  return {LogData{sample_log, 1, {u48_max, 2}, 0, 0, 3, true, false, true, 4, 5, 6, 7, 8, 9, {}},
-          LogAck{sample_log, 1, 2, u48_max, 3},
+  return {LogData{sample_log,
+                  1,
+                  {u48_max, 2},
+                  0,
+                  0,
+                  3,
+                  true,
+                  false,
+                  true,
+                  true,
+                  false,
+                  4,
+                  5,
+                  6,
+                  7,
+                  8,
+                  9,
+                  {}},
+          LogAck{sample_log, 1, u48_max, {2, as_bytes("\2")}},
           LogRequest{sample_log, 1, SyncCookie{2}, 3, u48_max, {}},
           LogStatus{sample_log, 1, SyncCookie{2}, 3, {4, 5}, {6, u48_max}},
           LogReport{sample_log, 1, u48_max, true},
           LogNotice{{sample_log, 1, {2, 3}, 4}, SyncCookie{5}},
           LogOffer{{sample_log, 1, {2, 3}, 4}, SyncCookie{5}},
-          LogReceipt{sample_log, SyncCookie{1}, 2, u48_max}};
+          LogReceipt{sample_log, SyncCookie{1}, 2, u48_max},
+          LogProbe{sample_log, 1, u48_max}};
 }
 
 TEST(LogMessages, EveryKindRoundTripsAndRejectsTruncation) {
@@ -48,11 +66,11 @@ TEST(LogMessages, EveryKindRoundTripsAndRejectsTruncation) {
 }
 
 TEST(LogMessages, AckMatchesTheDocumentedLayout) {
-  const std::vector<std::byte> bytes = log_bytes(LogAck{sample_log, 0x0a0b, 12, 13, 14});
+  const std::vector<std::byte> bytes = log_bytes(LogAck{sample_log, 0x0a0b, 12, {13}});
   ASSERT_EQ(bytes.size(), log_ack_bytes);
   EXPECT_EQ(bytes[0], std::byte{log_message_type});
   EXPECT_EQ(as_text(Bytes(bytes).subspan(1)),
-            std::string_view("\1\1\2\3\4\5\6\7\10\0\0\0\11\12\13\0\0\0\14\0\0\0\0\0\15\0\16", 27));
+            std::string_view("\1\1\2\3\4\5\6\7\10\0\0\0\11\12\13\0\0\0\0\0\14\0\0\0\0\0\15\0", 28));
 }
 
 TEST(LogMessages, DataHeaderHasFixedSize) {
@@ -93,7 +111,8 @@ TEST(LogMessages, SubjectIsTheSender) {
 }
 
 TEST(LogMessages, MatchesItsSpecification) {
-  EXPECT_EQ((test::missing_field_table<LogMessage, LogId, LogPosition, LogHead>()), "");
+  EXPECT_EQ((test::missing_field_table<LogMessage, LogId, LogPosition, LogHead, TransportAck>()),
+            "");
 }
 
 }  // namespace

@@ -73,6 +73,8 @@ RemoteBody::RemoteBody(Directories& directories, fleet::ChannelKind kind, std::s
   call_ = directories.call({.kind = kind,
                             .servers = std::move(servers),
                             .request = std::move(request),
+                            .response_bytes_max = 128u << 10,
+                            .streams = true,
                             .on_response = add,
                             .on_end = end});
 }
@@ -85,8 +87,9 @@ ChunkSource::Then RemoteBody::read(std::string& out) {
     return Then::failed;
   }
   std::swap(out, received_);
+  if (outcome_) return Then::end;
   call_->resume();
-  return outcome_ ? Then::end : Then::wait;
+  return Then::wait;
 }
 
 void send_body(Context& context, fleet::Reply& reply, BodyParts parts) {

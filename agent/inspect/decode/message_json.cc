@@ -243,7 +243,7 @@ void add_content(const ExtensionMessage& message, DescribedMessage& described) {
   const auto* const direct = std::get_if<DirectMessageFrame>(&message.body);
   if (direct == nullptr) return;
   Json& shown = described.json["content"] = {{"bytes", direct->content.size()}};
-  if (!add_any_of<kv::KvMessage, order::Frame, order::HeadNotice, order::FailedRequest,
+  if (!add_any_of<kv::KvMessage, channel::Frame, order::HeadNotice, order::FailedRequest,
                   order::FailedResponse, fleet::Contacts, member::PathRequestMessage,
                   member::PathReportMessage, member::StandingRequest, member::Standing>(
           direct->content, shown))

@@ -7,15 +7,6 @@ void DirectDispatcher::read(std::initializer_list<DirectMessageKind> kinds, cons
 }
 
 bool DirectDispatcher::take(const events::DirectMessage& message) {
-  if (!DirectReassembly::is_fragment(message.content)) return dispatch(message);
-  const std::optional<std::string> content = reassembly_.add(message);
-  if (!content) return true;
-  events::DirectMessage whole = message;
-  whole.content = as_bytes(*content);
-  return dispatch(whole);
-}
-
-bool DirectDispatcher::dispatch(const events::DirectMessage& message) const {
   // Readers limit a response to the length of its request, so an oversized request must not reach
   // them.
   if (message.content.empty() || message.content.size() > direct_message_bytes_max) return false;
@@ -50,7 +41,9 @@ void DirectDispatcher::reply(const ReplyTo& requester, Bytes message) {
                                                              .at = requester.at,
                                                              .echoed_cookie = requester.cookie,
                                                              .content = message,
-                                                             .fleet = requester.fleet});
+                                                             .fleet = requester.fleet,
+                                                             .narrow = requester.narrow,
+                                                             .progress = requester.progress});
 }
 
 }  // namespace starling::member

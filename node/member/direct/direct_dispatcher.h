@@ -11,7 +11,6 @@
 
 #include "core/api/direct_sender.h"
 #include "node/member/commands/context.h"
-#include "node/member/direct/reassembly.h"
 
 namespace starling::member {
 
@@ -34,10 +33,7 @@ class DirectDispatcher final : public DirectSender {
   void reply(const ReplyTo& requester, Bytes message) override;
 
  private:
-  bool dispatch(const events::DirectMessage& message) const;
-
   Context& context_;
-  DirectReassembly reassembly_;
   std::map<DirectMessageKind, Reader> readers_;
 };
 

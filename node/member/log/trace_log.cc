@@ -115,10 +115,20 @@ bool is_rejected_input(TraceKind kind) {
          kind == TraceKind::push_pull_refused || kind == TraceKind::conflict ||
          kind == TraceKind::reply_unmatched || kind == TraceKind::event_dropped ||
          kind == TraceKind::queue_warning || kind == TraceKind::member_refused ||
-         kind == TraceKind::payload_dropped;
+         kind == TraceKind::payload_dropped || kind == TraceKind::transfer_stalled ||
+         kind == TraceKind::path_narrow;
 }
 
 }  // namespace
+
+std::string transfer_warning(std::string_view transfer, const Endpoint& peer,
+                             std::string_view stall_cause) {
+  const bool narrow = stall_cause.empty();
+  return format_text(
+      "{}: transfer={}{}; {}", narrow ? "Path drops large packets" : "Transfer stalled", transfer,
+      peer.port == 0 ? "" : " address=" + format_endpoint(peer),
+      narrow ? "sending fragments; check the path's MTU, or lower packet_size" : stall_cause);
+}
 
 TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
   constexpr LogLevel debug = LogLevel::debug;
@@ -202,6 +212,9 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
       }
       return {warn, format_text("serf: Name conflict for '{}', also claimed at {}{}{}", trace.name,
                                 remote, trace.text.empty() ? "" : ": ", trace.text)};
+    case TraceKind::transfer_stalled:
+    case TraceKind::path_narrow:
+      return {warn, "memberlist: " + transfer_warning("events", trace.endpoint, trace.text)};
     case TraceKind::payload_dropped:
       return {warn, format_text("memberlist: Dropped an application message: from={} reason=\"{}\"",
                                 remote, trace.text)};

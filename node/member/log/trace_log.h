@@ -33,4 +33,8 @@ std::optional<PathState> path_state_from(std::string_view text);
 // Formats a detection time in effect, rounded up to milliseconds. Zero is "SWIM".
 std::string detection_text(Duration detect_in_effect);
 
+// Describes a stalled transfer, or a narrow path if `stall_cause` is empty.
+std::string transfer_warning(std::string_view transfer, const Endpoint& peer,
+                             std::string_view stall_cause);
+
 }  // namespace starling::member

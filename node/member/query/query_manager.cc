@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "core/serf/query_filter.h"
+#include "core/swim/versions.h"
 #include "node/member/commands/command_error.h"
 #include "node/member/mirror/tag_sets.h"
 
@@ -17,6 +18,11 @@ constexpr std::string_view ping_query = "_serf_ping";
 constexpr std::size_t parts_bytes_max = 32'768;
 // Time budget for filter evaluation per poll.
 constexpr Duration filter_time_max = std::chrono::milliseconds(2);
+
+// Offers begin after two intervals. Each round visits the member list, if that is small enough.
+constexpr Duration query_offer_interval_max = std::chrono::milliseconds(500);
+constexpr std::uint32_t query_offer_rounds = 4;
+constexpr std::size_t query_offers_max = 256, offered_cluster_members_max = 16'384;
 
 Error with_prefix(const Error& error) {
   return error.empty() ? error : Error(error.code, "failed to respond to key query: " + error.text);
@@ -122,8 +128,36 @@ QueryTicket QueryManager::send_query(QueryParams params, QueryCallbacks callback
         if (!error.empty()) open_.erase(*ticket);
         if (asked) asked(error);
       });
-  open_.emplace(*ticket, Open{std::move(callbacks), std::move(awaited)});
+  const Duration interval =
+      params.timeout > Duration::zero()
+          ? std::min(params.timeout / (query_offer_rounds + 2), query_offer_interval_max)
+          : query_offer_interval_max;
+  Open& open = open_[*ticket] = {std::move(callbacks), std::move(awaited), std::move(params.nodes),
+                                 interval};
+  if (!open.nodes.empty() || members_.size() <= offered_cluster_members_max) {
+    open.offer =
+        std::make_unique<Timer>(context_, [this, id = *ticket] { offer_to_silent_members(id); });
+    open.offer->after(2 * interval);
+  }
   return *ticket;
+}
+
+void QueryManager::offer_to_silent_members(QueryTicket ticket) {
+  Open& query = open_.at(ticket);
+  const auto offer = [&](const MemberView& member) {
+    if (is_live_status(member.status) && speaks_extensions(member.versions) &&
+        member.name != options_.own_name && !query.replied.contains(hash_name(member.name)) &&
+        !context_.host.hosts(member.name))
+      context_.commands.send_best_effort(commands::OfferQuery{ticket, member.endpoint});
+  };
+  for (const std::string& name : query.nodes) {
+    if (const std::optional<MemberView> member = members_.find(name)) offer(*member);
+  }
+  MembersMirror::Walk walk;
+  if (query.nodes.empty() && members_.living() <= query.replied.size() + query_offers_max)
+    members_.visit_more(walk, SIZE_MAX, offer);
+  if (++query.offer_rounds < query_offer_rounds) return query.offer->after(query.offer_interval);
+  query.offer = nullptr;
 }
 
 PendingResponses QueryManager::awaited_by(const QueryParams& params) const {
@@ -157,6 +191,7 @@ void QueryManager::record_reply(QueryTicket ticket, Open& query, PendingResponse
                                 std::string_view from) {
   const std::optional<MemberView> member = members_.find(from);
   if (!member || !is_live_status(member->status)) return;
+  if (query.offer) query.replied.insert(hash_name(from));
   awaited.answered(hash_name(from));
   end_if_complete(ticket, query);
 }

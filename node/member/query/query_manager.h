@@ -25,6 +25,7 @@
 #include <vector>
 
 #include "node/member/commands/context.h"
+#include "node/member/commands/timer.h"
 #include "node/member/mirror/info.h"
 #include "node/member/mirror/mirror.h"
 #include "node/member/query/pending_responses.h"
@@ -133,7 +134,14 @@ class QueryManager {
   struct Open {
     QueryCallbacks callbacks;
     PendingResponses awaited;
+    // Gossip can miss a member, so the query is offered to those that have not replied.
+    std::vector<std::string> nodes;
+    Duration offer_interval{};
+    std::unique_ptr<Timer> offer = {};  // null after the last round
+    std::uint32_t offer_rounds = 0;
+    std::unordered_set<NameHash> replied = {};
   };
+  void offer_to_silent_members(QueryTicket ticket);
   PendingResponses awaited_by(const QueryParams& params) const;
   void record_reply(QueryTicket ticket, Open& query, PendingResponses::Kind& awaited,
                     std::string_view from);

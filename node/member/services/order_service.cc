@@ -1,6 +1,7 @@
 #include "node/member/services/order_service.h"
 
 #include "node/member/base/go_text.h"
+#include "node/member/log/trace_log.h"
 #include "wire/stamp.h"
 
 namespace starling::member {
@@ -21,7 +22,8 @@ order::OrderOptions default_order_options(const EngineOptions& engine, std::uint
           .seed = seed,
           .serf_event_bytes_max = engine.serf.user_event_bytes_max,
           .time_delay = 7 * engine.swim.gossip_interval,
-          .spread_time = 10 * engine.swim.gossip_interval};
+          .spread_time = 10 * engine.swim.gossip_interval,
+          .delay_ceiling = engine.delay_ceiling()};
 }
 
 OrderService::OrderService(Member& member, order::OrderOptions options, Callbacks callbacks)
@@ -45,6 +47,13 @@ OrderService::OrderService(Member& member, order::OrderOptions options, Callback
     ordering_->on_direct_message(context_.host.now(), from, message);
   });
   request_poll();
+}
+
+void OrderService::warn(std::string_view leader, const channel::Connection::Warning& warning) {
+  const std::string transfer =
+      leader.empty() ? "sequencer" : "sequencer leader=" + std::string(leader);
+  log(Severity::warning, "order-transfer",
+      transfer_warning(transfer, warning.peer, warning.stall_cause));
 }
 
 OrderService::~OrderService() {

@@ -76,6 +76,7 @@ class OrderService final : private Service, private order::Host {
   }
   void advertise(std::string_view topics, std::uint64_t since) override;
   void deliver(const order::Delivery& delivery) override;
+  void warn(std::string_view leader, const channel::Connection::Warning& warning) override;
   void on_space() override;
   void log(Severity severity, const char* key, std::string_view text) override;
   void poll();

@@ -24,12 +24,12 @@ TEST(Append, ByteRateHoldsTheSenderBack) {
 TEST(Append, StoppedLocalApplicationHoldsTheSenderBackButNotOtherCommands) {
   LogCluster cluster;
   cluster.events_per_ms[0] = 0;
-  cluster.burst(0, 5'000, 1'000);
+  cluster.burst(0, 10'000, 1'000);
   cluster.run(1s);
-  EXPECT_LT(cluster.completions(0).size(), 3'000u);
+  EXPECT_LT(cluster.completions(0).size(), flow_window_total * 3 / 2);
   EXPECT_GT(cluster.counters(0).event_wait_local_nanoseconds, 900'000'000u);
   cluster.events_per_ms.clear();
-  ASSERT_TRUE(cluster.run_until_delivered(5'000, 1s));
+  ASSERT_TRUE(cluster.run_until_delivered(10'000, 1s));
   EXPECT_EQ(cluster.missed(0), 0u);
 }
 

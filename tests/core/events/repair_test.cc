@@ -11,6 +11,15 @@ namespace {
 using namespace std::chrono_literals;
 using test::LogCluster;
 
+// Drops the first packet of a log on the tree. Its parent gets an ack, so only a repair can fill
+// the hole.
+bool passes_unless_first(LogCluster& cluster, int from, int to, const LogMessage& message) {
+  const auto* const data = std::get_if<LogData>(&message);
+  if (data == nullptr || data->repair || data->position.packet != 0) return true;
+  cluster.receive(to, LogProbe{data->log, data->link, data->transmission}, from);
+  return false;
+}
+
 TEST(Repair, HeavyRandomLossLosesNothing) {
   LogCluster cluster({.nodes = 12});
   Rng rng(3);
@@ -80,9 +89,8 @@ TEST(Repair, RequestWithoutTheCookieGetsOnlyAStatus) {
 
 TEST(Repair, ConcurrentRepairsFromTwoPeersComplete) {
   LogCluster cluster({.nodes = 5});
-  cluster.on_log_message = [](int, int to, const LogMessage& message) {
-    const auto* const data = std::get_if<LogData>(&message);
-    return data == nullptr || to != 0 || data->repair || data->position.packet != 0;
+  cluster.on_log_message = [&](int from, int to, const LogMessage& message) {
+    return to != 0 || passes_unless_first(cluster, from, to, message);
   };
   cluster.burst(3, 3, 1'200);
   cluster.burst(4, 3, 1'200);
@@ -93,11 +101,10 @@ TEST(Repair, PauseIsNotTakenAsARoundTrip) {
   LogCluster cluster;
   bool responded = false;
   int requests_to_drop = 0;
-  cluster.on_log_message = [&](int, int to, const LogMessage& message) {
+  cluster.on_log_message = [&](int from, int to, const LogMessage& message) {
     responded |= std::holds_alternative<LogStatus>(message);
     if (std::holds_alternative<LogRequest>(message)) return requests_to_drop-- <= 0;
-    const auto* const data = std::get_if<LogData>(&message);
-    return data == nullptr || to != 2 || data->repair || data->position.packet != 0;
+    return to != 2 || passes_unless_first(cluster, from, to, message);
   };
   cluster.burst(0, 3, 1'200);
   ASSERT_TRUE(cluster.run_until([&] { return responded; }, 10ms));
@@ -137,10 +144,7 @@ TEST(Repair, CompletesOnASlowLink) {
                         options.swim.probe_interval = 5s;
                         options.swim.probe_timeout = 3s;
                       }});
-  cluster.on_log_message = [](int, int, const LogMessage& message) {
-    const auto* const data = std::get_if<LogData>(&message);
-    return data == nullptr || data->repair || data->position.packet != 0;
-  };
+  cluster.on_log_message = std::bind_front(passes_unless_first, std::ref(cluster));
   cluster.burst(0, 3, 1'200);
   EXPECT_TRUE(cluster.run_until_delivered(3, 15s));
   EXPECT_EQ(cluster.missed(1), 0u);

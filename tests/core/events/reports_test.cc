@@ -47,9 +47,9 @@ TEST(Reports, StoppedMinorityAtMostHalvesTheRate) {
 TEST(Reports, OnlyPeerHoldsTheSenderBackForAsLongAsItIsStopped) {
   LogCluster cluster({.nodes = 2});
   cluster.events_per_ms[1] = 0;
-  cluster.burst(0, 5'000, 1'300);
+  cluster.burst(0, 10'000, 1'300);
   cluster.run(10s);
-  EXPECT_LT(cluster.completions(0).size(), 2'000u);
+  EXPECT_LT(cluster.completions(0).size(), flow_window_total + 1'000);
 }
 
 TEST(Reports, OccasionalEventsCauseNoReports) {

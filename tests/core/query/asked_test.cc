@@ -55,7 +55,7 @@ TEST(LocalQueries, AreGossipedWithAllFields) {
   EXPECT_TRUE(equal(asked.query.address, IpAddress::v4(127, 0, 0, 1).bytes()));
   EXPECT_EQ(asked.query.port, 7946);
   EXPECT_EQ(asked.query.source_node, "me");
-  EXPECT_EQ(asked.query.flags, Query::flag_ack);
+  EXPECT_EQ(asked.query.flags, Query::flag_ack | Query::flag_receipts);
   EXPECT_EQ(asked.query.relay_factor, 2);
   EXPECT_EQ(asked.query.timeout_ns, 2'000'000'000);
   EXPECT_EQ(asked.query.name, "load");
@@ -185,7 +185,7 @@ TEST(LocalQueries, UnrequestedAcksAreIgnored) {
   query.want_acks = false;
   node.command(ask_command(query));
   const Asked asked(node);
-  EXPECT_EQ(asked.query.flags, 0u);
+  EXPECT_EQ(asked.query.flags, Query::flag_receipts);
   node.receive(answer_to(asked.query, "origin", QueryResponse::flag_ack));
   EXPECT_TRUE(events_of<events::QueryAck>(node).empty());
 }
@@ -241,7 +241,7 @@ TEST(ShardedQueries, RepliesAreCollectedOnceFromAnyShard) {
   }
   ASSERT_FALSE(kept_message.empty());
   asked = decode_query(body_of(kept_message), scratch).value();
-  EXPECT_EQ(asked.flags, Query::flag_ack);
+  EXPECT_EQ(asked.flags, Query::flag_ack | Query::flag_receipts);
   for (std::uint32_t shard = 0; shard < shards; ++shard) {
     node.receive(shard, answer_to(asked, "m" + std::to_string(shard), 0, "x"));
     node.receive(shard, answer_to(asked, "m0", QueryResponse::flag_ack));

@@ -19,7 +19,7 @@ TEST(QueryComponent, LastTimerEndsDeclaredRange) {
   const EngineOptions options = LoneNode::options_named("me");
   BareShard shard(options);
   const Components& components = shard.components();
-  EXPECT_EQ(components.query->timer(options.capacity.open_queries_max - 1),
+  EXPECT_EQ(components.query->repeat_timer(),
             TimerId{components.timers.query + query_needs(options).timers - 1});
 }
 

@@ -44,23 +44,6 @@ TEST_F(FleetTest, CallFailsOverAndKeepsTheErrorIfNoOtherServerAccepts) {
   }
 }
 
-TEST_F(FleetTest, ReplayedRequestIsNotExecuted) {
-  int executions = 0;
-  const CallServer server(
-      cluster.fleet_node(25).channels,
-      {.kind = ChannelKind{99}, .handler = [&](Bytes, const auto&) { ++executions; }});
-  std::string recorded;
-  for (int i = 0; i < 2; ++i) {
-    const auto channel = cluster.fleet_node(5).channels.open(address_of(25), ChannelKind{99});
-    channel->on_message = [&](Bytes accepted) {
-      if (recorded.empty()) recorded.assign("\x02").append(as_text(accepted.subspan(1)));
-      channel->send(recorded);
-    };
-    run_for(1s);
-    EXPECT_EQ(executions, 1);
-  }
-}
-
 TEST_F(FleetTest, IdleClientIsEvictedAndSilentServerTimesOut) {
   Channels& client = cluster.fleet_node(5).channels;
   const CallServer silent(

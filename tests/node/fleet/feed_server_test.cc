@@ -16,33 +16,33 @@ TEST_F(FleetTest, SubscriberListsAMemberOnlyWhileItHasTheTag) {
 
 // A client of the directory at agent 0.
 struct FeedClient {
-  FeedClient(FleetTest& test, const std::vector<std::string>& subscriptions, std::uint32_t credit)
+  FeedClient(FleetTest& test, const std::vector<std::string>& subscriptions, bool paused = false)
       : channel(test.cluster.fleet_node(5).channels.open(test.address_of(0),
                                                          ChannelKind::subscription)) {
     channel->on_message = [this](Bytes message) {
       if (const auto row = read_message<FeedRow>(message)) statuses.push_back(row->status);
     };
     channel->send(encode_fields(subscriptions));
-    channel->send(encode_fields(credit));
+    if (paused) channel->pause();
     test.run_for(1s);
   }
   std::shared_ptr<Channel> channel;
   std::vector<MemberStatus> statuses;
 };
 
-TEST_F(FleetTest, FeedWithoutCreditHoldsItsSnapshotAndChanges) {
-  FeedClient client(*this, {}, 1);
+TEST_F(FleetTest, PausedFeedHoldsItsSnapshotAndChanges) {
+  FeedClient client(*this, {}, true);
   set_tags(35, {{"version", "2"}});
   run_for(2s);
-  EXPECT_EQ(client.statuses.size(), 1u);
-  client.channel->send(encode_fields(100'000u));
+  EXPECT_EQ(client.statuses.size(), 0u);
+  client.channel->resume();
   run_for(1s);
   EXPECT_EQ(client.statuses.size(), 41u);
 }
 
 TEST_F(FleetTest, ChangeIsSentOnceToEachMatchingSubscriber) {
-  FeedClient parent(*this, {"a.b"}, 9999), value(*this, {"a.b.c=Xy"}, 9999),
-      both(*this, {"a", "a.b.c"}, 9999), other(*this, {"a.b=xy", "a.b.c=z", "a.", "a.b.c.d"}, 9999);
+  FeedClient parent(*this, {"a.b"}), value(*this, {"a.b.c=Xy"}), both(*this, {"a", "a.b.c"}),
+      other(*this, {"a.b=xy", "a.b.c=z", "a.", "a.b.c.d"});
   set_tags(35, {{"a.b.c", "xY"}});
   run_for(2s);
   set_tags(35, {{"ab", "xy"}});

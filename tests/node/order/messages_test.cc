@@ -14,15 +14,12 @@ Buffer order_message(const auto& message) {
 }
 
 TEST(OrderMessages, LargestFrameFitsADirectMessage) {
-  const Buffer data(frame_data_bytes_max);
-  const Buffer bytes = order_message(
-      Frame{true, GroupId::local, 6, true, false, UINT64_MAX, 7, UINT64_MAX - 1, data});
-  EXPECT_LE(bytes.size(), direct_message_bytes_max);
-  const Frame frame = read_message<Frame>(bytes).value();
-  EXPECT_EQ(std::tuple(frame.from_server, frame.group, frame.connection, frame.opening, frame.reset,
-                       frame.ack, frame.also_acked, frame.packet, frame.data.size()),
-            std::tuple(true, GroupId::local, 6u, true, false, UINT64_MAX, 7u, UINT64_MAX - 1,
-                       data.size()));
+  const Buffer data(Frame::data_bytes_max);
+  constexpr std::uint64_t last = UINT64_MAX;
+  const Buffer bytes =
+      order_message(Frame{true, 6, 7, true, false, {}, {8}, last, last, 9, last, data});
+  EXPECT_LT(bytes.size(), direct_message_bytes_max);
+  EXPECT_EQ(order_message(read_message<Frame>(bytes).value()), bytes);
   EXPECT_FALSE(read_message<Frame>(Bytes(bytes).first(bytes.size() - data.size() - 1)));
   EXPECT_FALSE(read_message<HeadNotice>(bytes));
 }
@@ -52,8 +49,8 @@ TEST(OrderMessages, FailedSequencersNeverExceedTheRequest) {
 
 TEST(OrderMessages, MatchesItsSpecification) {
   EXPECT_EQ((test::missing_field_table<FailedRequest, FailedResponse, Directory::Failed, Frame,
-                                       HeadNotice, GroupId, Position, Request, Response, Commit,
-                                       Fetch, Fetched>()),
+                                       channel::Service, HeadNotice, GroupId, Position, Request,
+                                       Response, Commit, Fetch, Fetched>()),
             "");
 }
 

@@ -135,6 +135,7 @@ class OrderCluster : public testing::Test {
     Duration clock_error{};
     int side = 0;  // of a partition
     bool drops_broadcasts = false, drops_messages = false, is_serf = false;
+    bool is_held_back = false;      // its broadcasts do not complete
     std::set<std::uint16_t> holds;  // senders whose broadcasts wait
     // Results.
     Received got;
@@ -201,6 +202,7 @@ class OrderCluster : public testing::Test {
   }
 
   Instant time{1h};
+  Duration latency = 1ms;     // of direct messages
   unsigned loss_percent = 0;  // also enables duplication and reordering
   MemoryStore shared, separate{.shared = false}, other_separate{.shared = false};
   std::deque<Node> nodes;
@@ -215,7 +217,7 @@ class OrderCluster : public testing::Test {
     ReplyTo address{.proven = is_reply};
     address.at.port = static_cast<std::uint16_t>(from.number + 1);
     for (int copies = 1 + chance(); copies > 0; --copies) {
-      messages.emplace(time + (chance() ? 5ms : 1ms),
+      messages.emplace(time + (chance() ? 5 : 1) * latency,
                        [this, &to, address, text = std::string(as_text(message))] {
                          to.ordering->on_direct_message(time, address, as_bytes(text));
                        });
@@ -231,7 +233,8 @@ class OrderCluster : public testing::Test {
                                        .sender = sender + 1u});
       }
     }
-    for (; node.incomplete > 0; --node.incomplete) node.ordering->on_broadcast_done({});
+    for (; node.incomplete > 0 && !node.is_held_back; --node.incomplete)
+      node.ordering->on_broadcast_done({});
     if (node.journal) node.journal->step();
     if (node.due <= time) node.due = node.ordering->poll(node.now());
   }

@@ -32,11 +32,42 @@ TEST_F(Sequencing, AppendThatFailsAfterItsWriteIsDeliveredOnce) {
   EXPECT_EQ(a.got.names, (Texts{"a", "b"}));
 }
 
+TEST_F(Sequencing, BusySequencerDelaysItsPublishersBeyondTheirTimeout) {
+  Node &a = add(), &leader = add_sequencer();
+  leader.is_held_back = true;
+  const Buffer large(1u << 20);
+  for (int i = 0; i < 3; ++i) a.publish({.order = Order::total, .name = "large", .payload = large});
+  run(1s);
+  const auto outcome = a.total("small");
+  run(12s);
+  EXPECT_FALSE(outcome->done) << outcome->error;
+  EXPECT_TRUE(leader.logged.contains("Sequencer is delaying requests"));
+  leader.is_held_back = false;
+  run(100ms);
+  EXPECT_TRUE(outcome->ok());
+}
+
+TEST_F(Sequencing, SlowPathEndsOnlyAFixedTimeoutAndDoesNotBlameTheSequencer) {
+  Node& a = add();
+  add_sequencer();
+  latency = 200ms;
+  const Buffer large(1u << 20);
+  const auto patient =
+      a.publish({.order = Order::total, .name = "a", .payload = large, .timeout = 2s});
+  const auto fixed =
+      a.publish({.order = Order::total, .name = "b", .timeout = 2s, .optimistic = true});
+  run(3s);
+  EXPECT_FALSE(patient->done || fixed->uncertain);
+  EXPECT_TRUE(fixed->error.contains("in the queue")) << fixed->error;
+  run(5s);
+  EXPECT_TRUE(patient->ok());
+}
+
 TEST_F(Sequencing, RetransmittedFirstAttemptIsNotSequencedAgainAfterRetention) {
   Node &a = add(), &leader = add_sequencer({.journal_retention_bytes = 1});
   leader.journal->fails_after_write = true;
   const auto outcome = a.total("a");
-  run(2ms);  // the leader has responded to the empty opening frame
+  run(4ms);  // the leader has accepted the connection
   a.drops_messages = a.drops_broadcasts = true;
   run(2s);
   a.drops_messages = false;
@@ -149,8 +180,7 @@ TEST_F(Sequencing, PublisherBeyondTheConnectionLimitWaitsUntilIdleOnesExpire) {
   for (std::uint64_t id = 1; id <= Sequencer::connections_max; ++id) {
     std::array<std::byte, direct_message_bytes_max> buffer;
     Writer out(buffer);
-    write_fields(
-        Frame{.connection = id, .opening = true, .data = as_bytes(std::string_view("\0", 1))}, out);
+    write_fields(Frame{.connection = id, .opening = true}, out);
     leader.ordering->on_direct_message(time, from, out.written());
   }
   const auto outcome = a.publish({.order = Order::total, .name = "a", .timeout = 30s});

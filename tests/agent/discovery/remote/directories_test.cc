@@ -14,7 +14,7 @@ TEST_F(LookupTest, DirectorySendsALongBodyOnlyAsFastAsItIsRead) {
   RemoteBody body(client(), fleet::ChannelKind{99}, "");
   run_for(1s);
   EXPECT_EQ(body.head(), "head");
-  EXPECT_EQ(chunks.size(), 27u);
+  EXPECT_EQ(chunks.size(), 25u);  // the others fill the receive window and the buffers at both ends
   EXPECT_TRUE(read_all(body) == std::string(3'000'001, 'x'));
 }
 
