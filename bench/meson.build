@@ -23,6 +23,7 @@ if libdpdk.found()
     build_by_default: false)
   benchmark('dpdk', dpdk_bench, timeout: 120)
 endif
+executable('delay_line', 'links/delay_line.cc', build_by_default: false)
 # The load clients of scripts/bench.
 executable('event_load', 'event_load.cc', include_directories: root, build_by_default: false)
 executable('order_load', 'order_load.cc', dependencies: dependency('libnghttp2'), include_directories: root,
