@@ -56,8 +56,8 @@ std::optional<Endpoint> choose_repair_peer(LogState& state, Instant now, const S
   const LogRepair& repair = log.repair;
   if (repair.cookie_retry) return repair.asked;
   const std::uint32_t turn = repair.attempts % repair_round_attempts;
-  // A parent that is still pushing knows what is on its way. Another peer would send it again.
-  if (turn < 2 && log.complete == log.received_end &&
+  // A parent behind a queue knows what is on its way. Another peer would send it again.
+  if (turn < 2 && log.parent.queued && log.complete == log.received_end &&
       now < log.parent.pushed_at + 2 * busy_repair_tail_delay)
     return log.parent.at;
   if (turn < 2 && repair.source.port != 0) return repair.source;
