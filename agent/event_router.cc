@@ -200,10 +200,11 @@ void EventRouter::take(Instant, const events::Query& event) {
 }
 
 void EventRouter::on_member(const events::Member& event, bool was_failed) {
-  const auto line = member_line(event, was_failed);
-  if (line) parts_.log.routine("member-event").write(line->level, line->text);
   if (!is_live_status(event.status)) path_log_.forget(event.name);
   if (!event.change) return;
+  if (const Log::Limited log = parts_.log.routine("member-event"); log.admitted()) {
+    if (const auto line = member_line(event, was_failed)) log.write(line->level, line->text);
+  }
   if (event.change == MemberEventKind::join || event.change == MemberEventKind::update) {
     if (const std::string value = invalid_detect_tag(event.meta); !value.empty()) {
       parts_.log.refused("detect-tag")

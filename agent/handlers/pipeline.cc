@@ -18,25 +18,20 @@ EventPipeline::~EventPipeline() {
 void EventPipeline::member(MemberEventKind change, MemberInfo member, Duration wait) {
   const std::string name = member.name;
   const Instant now = EventLoop::now();
-  if (!members_.add(change, name, member, now, wait)) {
-    flush_members();
-    members_.add(change, name, std::move(member), now, wait);
-  }
+  while (!members_.add(change, name, std::move(member), now, wait)) flush_members();
   schedule();
 }
 
 void EventPipeline::user(const HandlerEvent& event, bool coalesce, std::uint64_t sender) {
   if (!coalesce) return sink_(event, false);
   const Instant now = EventLoop::now();
-  const bool was_scheduled = users_.due().has_value();
   if (!users_.add(event.time, event.name, event, now, sender)) {
     flush_users();
     users_.add(event.time, event.name, event, now, sender);
   }
   user_bytes_ += event.name.size() + event.payload.size();
   if (user_bytes_ >= user_bytes_max_) flush_users();
-  // A further event only postpones the deadline, and a timer that fires early is set again.
-  if (!was_scheduled) schedule();
+  schedule();
 }
 
 void EventPipeline::deliver_members(MemberEventKind change, std::vector<MemberInfo>&& members) {
@@ -59,19 +54,18 @@ void EventPipeline::flush_users() {
 void EventPipeline::flush() {
   flush_members();
   flush_users();
-  schedule();
 }
 
+// Most events only postpone the deadline, and a timer that fires early is set again.
 void EventPipeline::schedule() {
-  loop_.cancel(timer_);
-  timer_ = 0;
-  const auto member_due = members_.due();
-  const auto user_due = users_.due();
-  if (!member_due && !user_due) return;
   const Instant due =
-      std::min(member_due.value_or(Instant::max()), user_due.value_or(Instant::max()));
+      std::min(members_.due().value_or(Instant::max()), users_.due().value_or(Instant::max()));
+  if (due >= timer_due_) return;
+  loop_.cancel(timer_);
+  timer_due_ = due;
   timer_ = loop_.at(due, [this] {
     timer_ = 0;
+    timer_due_ = Instant::max();
     const Instant now = EventLoop::now();
     members_.flush_due(now, std::bind_front(&EventPipeline::deliver_members, this));
     if (const auto at = users_.due(); at && *at <= now) flush_users();

@@ -56,6 +56,7 @@ class EventPipeline {
   const std::size_t user_bytes_max_;
   std::size_t user_bytes_ = 0;
   EventLoop::TimerId timer_ = 0;
+  Instant timer_due_ = Instant::max();
 };
 
 }  // namespace starling::agent

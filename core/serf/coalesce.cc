@@ -3,21 +3,13 @@
 namespace starling {
 
 bool LastReported::report(const std::string& name, MemberEventKind kind) {
-  const auto [at, added] = last_.try_emplace(name, Last{kind, order_});
-  if (!added && at->second.kind == kind && kind != MemberEventKind::update) return false;
-  at->second = Last{kind, order_++};
-  if (last_.size() > names_max_) forget_oldest();
-  return true;
-}
-
-void LastReported::forget_oldest() {
-  std::vector<std::uint64_t> orders;
-  orders.reserve(last_.size());
-  for (const auto& [name, last] : last_) orders.push_back(last.order);
-  const auto quarter = orders.begin() + static_cast<std::ptrdiff_t>(orders.size() / 4);
-  std::nth_element(orders.begin(), quarter, orders.end());
-  const std::uint64_t newest_forgotten = *quarter;
-  std::erase_if(last_, [&](const auto& entry) { return entry.second.order <= newest_forgotten; });
+  if (newer_.size() >= names_max_ / 2) {
+    older_.swap(newer_);
+    newer_.clear();
+  }
+  newer_.insert(older_.extract(name));
+  const auto [at, added] = newer_.try_emplace(name, kind);
+  return std::exchange(at->second, kind) != kind || added || kind == MemberEventKind::update;
 }
 
 }  // namespace starling

@@ -60,25 +60,18 @@ class CoalesceTimer {
   Instant quiescent_end_{};
 };
 
-// Remembers the last event kind reported for each member, to suppress repeats. Above `names_max`
-// names, the least recently reported quarter is evicted.
+// Remembers the last event kind reported for each member, to suppress repeats. At `names_max`
+// names, the least recently reported half is evicted.
 class LastReported {
  public:
   explicit LastReported(std::size_t names_max) : names_max_(names_max) {}
   // Records the event and returns whether to report it. Repeats are suppressed, except for updates.
   bool report(const std::string& name, MemberEventKind kind);
-  std::size_t size() const { return last_.size(); }
+  std::size_t size() const { return newer_.size() + older_.size(); }
 
  private:
-  struct Last {
-    MemberEventKind kind;
-    std::uint64_t order;
-  };
-  void forget_oldest();
-
   std::size_t names_max_;
-  std::uint64_t order_ = 0;
-  std::unordered_map<std::string, Last> last_;
+  std::unordered_map<std::string, MemberEventKind> newer_, older_;
 };
 
 // `Member` is a copy of the member data that handlers need (name, address, tags). `Same` returns
@@ -93,9 +86,10 @@ class MemberCoalescer {
   MemberCoalescer(CoalescePeriods periods, Limits limits)
       : timer_(periods), limits_(limits), last_(limits.remembered_max) {}
 
-  // Returns false when full; flush and retry. If `wait` is nonzero, the event is an urgent failure
-  // or recovery and is held for at most `wait`. If it is zero, the coalescing periods apply.
-  bool add(MemberEventKind kind, std::string_view name, Member member, Instant now,
+  // Returns false when full, and leaves `member` intact; flush and retry. If `wait` is nonzero, the
+  // event is an urgent failure or recovery and is held for at most `wait`. If it is zero, the
+  // coalescing periods apply.
+  bool add(MemberEventKind kind, std::string_view name, Member&& member, Instant now,
            Duration wait = {}) {
     const auto held = held_.find(name);
     if (held == held_.end()) {
@@ -164,7 +158,7 @@ class MemberCoalescer {
     }
   };
 
-  bool hold(MemberEventKind kind, std::string_view name, Member member, Instant now,
+  bool hold(MemberEventKind kind, std::string_view name, Member&& member, Instant now,
             Duration wait) {
     if (held_.size() >= limits_.members_max) return false;
     if (held_.empty()) held_due_ = Instant::max();
@@ -173,12 +167,13 @@ class MemberCoalescer {
     return true;
   }
 
-  bool gather(MemberEventKind kind, std::string_view name, Member member, Instant now) {
-    const auto at = latest_.find(name);
-    if (at == latest_.end() && latest_.size() >= limits_.members_max) return false;
+  bool gather(MemberEventKind kind, std::string_view name, Member&& member, Instant now) {
+    const auto at = latest_.lower_bound(name);
+    const bool is_new = at == latest_.end() || at->first != name;
+    if (is_new && latest_.size() >= limits_.members_max) return false;
     timer_.event(now);
-    if (at == latest_.end()) {
-      latest_.emplace(std::string(name), Latest{kind, std::move(member)});
+    if (is_new) {
+      latest_.emplace_hint(at, std::string(name), Latest{kind, std::move(member)});
     } else if (at->second.kind == MemberEventKind::join && kind == MemberEventKind::update) {
       at->second = Latest{MemberEventKind::join, std::move(member), true};
     } else {

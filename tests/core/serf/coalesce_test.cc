@@ -58,7 +58,7 @@ TEST(MemberCoalescer, MatchesSerfRecording) {
     for (const std::string event : rounds[round]["in"]) {
       const std::size_t colon = event.find(':');
       const std::string name = event.substr(colon + 1);
-      ASSERT_TRUE(coalescer.add(kind_from(event.substr(0, colon)), name, name, start));
+      ASSERT_TRUE(coalescer.add(kind_from(event.substr(0, colon)), name, std::string(name), start));
     }
     std::multiset<std::string> expected = rounds[round]["flushed"];
     const auto [first, last] = echoes.equal_range(round);
