@@ -397,6 +397,12 @@ void Topology::start_backbone() {
           .debug("fleet: Backbone member changed: name={} status={}", row.name,
                  to_text(row.status));
     on_backbone_member(row.name);
+    // Peers that remember this address can add it to the backbone without a join.
+    if (row.change == MemberEventKind::join && backbone_->mirror().living() == 2 &&
+        joining_.empty()) {
+      if (const auto peer = contact_of(*backbone_->mirror().find(row.name)))
+        backbone_joins.notify(*peer);
+    }
   });
   backbone_->direct().read({DirectMessageKind::backbone_ping}, [this](const ReplyTo& from, Bytes) {
     backbone_->direct().reply(from,

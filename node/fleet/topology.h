@@ -107,7 +107,8 @@ class Topology final : member::Service {
   member::CallbackList<member::Member*> backbone_changes;
   // Reports a change of connected() or of the bridges.
   member::CallbackList<> role_changes;
-  // Reports each successful join of the backbone, with the peer.
+  // Reports the peer of each successful join of the backbone, or the first that appears without
+  // one.
   member::CallbackList<const Contact&> backbone_joins;
 
  private:

@@ -74,6 +74,21 @@ TEST_F(EventRelayTest, RestartedBridgeDeliversOnlyLaterEvents) {
   EXPECT_EQ(delivered[bridge], "after");
 }
 
+TEST_F(EventRelayTest, BridgeThatEntersTheBackboneWithoutAJoinExchangesEvents) {
+  cluster.world().links().add_rule(
+      1, {.action = [](auto from, auto, sim::LinkProtocol protocol) {
+        const bool is_backbone_join = index_of(from) >= 40 && protocol == sim::LinkProtocol::tcp;
+        return is_backbone_join ? sim::LinkAction::reject : sim::LinkAction::pass;
+      }});
+  cluster.power_off(10);
+  cluster.start(10);
+  bool exchanged = false;
+  const auto joins =
+      cluster.fleet_node(10).topology.backbone_joins.add([&](const Contact&) { exchanged = true; });
+  cluster.power_off(in_last_cell(sim::FleetRole::bridge).front());  // its successor is announced
+  EXPECT_TRUE(within(30s, [&] { return exchanged; }));
+}
+
 TEST_F(EventRelayTest, MissingEventsBecomeAGap) {
   record(35);
   for (const std::uint64_t number : {1u, 4u}) {
