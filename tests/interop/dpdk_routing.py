@@ -193,6 +193,19 @@ def events_cross_a_smaller_path_mtu(stage, dpdk):
 
 
 @check(120, DRIVERS)
+def events_cross_a_slow_link_with_a_small_buffer(stage, dpdk):
+    net = Routed(stage, dpdk)
+    agents = net.join(agent_in(stage, net.far, "peer", PEER))
+    for device in ("wire", "onward"):
+        net.router.run("tc", *f"qdisc add dev {device} root tbf rate 2mbit burst 3000 limit 6000".split())
+    for _ in range(10):
+        exchange_events(stage, agents)
+    queues = stage.run([*net.router.prefix, "tc", "-s", "qdisc"]).stdout
+    expect_equal(len(re.findall(r"dropped [1-9]", queues)), 2, "directions in which the link dropped packets")
+    stage.expect_all_alive(agents)
+
+
+@check(120, DRIVERS)
 def agent_on_the_same_host_is_reachable(stage, dpdk):
     net = Routed(stage, dpdk)
     net.near.ip("addr add 10.78.0.3/32 dev lo")

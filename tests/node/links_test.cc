@@ -151,6 +151,20 @@ TEST(ImpairedLinks, LargeBacklogAndLargeQueriesCrossANarrowPath) {
   EXPECT_EQ(site.queries, 2U);
 }
 
+TEST(ImpairedLinks, TwentyMegabytesAreRepairedWithinTenSeconds) {
+  TwoZones site({.near = 2, .round_trip = 100ms, .jitter = 10ms});
+  site.senders = 1;
+  site.limit({.bytes_per_second = 12'500'000, .queue_bytes = 1'250'000});
+  site.load(100, 1);
+  site.world.links().split(0, {0, 0, 1});
+  site.run_for(5s);
+  site.load(10'000, 2);
+  site.world.links().heal_all();
+  for (int i = 0; i < 600 && site.delivered <= 100; ++i) site.run_for(100ms);
+  site.run_for(10s);
+  EXPECT_EQ(site.delivered, 20'100U);
+}
+
 TEST(ImpairedLinks, StoreLoadsOverANarrowPath) {
   NodeCluster cluster;
   ASSERT_TRUE(cluster.start_all());

@@ -24,6 +24,25 @@ TEST_F(FleetTest, ChannelDeliversInOrderDespiteLossAndReportsItsClose) {
   EXPECT_TRUE(within(3s, [&] { return closed; }));
 }
 
+TEST_F(FleetTest, ThousandChannelsSendToOneAgentAtOnce) {
+  std::vector<std::shared_ptr<Channel>> channels;
+  std::size_t received = 0, closed = 0;
+  cluster.fleet_node(15).channels.listen(ChannelKind::cell_feed,
+                                         [&](std::shared_ptr<Channel> channel) {
+                                           channel->on_message = [&](Bytes) { ++received; };
+                                           channels.push_back(std::move(channel));
+                                         });
+  cluster.world().network().conditions().loss = 0.01;
+  for (std::size_t i = 0; i < 1'000; ++i) {
+    channels.push_back(
+        cluster.fleet_node(20 + i % 20).channels.open(address_of(15), ChannelKind::cell_feed));
+    channels.back()->on_closed = [&] { ++closed; };
+    for (int message = 0; message < 20; ++message) channels.back()->send(std::string(1'000, 'x'));
+  }
+  EXPECT_TRUE(within(10s, [&] { return received == 20'000; })) << received;
+  EXPECT_EQ(closed, 0U);
+}
+
 TEST_F(FleetTest, OversizedMessageClosesTheChannel) {
   const auto opened =
       cluster.fleet_node(5).channels.open(address_of(35), ChannelKind::recent_events);
