@@ -448,7 +448,8 @@ void send_repeated_replies(ShardState& shard, const query_messages::RepeatedRepl
 }
 
 void apply_reply_receipt(QueryState& queries, Instant now, const ReplyReceipt& receipt) {
-  queries.unacked.confirm(now, receipt.id);
+  if (const auto* const reply = queries.unacked.confirm(now, receipt.id))
+    queries.shard.view->transfers.record(now, reply->at);
 }
 
 void apply_query_fetch(QueryState& queries, Instant now, const Endpoint& from, SyncCookie cookie,

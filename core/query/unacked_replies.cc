@@ -34,14 +34,15 @@ bool UnackedReplies::add(const Entry& entry) {
   return had_space;
 }
 
-void UnackedReplies::confirm(Instant now, std::uint32_t id) {
+const UnackedReplies::Entry* UnackedReplies::confirm(Instant now, std::uint32_t id) {
   const std::span<Entry> entries = entries_.first(touched_);
   const auto confirmed = std::ranges::find(entries, id, &Entry::id);
-  if (confirmed == entries.end() || std::exchange(confirmed->message, {}).empty()) return;
+  if (confirmed == entries.end() || std::exchange(confirmed->message, {}).empty()) return nullptr;
   for (Entry& entry : entries) {
     if (entry.serial > confirmed->serial && entry.at == confirmed->at && entry.due > now)
       entry.due = std::max(entry.due, now + entry.interval);
   }
+  return &*confirmed;
 }
 
 const UnackedReplies::Entry* UnackedReplies::take_due(Instant now) {

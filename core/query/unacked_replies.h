@@ -33,7 +33,9 @@ class UnackedReplies {
   // the most repetitions.
   bool add(const Entry& entry);
   // Also delays the later replies to that originator, which may be waiting in the same queue.
-  void confirm(Instant now, std::uint32_t id);
+  // Returns the entry, which is valid until the next add(), or nullptr if none awaited this
+  // receipt.
+  const Entry* confirm(Instant now, std::uint32_t id);
   // Returns an entry to repeat now, and schedules its next repetition. Returns nullptr if none is
   // due. The result is valid until the next add().
   const Entry* take_due(Instant now);
