@@ -42,7 +42,7 @@ std::span<const LimitRow> limit_table() {
        .counter = &LimitInputs::logs_evicted,
        .option = "sender_logs_max"},
       {.name = "retained_events",
-       .bound = "64 MiB per shard",
+       .bound = "64 MiB per shard: 8 MiB for senders below about 128 packets/s, 56 MiB for others",
        .policy = "Events that no peer retains are reported as a gap",
        .counter = &LimitInputs::log_events_missed,
        .option = "event_retention"},

@@ -13,7 +13,9 @@ using AppendWait = OwnLog::Wait;
 
 // Packets per batch, which bounds the time that a poll spends on them.
 constexpr std::uint64_t appended_packets_max = 128;
-// A log is busy, and members report on it, if it grows by an eighth of a window within this time.
+// A log is busy if it grows by an eighth of a window, or by this many packets, within this time.
+// Members then report on it, and retain it in the larger store.
+constexpr unsigned busy_packets = 128;
 constexpr Duration busy_period = std::chrono::seconds(1);
 // The byte rate may be exceeded by what it allows in this time, which covers late wakeups.
 constexpr Duration byte_rate_burst = std::chrono::milliseconds(10);
@@ -59,7 +61,7 @@ void close_packet(LogState& state, Instant now) {
     own.period_end = now + busy_period;
     own.period_first = log.head.packet;
   }
-  if (log.head.packet - own.period_first >= log.reporting.window / 8u ||
+  if (log.head.packet - own.period_first >= std::min(busy_packets, log.reporting.window / 8u) ||
       log.head.packet >= log.reporting.slowest + log.reporting.window / 2u) {
     log.reporting.busy_until = now + log_busy_time;
   }

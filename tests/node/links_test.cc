@@ -39,7 +39,12 @@ struct TwoZones {
         if (trace != nullptr &&
             (trace->kind == TraceKind::transfer_stalled || trace->kind == TraceKind::path_narrow))
           warnings += member::trace_line(*trace, "").text;
-        queries += event.as<events::Query>() != nullptr;
+        const auto* const query = event.as<events::Query>();
+        queries += query != nullptr;
+        if (query != nullptr && !response.empty()) {
+          member::Member& member = hosts[index_of(id)]->member();
+          member.commands().send(commands::Respond{query->number, member.name(), response}, {});
+        }
         delivered += id == hosts.back()->id() && event.as<events::User>() != nullptr;
       };
     }
@@ -70,7 +75,8 @@ struct TwoZones {
   const std::size_t near;
   std::size_t delivered = 0, failures = 0, queries = 0, senders = near;
   std::string warnings;
-  Duration added_delay{};  // each way
+  std::vector<std::byte> response;  // to every query, unless empty
+  Duration added_delay{};           // each way
   sim::World world;
   std::vector<NodeHost*> hosts;
 };
@@ -165,6 +171,16 @@ TEST(ImpairedLinks, TwentyMegabytesAreRepairedWithinTenSeconds) {
   EXPECT_EQ(site.delivered, 20'100U);
 }
 
+TEST(ImpairedLinks, SteadySenderRetainsItsEventsDuringAnOutage) {
+  TwoZones site({});
+  site.load(300, 1);
+  site.world.network().conditions().loss = 1;
+  site.load(300, 25);
+  site.world.network().conditions().loss = 0;
+  site.run_for(40s);
+  EXPECT_EQ(site.delivered, 26U * 300);
+}
+
 TEST(ImpairedLinks, StoreLoadsOverANarrowPath) {
   NodeCluster cluster;
   ASSERT_TRUE(cluster.start_all());
@@ -186,6 +202,22 @@ TEST(ImpairedLinks, PathThatCarriesOnlyProbesIsReportedWithinTenSeconds) {
   site.world.network().clear_bottlenecks();
   site.run_for(10s);
   EXPECT_EQ(site.delivered, 1'000U);
+}
+
+TEST(ImpairedLinks, ResponsesThatFillALinkFailNoMember) {
+  TwoZones site({.far = 7});
+  site.limit({.bytes_per_second = 62'500, .queue_bytes = 62'500});
+  site.response.resize(900);
+  Rng(1).fill(site.response);
+  std::size_t responses = 0;
+  for (int i = 0; i < 30; ++i, site.run_for(20ms)) {
+    site.hosts[0]->node.send_query({.name = "q", .timeout = 15s}, Scope::fleet,
+                                   {.on_response = [&](auto...) { ++responses; }},
+                                   [](const Error&) {});
+  }
+  site.run_for(16s);
+  EXPECT_EQ(responses, 30U * 8);
+  EXPECT_EQ(site.failures, 0U);
 }
 
 TEST(ImpairedLinks, QueriesAreCompleteDespiteLoss) {
