@@ -8,6 +8,9 @@ namespace {
 constexpr double cubic_c = 0.4, cubic_beta = 0.7;
 constexpr double reno_alpha = 3 * (1 - cubic_beta) / (1 + cubic_beta);
 constexpr double congested_backlog_packets = 16, congested_loss_rate = 0.25;
+// Behind a long queue, 16 packets per round trip are a low rate, and the queue may be that of the
+// acks. The backlog may then be larger, unless frequent losses show that it overflows the buffer.
+constexpr double long_queue_backlog_packets = 32, long_queue_loss_rate = 0.04;
 constexpr double loss_rate_packets = 256;  // the length of its moving average
 // This much more delay is a queue, not jitter.
 constexpr Duration queue_delay_min = std::chrono::milliseconds(50);
@@ -141,8 +144,11 @@ void Path::on_lost(Instant now, const Packet& packet) {
   note_size_lost(now, packet);
   loss_rate_ += (1 - loss_rate_) / loss_rate_packets;
   if (packet.sent_at < reduced_at_) return;
+  const double backlog_max = has_queue() && loss_rate_ < long_queue_loss_rate
+                                 ? long_queue_backlog_packets
+                                 : congested_backlog_packets;
   const bool has_backlog =
-      window_ * in_seconds(current() - base_) > congested_backlog_packets * in_seconds(current());
+      window_ * in_seconds(current() - base_) > backlog_max * in_seconds(current());
   if (has_backlog || loss_rate_ > congested_loss_rate) reduce(now, cubic_beta);
 }
 

@@ -89,6 +89,14 @@ TEST(ImpairedLinks, EventsBesideTcpArrivePromptly) {
   EXPECT_EQ(site.delivered, 3'000U);
 }
 
+TEST(ImpairedLinks, RandomLossBesideTcpLeavesMoreThanSixteenPacketsPerRoundTrip) {
+  TwoZones site({.round_trip = 1ms});
+  site.load(100, 1);
+  site.limit({.bytes_per_second = 6'250'000, .queue_bytes = 625'000, .competitor_period = 4s});
+  site.world.network().conditions().loss = 0.01;
+  EXPECT_GT(site.load(300, 20), 130U);
+}
+
 TEST(ImpairedLinks, JitterSmallBuffersAndRandomLossLeaveMostOfTheRate) {
   for (const auto& [round_trip, jitter, queue_bytes, loss, rate_min] :
        {std::tuple(100ms, 10ms, 1'250'000U, 0.0, 10'000U),
