@@ -335,11 +335,8 @@ Response Sequencer::submit(const Request& request, const BatchEntry& entry) {
   if (request.body.size() > limit) {
     return {.status = Response::Status::too_large, .position = {.counter = limit}};
   }
-  // A connection retransmits a request unchanged, so one that was written in an earlier epoch may
-  // have been sequenced then, although it is not marked as a retry.
-  std::optional<Position> retry_after = request.retry_after;
-  if (!retry_after && request.head.epoch < last_.epoch) retry_after = request.head;
-  if (const std::optional<Response> known = archive_->find(entry, retry_after)) {
+  // A connection ends when the journal closes, and a request on a later one is marked as a retry.
+  if (const std::optional<Response> known = archive_->find(entry, request.retry_after)) {
     state_.counters.duplicates += known->status != Response::Status::expired;
     return *known;
   }

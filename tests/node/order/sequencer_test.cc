@@ -76,6 +76,17 @@ TEST_F(Sequencing, RetransmittedFirstAttemptIsNotSequencedAgainAfterRetention) {
   EXPECT_TRUE(outcome->uncertain) << outcome->error;
 }
 
+TEST_F(Sequencing, FirstAttemptSucceedsAlthoughThePublisherKnowsOnlyADroppedEpoch) {
+  Node &a = add(), &leader = add_sequencer({.journal_retention_bytes = 1});
+  a.drops_broadcasts = true;
+  leader.journal->fails_after_write = true;
+  leader.total("earlier");
+  run(1s);
+  const auto outcome = a.total("a");
+  run(1s);
+  EXPECT_TRUE(outcome->ok()) << outcome->error;
+}
+
 TEST_F(Sequencing, RetriesAndClientIdsAreDeduplicatedAcrossAFailover) {
   Node &a = add(), &b = add(), &old = add_sequencer(), &standby = add_sequencer();
   const auto keyed = a.publish({.order = Order::total, .name = "keyed", .client_id = "k"});
