@@ -103,6 +103,8 @@ bool Roster::take(const events::User& event) {
   if (stamp_kind(event.stamp) != StampKind::roster) return false;
   // A pending response could be older than the broadcast.
   if (std::exchange(call_, nullptr)) fetch_.after(refresh_interval);
+  // After a split, the outdated broadcast of another bridge can be the last one to arrive.
+  announced_ = announced_ && as_text(event.payload) == encode_fields(rows_);
   receive(event.payload);
   return true;
 }
