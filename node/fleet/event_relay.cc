@@ -192,16 +192,31 @@ void EventRelay::receive(const events::User& copy, std::optional<Cluster> from) 
   release(stamp.run);
 }
 
+// Returns true if an earlier run of the event's sender still waits for a missing event.
+bool EventRelay::follows_held_run(const Stored& event) const {
+  if (event.stamp.number != 1 || event.has(fleet_flag_auxiliary)) return false;
+  return std::ranges::any_of(holding_, [&](std::uint64_t id) {
+    const Stored& held = *runs_.at(id).held.begin()->second;
+    return held.stamp.sender == event.stamp.sender && !held.has(fleet_flag_auxiliary) &&
+           held.sent() < event.sent();
+  });
+}
+
 void EventRelay::release(std::uint64_t id) {
   Run& run = runs_.at(id);
   while (!run.held.empty()) {
     const StoredPtr event = run.held.begin()->second;
+    const bool may_hold = held_bytes_ <= queue_bytes_max && runs_.size() < runs_max;
+    if (may_hold && follows_held_run(*event)) {
+      holding_.insert(id);
+      return release_.after(request_interval);
+    }
     const std::uint64_t missing = event->stamp.number - run.delivered - 1;
     if (missing > 0 && event->sent() - event->stamp.interval >= run.horizon) {
       const bool auxiliary = event->has(fleet_flag_auxiliary);
       const Instant deadline =
           event->received + (auxiliary ? auxiliary_holdback_time : holdback_time_max);
-      if (now() < deadline && held_bytes_ <= queue_bytes_max && runs_.size() < runs_max) {
+      if (may_hold && now() < deadline) {
         holding_.insert(id);
         request_.after(request_interval);
         return release_.at(deadline);

@@ -90,6 +90,7 @@ class EventRelay {
   void receive(const events::User& copy, std::optional<Cluster> from);
   void deliver(const Stored& event);
   void deliver_gap(const Stored& next, std::uint64_t count);
+  bool follows_held_run(const Stored& event) const;
   void release(std::uint64_t id);
   void retain_and_copy(const StoredPtr& event);
   void copy_due_events();

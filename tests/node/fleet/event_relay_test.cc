@@ -101,6 +101,18 @@ TEST_F(EventRelayTest, MissingEventsBecomeAGap) {
   EXPECT_EQ(delivered[35], "xgap2x");
 }
 
+TEST_F(EventRelayTest, NewRunWaitsForTheHeldEventsOfTheEarlierOne) {
+  record(35);
+  for (const auto& [run, number, payload] : {std::tuple(2u, 2u, "a"), {1, 1, "b"}, {1, 2, "c"}}) {
+    const std::string stamp = encode_fields(EventStamp{.sender = 1, .run = run, .number = number});
+    cluster.host(35).member().route(
+        {{}, events::User{.name = "e", .payload = as_bytes(payload), .stamp = as_bytes(stamp)}});
+    run_for(1s);
+  }
+  run_for(EventRelay::holdback_time_max);
+  EXPECT_EQ(delivered[35], "gap1abc");
+}
+
 TEST_F(EventRelayTest, SendersShareTheRateLimit) {
   record(35);
   for (int i = 0; i < 100; ++i) {
