@@ -75,9 +75,11 @@ void Roster::publish() {
   loaded_ = true;
   const bool changed = rows_ != on_backbone_;
   if (changed) apply(on_backbone_);
-  const bool was_announced = std::exchange(announced_, topology_.is_first_bridge());
-  // A later member of the cell fetches the roster.
-  if (!announced_ || (was_announced && !changed) || topology_.cell().mirror().living() <= 1) return;
+  // A later member of the cell fetches the roster. A restarted bridge is alone only in its own
+  // view.
+  const bool was_announced = std::exchange(
+      announced_, topology_.is_first_bridge() && topology_.cell().mirror().living() > 1);
+  if (!announced_ || (was_announced && !changed)) return;
   const std::array stamp{static_cast<std::byte>(StampKind::roster)};
   const std::string payload = encode_fields(rows_);
   topology_.cell().commands().send(
