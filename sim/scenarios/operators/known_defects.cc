@@ -28,6 +28,8 @@ std::span<const KnownDefect> known_defects() {
        {cells, lookups}, {backbone_blocked}, {}, 1},
       {"emptied-cell-blocks-requests", Rule::cell_missing,
        {cells}, {empty_cell_requests}, {queries, empty_zone}, 10},
+      {"paused-bridge-reports-split", Rule::cell_missing,
+       {cells, queries, steps_in_faults, detect}, {pause}, {crash}, 111},
       {"cells-reorder-events", Rule::out_of_order,
        {cells, events, steps_in_faults}, outages, {rolling_restart}, 130},
       {"cut-off-cell-leaves", Rule::event_lost,
