@@ -11,6 +11,15 @@ constexpr double congested_backlog_packets = 16, congested_loss_rate = 0.25;
 // Behind a long queue, 16 packets per round trip are a low rate, and the queue may be that of the
 // acks. The backlog may then be larger, unless frequent losses show that it overflows the buffer.
 constexpr double long_queue_backlog_packets = 32, long_queue_loss_rate = 0.04;
+// On a lossy path, it may be large enough for 300 packets/s at a round trip of 250 ms, and the
+// window grows by a quarter per round trip while the queue has space. Frequent losses end this, and
+// do so sooner if the queue is full.
+constexpr double lossy_backlog_packets = 80, lossy_growth = 0.25;
+constexpr double lossy_loss_rate = 0.1, lossy_full_loss_rate = 0.03;
+// A queue overflows only above this part of its peak. A competing transfer leaves it below that,
+// and reaches the peak, once in a few seconds.
+constexpr double full_queue_share = 0.85;
+constexpr Duration queue_memory = std::chrono::seconds(8);
 constexpr double loss_rate_packets = 256;  // the length of its moving average
 // This much more delay is a queue, not jitter.
 constexpr Duration queue_delay_min = std::chrono::milliseconds(50);
@@ -24,6 +33,10 @@ constexpr std::uint32_t narrow_rounds = 5, longer_route_rounds = 4;
 
 double in_seconds(Duration time) {
   return std::chrono::duration<double>(time).count();
+}
+
+bool is_below_peak(Duration base, Duration round_trip, Duration peak) {
+  return peak - base > queue_delay_min && round_trip - base < full_queue_share * (peak - base);
 }
 
 }  // namespace
@@ -106,6 +119,11 @@ void Path::on_acked(Instant now, std::uint32_t packets, const Packet& newest) {
   acked_at_ = now;
   if (newest.sent_at < round_start_) return;
   round_start_ = now;
+  if (round_min_ != Duration::max() &&
+      (round_min_ >= standing_peak_ || now - standing_peak_at_ > queue_memory)) {
+    standing_peak_ = round_min_;
+    standing_peak_at_ = now;
+  }
   previous_round_min_ = std::exchange(round_min_, Duration::max());
   previous_round_used_ = std::exchange(round_used_, in_flight_);
 }
@@ -122,6 +140,9 @@ void Path::adjust_window(Instant now, std::uint32_t acked) {
       return reduce(now, 1);
     return set_window(window_ + acked);
   }
+  if (is_lossy(now) && has_queue() && window_ < backlog_max(now) &&
+      is_below_peak(base_, std::max(latest_, smoothed_), standing_peak_))
+    reno_ = std::max(reno_, window_) + lossy_growth * acked;
   seconds_from_peak_ += in_seconds(std::min(now - acked_at_, smoothed_));
   reno_ += (reno_ < peak_ ? reno_alpha : 1) * acked / window_;
   const double ahead = seconds_from_peak_ + in_seconds(smoothed_);
@@ -140,16 +161,25 @@ void Path::exceed_ceiling(Instant now) {
   reduce(now, 1);
 }
 
+// Returns how many packets this sender may have in the path's queue before a loss counts.
+double Path::backlog_max(Instant now) const {
+  if (!has_queue()) return congested_backlog_packets;
+  const bool has_space = is_below_peak(base_, std::max(latest_, smoothed_), standing_peak_);
+  if (is_lossy(now) && loss_rate_ < (has_space ? lossy_loss_rate : lossy_full_loss_rate))
+    return lossy_backlog_packets;
+  return loss_rate_ < long_queue_loss_rate ? long_queue_backlog_packets : congested_backlog_packets;
+}
+
 void Path::on_lost(Instant now, const Packet& packet) {
   note_size_lost(now, packet);
   loss_rate_ += (1 - loss_rate_) / loss_rate_packets;
+  if (window_ * in_seconds(current() - base_) <= backlog_max(now) * in_seconds(current()))
+    tolerated_loss_at_ = now;
   if (packet.sent_at < reduced_at_) return;
-  const double backlog_max = has_queue() && loss_rate_ < long_queue_loss_rate
-                                 ? long_queue_backlog_packets
-                                 : congested_backlog_packets;
-  const bool has_backlog =
-      window_ * in_seconds(current() - base_) > backlog_max * in_seconds(current());
-  if (has_backlog || loss_rate_ > congested_loss_rate) reduce(now, cubic_beta);
+  if (is_below_peak(base_, std::max(latest_, smoothed_), standing_peak_))
+    lossy_until_ = now + queue_memory;
+  if (tolerated_loss_at_ < packet.sent_at || loss_rate_ > congested_loss_rate)
+    reduce(now, cubic_beta);
 }
 
 void Path::reduce(Instant now, double factor) {
@@ -171,21 +201,21 @@ void Path::set_window(double packets) {
 
 void Path::note_size_acked(const Packet& packet) {
   if (packet.bytes < lost_bytes_) return;
-  if (packet.sent_at >= lossy_round_start_ && is_narrow(packet.sent_at)) {
+  if (packet.sent_at >= size_round_start_ && is_narrow(packet.sent_at)) {
     changes_.narrowed |= !std::exchange(narrow_reported_, true);
     return;
   }
-  lost_bytes_ = lossy_rounds_ = 0;
+  lost_bytes_ = size_rounds_ = 0;
   narrow_until_ = Instant::min();
   narrow_reported_ = false;
 }
 
 void Path::note_size_lost(Instant now, const Packet& packet) {
   if (packet.bytes <= small_bytes_max || is_narrow(packet.sent_at)) return;
-  if (packet.sent_at < lossy_round_start_) return;
-  lossy_round_start_ = now;
+  if (packet.sent_at < size_round_start_) return;
+  size_round_start_ = now;
   lost_bytes_ = packet.bytes;
-  if (++lossy_rounds_ >= narrow_rounds) narrow_until_ = now + narrow_time;
+  if (++size_rounds_ >= narrow_rounds) narrow_until_ = now + narrow_time;
 }
 
 }  // namespace starling

@@ -2,10 +2,12 @@
 //
 // - Round trips and timeouts follow RFC 9002.
 // - The window counts packets, and follows CUBIC (RFC 9438). It grows only while half of it is
-// used,
-//   and survives a pause (RFC 7661).
-// - A loss reduces the window only if this sender has a backlog in the path's queue, as TCP Veno
-//   (Fu, Liew 2003) estimates it, or if a quarter of all packets is lost.
+//   used, and survives a pause (RFC 7661).
+// - A loss reduces the window only if this sender had a backlog in the path's queue, as TCP Veno
+//   (Fu, Liew 2003) estimates it, at every loss of that round trip. It also does if a quarter of
+//   all packets is lost.
+// - A loss while a long queue is well below its peak is no overflow (the Spike scheme; Cen, Cosman,
+//   Voelker 2003). Such a lossy path is allowed a larger backlog.
 // - A round trip above the delay ceiling also reduces it, so that heartbeats pass in time.
 // - A path that loses its largest packets in several consecutive round trips is narrow (black hole
 //   detection, RFC 8899). The caller then sends fragments.
@@ -84,6 +86,8 @@ class Path {
  private:
   bool is_measured() const { return smoothed_ > Duration::zero(); }
   Duration current() const { return std::min(latest_, smoothed_); }
+  bool is_lossy(Instant now) const { return now < lossy_until_; }
+  double backlog_max(Instant now) const;
   void resume();
   void adjust_window(Instant now, std::uint32_t acked);
   void exceed_ceiling(Instant now);
@@ -103,6 +107,10 @@ class Path {
   Duration round_min_ = Duration::max(), previous_round_min_ = Duration::max();
   std::uint32_t round_used_ = 0, previous_round_used_ = 0;
 
+  // The highest of the rounds' lowest samples, which brief delays do not raise.
+  Duration standing_peak_{};
+  Instant standing_peak_at_{}, lossy_until_ = Instant::min(), tolerated_loss_at_ = Instant::min();
+
   bool slow_start_ = true;
   double slow_start_end_ = window_max;
   Instant reduced_at_ = Instant::min();
@@ -121,8 +129,8 @@ class Path {
 
   // Rounds in which a large packet was lost, and none as large as the last of those was acked.
   std::size_t lost_bytes_ = 0;
-  std::uint32_t lossy_rounds_ = 0;
-  Instant lossy_round_start_ = Instant::min(), narrow_until_ = Instant::min();
+  std::uint32_t size_rounds_ = 0;
+  Instant size_round_start_ = Instant::min(), narrow_until_ = Instant::min();
   bool narrow_reported_ = false;
   Changes changes_;
 };

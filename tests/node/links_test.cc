@@ -89,12 +89,15 @@ TEST(ImpairedLinks, EventsBesideTcpArrivePromptly) {
   EXPECT_EQ(site.delivered, 3'000U);
 }
 
-TEST(ImpairedLinks, RandomLossBesideTcpLeavesMoreThanSixteenPacketsPerRoundTrip) {
-  TwoZones site({.round_trip = 1ms});
+TEST(ImpairedLinks, SteadyEventsArriveInTimeDespiteRandomLossBesideTcp) {
+  TwoZones site({.jitter = 5ms});
   site.load(100, 1);
   site.limit({.bytes_per_second = 6'250'000, .queue_bytes = 625'000, .competitor_period = 4s});
   site.world.network().conditions().loss = 0.01;
-  EXPECT_GT(site.load(300, 20), 130U);
+  for (std::size_t second = 1; second <= 60; ++second) {
+    site.load(300, 1);
+    ASSERT_GE(site.delivered + 4 * 300, 100 + second * 300) << second;
+  }
 }
 
 TEST(ImpairedLinks, JitterSmallBuffersAndRandomLossLeaveMostOfTheRate) {

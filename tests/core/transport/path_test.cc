@@ -46,6 +46,38 @@ TEST(Path, LossReducesTheWindowOnlyWithABacklogOrIfItIsHeavy) {
   }
 }
 
+TEST(Path, DelayAtSomeLossesOfARoundTripIsNoBacklog) {
+  for (const Duration first_delay : {100ms, 130ms}) {
+    PathRounds link;
+    link.run(8, 100ms);
+    const Path::Packet packet{link.now, 1'000};
+    link.path.on_round_trip(link.now + first_delay, first_delay);
+    link.path.on_lost(link.now + first_delay, packet);
+    for (int i = 0; i < 8; ++i) link.path.on_round_trip(link.now + 130ms, 130ms);
+    link.path.on_lost(link.now + 130ms, packet);
+    EXPECT_EQ(link.path.take_changes().reductions, first_delay == 130ms ? 1U : 0U);
+  }
+}
+
+TEST(Path, LossBelowThePeakOfALongQueueAllowsALargerBacklog) {
+  for (const Duration later : {200ms, 140ms}) {
+    PathRounds link;
+    link.run(1, 20ms);
+    link.run(10, 200ms);
+    for (int i = 0; i < 40; ++i) link.run(1, later, 1.01 / link.path.window());
+    EXPECT_EQ(link.path.window() > 60, later == 140ms) << link.path.window();
+  }
+}
+
+TEST(Path, FrequentLossAtTheQueuesPeakEndsTheLargerBacklog) {
+  PathRounds link;
+  link.run(1, 20ms);
+  link.run(10, 200ms);
+  for (int i = 0; i < 40; ++i) link.run(1, 140ms, 1.01 / link.path.window());
+  link.run(25, 200ms, 0.07);
+  EXPECT_LT(link.path.window(), 40U);
+}
+
 TEST(Path, DelayReducesTheWindowOnlyAboveTheCeiling) {
   for (const Duration detect_time : {0ms, 200ms}) {
     PathRounds link{Path(Path::ceiling_for(detect_time))};
