@@ -243,9 +243,15 @@ void Sequencer::on_frame(const ReplyTo& from, const Frame& frame) {
   if (found != peers_.end() && found->second.connection.receive(state_.now.at, from, frame)) return;
   if (found != peers_.end() || !may_accept(from, frame)) return refuse(from, frame, send_);
   if (peers_.size() >= connections_max) {
-    return state_.host.log(Host::Severity::warning, "limit:sequencer_connections",
-                           "Sequencer has too many connections; further members wait: limit=" +
-                               std::to_string(connections_max));
+    state_.host.log(Host::Severity::warning, "limit:sequencer_connections",
+                    "Sequencer has too many connections; further members may wait: limit=" +
+                        std::to_string(connections_max));
+    // The oldest unfinished handshake makes room, as in a SYN cache (RFC 4987).
+    const auto oldest = std::ranges::min_element(peers_, {}, [](const auto& each) {
+      return std::pair(each.second.connection.is_open(), each.second.connection.heard_at());
+    });
+    if (oldest->second.connection.is_open()) return;
+    peers_.erase(oldest);
   }
   peers_.try_emplace(frame.connection, state_.now.at, state_.server_budget,
                      channel::Connection::Options{from, frame.connection, state_.rng.next() | 1});

@@ -135,8 +135,9 @@ class OrderCluster : public testing::Test {
     Duration clock_error{};
     int side = 0;  // of a partition
     bool drops_broadcasts = false, drops_messages = false, is_serf = false;
-    bool is_held_back = false;      // its broadcasts do not complete
-    std::set<std::uint16_t> holds;  // senders whose broadcasts wait
+    bool is_held_back = false;             // its broadcasts do not complete
+    std::set<std::uint16_t> holds;         // senders whose broadcasts wait
+    std::function<void(Bytes)> intercept;  // if set, receives the direct messages instead
     // Results.
     Received got;
     std::string logged, meta;
@@ -219,6 +220,7 @@ class OrderCluster : public testing::Test {
     for (int copies = 1 + chance(); copies > 0; --copies) {
       messages.emplace(time + (chance() ? 5 : 1) * latency,
                        [this, &to, address, text = std::string(as_text(message))] {
+                         if (to.intercept) return to.intercept(as_bytes(text));
                          to.ordering->on_direct_message(time, address, as_bytes(text));
                        });
     }

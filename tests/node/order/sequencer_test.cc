@@ -184,16 +184,35 @@ TEST_F(Sequencing, RandomFailoversUnderLossKeepOneOrderWithoutLossOrRepetition) 
   EXPECT_GT(b.got.all.back().position.epoch, b.got.all.front().position.epoch);
 }
 
-TEST_F(Sequencing, PublisherBeyondTheConnectionLimitWaitsUntilIdleOnesExpire) {
+// Sends a client's frame from `from` to `to`.
+void inject(OrderCluster::Node& from, OrderCluster::Node& to, const Frame& frame) {
+  ReplyTo source{.proven = true};
+  source.at.port = static_cast<std::uint16_t>(from.number + 1);
+  std::array<std::byte, direct_message_bytes_max> buffer;
+  Writer out(buffer);
+  write_fields(frame, out);
+  to.ordering->on_direct_message(to.cluster.time, source, out.written());
+}
+
+TEST_F(Sequencing, UnfinishedHandshakesDoNotBlockAPublisher) {
   Node &a = add(), &leader = add_sequencer();
-  ReplyTo from{.proven = true};
-  from.at.port = static_cast<std::uint16_t>(a.number + 1);
-  for (std::uint64_t id = 1; id <= Sequencer::connections_max; ++id) {
-    std::array<std::byte, direct_message_bytes_max> buffer;
-    Writer out(buffer);
-    write_fields(Frame{.connection = id, .opening = true}, out);
-    leader.ordering->on_direct_message(time, from, out.written());
-  }
+  for (std::uint64_t id = 1; id <= Sequencer::connections_max; ++id)
+    inject(a, leader, {.connection = id, .opening = true});
+  const auto outcome = a.total("a");
+  run(1s);
+  EXPECT_TRUE(outcome->ok());
+}
+
+TEST_F(Sequencing, PublisherBeyondTheConnectionLimitWaitsUntilIdleOnesExpire) {
+  Node &a = add(), &leader = add_sequencer(), &other = add();
+  other.intercept = [&](Bytes message) {
+    const Decoded<Frame> frame = read_message<Frame>(message);
+    if (frame && frame->opening)
+      inject(other, leader, {.connection = frame->connection, .nonce = frame->nonce});
+  };
+  for (std::uint64_t id = 1; id <= Sequencer::connections_max; ++id)
+    inject(other, leader, {.connection = id, .opening = true});
+  run(1s);
   const auto outcome = a.publish({.order = Order::total, .name = "a", .timeout = 30s});
   run(2s);
   EXPECT_FALSE(outcome->done);
