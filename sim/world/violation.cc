@@ -64,6 +64,7 @@ constexpr std::array<RuleText, rule_count> rule_texts{{
     {"state_lost", "Saved state"},
     {"disk_fault", "Saved state"},
     {"event_late", "Timely delivery"},
+    {"stall_unreported", "No silent stall"},
     {"request_refused", "Timely delivery"},
     {"change_late", "Timely delivery"},
     {"join_unreported", "Agreement"},

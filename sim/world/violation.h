@@ -72,6 +72,7 @@ enum class Rule : std::uint8_t {
   state_lost,        // an acknowledged tag did not survive a restart
   disk_fault,        // a disk fault was not reported or not contained, or writing did not resume
   event_late,
+  stall_unreported,
   request_refused,  // an event or a KV write, in a settled cluster
   change_late,      // of tags or of a KV entry
   join_unreported,  // a member is listed as alive without a member event

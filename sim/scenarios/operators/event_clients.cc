@@ -6,6 +6,7 @@ namespace starling::sim {
 namespace {
 
 constexpr std::string_view unsigned_event = "unsigned";
+constexpr Duration stall_time_max = std::chrono::seconds(10);
 
 // The period is a prime, so that a misplaced packet is detected.
 std::string numbered_payload(std::size_t number, std::size_t bytes) {
@@ -52,6 +53,7 @@ void EventClients::send(NodeId node, std::size_t payload_bytes) {
   host.member().commands().flush();
   if (admission.status == member::EventAdmission::Status::full) return;
   site_.after_spread([this, number] { expect_everywhere(number); });
+  world_.at_instant(world_.now() + stall_time_max, [this, number] { expect_progress(number); });
 }
 
 void EventClients::send_unsigned(NodeId node) {
@@ -67,13 +69,14 @@ std::string EventClients::describe(std::size_t number) const {
 
 void EventClients::on_ready(NodeId node) {
   if (is_serf_peer(world_.options(), node)) return;
-  streams_[node].since = world_.now();
+  streams_[node].since = members_changed_ = world_.now();
   if (site_.has(Feature::handlers) && site_.has(Feature::data_dir))
     handlers_.try_emplace(node, streams_[node]);
 }
 
 void EventClients::on_exit(NodeId node, Exit how) {
   streams_.erase(node);
+  members_changed_ = world_.now();
   if (how > Exit::stop) handlers_.erase(node);
   for (Sent& sent : sent_) {
     sent.loss_reported |=
@@ -87,11 +90,18 @@ void EventClients::on_event(NodeId node, const Event& event) {
   if (is_serf_peer(world_.options(), node)) return;
   if (const auto* const user = event.as<events::User>()) on_user_event(node, *user);
   if (const auto* const gap = event.as<events::Gap>()) on_gap(node, *gap);
+  if (const auto* const row = event.as<events::Member>();
+      row && row->change != MemberEventKind::update)
+    members_changed_ = world_.now();
+  if (const auto* const trace = event.as<events::Trace>();
+      trace && trace->kind == TraceKind::transfer_stalled)
+    stall_reported_ = world_.now();
 }
 
 void EventClients::on_gap(NodeId node, const events::Gap& gap) {
   Consumer& stream = streams_[node];
   stream.gaps[gap.sender] += gap.count;
+  stream.progress[gap.sender] = world_.now();
   if (handlers_.contains(node)) handlers_[node].gaps[gap.sender] += gap.count;
   world_.report().add(Count::event_gaps);
   std::uint64_t missing = 0;
@@ -117,6 +127,7 @@ void EventClients::on_user_event(NodeId node, const events::User& event) {
     if (!holds) world_.violate(rule, node, describe(number));
   };
   world_.report().add(Count::user_events);
+  stream.progress[sender_id(sent.sender.node)] = world_.now();
   expect(as_text(event.payload) == numbered_payload(number, sent.bytes), Rule::event_damaged);
   expect(stream.received.insert(number).second, Rule::event_twice);
   expect(!handlers_.contains(node) || handlers_[node].received.insert(number).second,
@@ -135,6 +146,21 @@ void EventClients::expect_everywhere(std::size_t number) {
   for (const auto& [node, stream] : streams_) {
     if (!stream.received.contains(number))
       return world_.violate(Rule::event_late, node, describe(number));
+  }
+}
+
+// While UDP is blocked, TCP keeps the members alive.
+void EventClients::expect_progress(std::size_t number) {
+  const Sent& sent = sent_[number];
+  const NodeId sender = sent.sender.node;
+  if (!sent.acknowledged || std::max(members_changed_, stall_reported_) >= sent.at ||
+      !site_.calm(sent.at, {Feature::udp_blocked}))
+    return;
+  for (auto& [node, stream] : streams_) {
+    if (stream.received.contains(number) || stream.progress[sender_id(sender)] >= sent.at ||
+        !site_.same_cell(sender, node) || !site_.lists_alive(sender, node))
+      continue;
+    return world_.violate(Rule::stall_unreported, node, describe(number));
   }
 }
 

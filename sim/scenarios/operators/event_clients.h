@@ -1,5 +1,5 @@
 // Clients that send and consume user events on starling nodes. They check the guarantees Once or a
-// gap, Timely delivery and Resume. Single-threaded.
+// gap, Timely delivery, No silent stall and Resume. Single-threaded.
 #pragma once
 
 #include "sim/scenarios/operators/site.h"
@@ -35,6 +35,7 @@ class EventClients final : private Client {
     std::set<std::size_t> received = {};
     std::map<NodeId, std::size_t> last = {};           // by sender
     std::map<std::uint64_t, std::uint64_t> gaps = {};  // by Gap::sender
+    std::map<std::uint64_t, Instant> progress = {};    // the last event or gap, likewise
   };
   void on_ready(NodeId node);
   void on_exit(NodeId node, Exit how) override;
@@ -45,9 +46,11 @@ class EventClients final : private Client {
   std::optional<Violation> missing_at(NodeId node, const Consumer& consumer, Rule rule) const;
   std::string describe(std::size_t number) const;
   void expect_everywhere(std::size_t number);
+  void expect_progress(std::size_t number);
 
   Site& site_;
   std::vector<Sent> sent_;
+  Instant members_changed_{}, stall_reported_{};  // the latest, at any node
   // A stream ends with its process. A handler continues after a graceful restart.
   std::map<NodeId, Consumer> streams_, handlers_;
   member::CallbackHandle readiness_ = site_.readiness.add([this](NodeId node) { on_ready(node); });
