@@ -6,6 +6,7 @@ import time
 from harness import SLACK_SECONDS, Failure, check, expect, expect_equal, new_key
 from member_kinds import start
 from readiness import private_network
+from routed_network import Router
 
 KINDS = {kind: (kind,) for kind in ("agent", "managed", "polled", "python")}
 
@@ -191,6 +192,34 @@ def conformance_burst_without_loss(stage, kind):
             what = f"the events of {sender.name} at {member.name}"
             eventually(stage, what, lambda: len(member.user_events(sender.name)), len(numbers))
             expect(member.user_events(sender.name) == numbers, f"{what} are out of order")
+
+
+@check(120, {kind: (kind,) for kind in ("managed", "polled")})
+def conformance_impaired_link(stage, kind):
+    """Events, total order and queries cross 40 ms at 10 Mbit/s, with 3% loss and an MTU of 800 without ICMP."""
+    router = Router(stage)
+    options = {"encrypt_key": new_key(), "detect": "1s", "tags": {"role": "web"}}
+    journal = {"sequencer": "all", "journal": str(stage.directory / "journal")}
+    agent = start(stage, "agent", "agent", **router.host("agent"), **options, **journal)
+    near = start(stage, kind, "near", agent, ["ordering"], **router.host("near"), **options)
+    member = start(stage, kind, "member", agent, ["ordering"], **router.host("member", 0.04), **options)
+    members = [near, member]
+    stage.expect_all_alive([agent, *members])
+    for port in ("port-2", "port-3"):
+        router.space.run("tc", *f"qdisc add dev {port} root tbf rate 10mbit burst 6000 limit 60000".split())
+    router.slow_down(member)
+    router.apply(["udp length > 780 drop", "meta l4proto udp numgen random mod 100 < 3 drop"])
+    numbers = [str(number) for number in range(2000)]
+    concurrently(lambda sender: sender.burst(len(numbers)), members)
+    for number in numbers[:10]:
+        member.publish(number)
+    for sender, receiver in (members, members[::-1]):
+        eventually(stage, f"the events of {sender.name}", lambda: receiver.user_events(sender.name) == numbers, True)
+        eventually(stage, "the ordered events", lambda: receiver.user_events("charge"), numbers[:10])
+        expect("Path drops large packets" in sender.log(), f"{sender.name} has not reported the narrow path")
+    for _ in range(10):
+        expect_equal(set(member.query("role", "web")[1]), {"agent", "near", "member"}, "the responders")
+    expect("EventMemberFailed" not in agent.log(), "a member has failed")
 
 
 @check(40, KINDS)

@@ -29,7 +29,7 @@ KEY_OPERATIONS = ["list", "install", "use", "remove"]
 class AgentMember(Agent):
     """A starling or Serf agent."""
 
-    def __init__(self, stage, kind, name, options, address=None):
+    def __init__(self, stage, kind, name, options, prefix=(), address=None):
         address = address or stage.addresses.take()
         # The address keeps the files of two members with one name apart.
         super().__init__(
@@ -38,6 +38,7 @@ class AgentMember(Agent):
             f"{name}-{address}",
             address=address,
             handle=None,
+            prefix=prefix,
             config=options,
             args=[f"-node={name}", f"-event-handler=query:whoami=echo i am {name}"],
         )
@@ -208,12 +209,12 @@ class LibraryMember:
         return "name lost\n" in self.log()
 
 
-def start(stage, kind, name, seed=None, features=(), address=None, **options):
+def start(stage, kind, name, seed=None, features=(), prefix=(), address=None, **options):
     """Starts a member of one of the four kinds, or "serf", with the agent's configuration keys. An agent has all `features`."""
     if kind in COMMANDS:
-        member = LibraryMember(stage, kind, name, options, features, address=address)
+        member = LibraryMember(stage, kind, name, options, features, prefix, address)
     else:
-        member = AgentMember(stage, "starling" if kind == "agent" else kind, name, options, address)
+        member = AgentMember(stage, "starling" if kind == "agent" else kind, name, options, prefix, address)
     if seed:
         member.join(seed)
     return member

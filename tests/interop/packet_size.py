@@ -29,8 +29,7 @@ def narrow_cluster(stage, router, key, arguments):
             args=[*arguments, *sequencer],
             config={"user_event_size_limit": 9216, "label": "production"},
         )
-        # The router must see each datagram, not a batch that the kernel segments later.
-        done = stage.run([*agent.prefix, "ip", "link", "set", "eth0", "mtu", "1280", "gso_max_segs", "1"])
+        done = stage.run([*agent.prefix, "ip", "link", "set", "eth0", "mtu", "1280"])
         expect_equal(done.stderr, "", "ip link set")
         agent.start(agents[:1])
         agents.append(agent)

@@ -26,6 +26,10 @@ class Router:
 
     def agent(self, kind, name, round_trip=None, **options):
         """Returns a new agent in its own namespace, not yet started. `round_trip` is the latency that slow_down() adds, in seconds."""
+        return self.stage.agent(kind, name, rpc="127.0.0.1:7373", **self.host(name, round_trip), **options)
+
+    def host(self, name, round_trip=None):
+        """Adds a namespace. Returns its address, and the prefix that runs a command in it."""
         self._count += 1
         port, network, space = f"port-{self._count}", f"10.79.{self._count}", Space(self.stage, name)
         if round_trip:
@@ -35,9 +39,9 @@ class Router:
         self.space.ip(f"addr add {network}.1/24 dev {port}")
         space.ip(f"addr add {network}.2/24 dev eth0")
         space.ip(f"route add default via {network}.1")
-        return self.stage.agent(
-            kind, name, address=f"{network}.2", rpc="127.0.0.1:7373", prefix=space.prefix, **options
-        )
+        # The router must see each datagram, not a batch that the kernel segments later.
+        space.ip("link set eth0 gso_max_segs 1")
+        return {"address": f"{network}.2", "prefix": space.prefix}
 
     def _connect_by_delay_line(self, space, port, seconds):
         needs(os.path.exists("/dev/net/tun"), "the kernel has no tun device")
