@@ -132,7 +132,12 @@ class EtcdCluster {
     processes_[number] = 0;
   }
 
-  void signal(std::size_t number, int what) const { ::kill(processes_[number], what); }
+  void signal(std::size_t number, int what) const {
+    ::kill(processes_[number], what);
+    // On a busy machine, the server's other threads can go on serving until one takes the signal.
+    siginfo_t stopped;
+    if (what == SIGSTOP) waitid(P_PID, processes_[number], &stopped, WSTOPPED | WEXITED | WNOWAIT);
+  }
 
   // Waits until a server reports itself as the Raft leader.
   std::size_t leader() const {
