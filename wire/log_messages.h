@@ -68,7 +68,7 @@ struct LogData {
   std::uint16_t link = 0;          // opaque value that the ack repeats
   std::uint64_t transmission = 0;  // counts the datagrams of the link
   std::uint16_t window = 0;        // flow control window in packets; 0: send no reports
-  std::uint64_t slowest = 0;       // LogReport::delivered of the slowest reporter
+  std::uint64_t slowest = 0;       // the position of the slowest reporter, less its lag
   Bytes bytes;                     // part of the stream of wire/log_event.h
 
   static constexpr const char* label = "data";
@@ -180,6 +180,7 @@ struct LogReport {
   std::uint64_t member = 0;     // hash of the reporter's name
   std::uint64_t delivered = 0;  // the next packet that the reporter will deliver
   bool sampled = false;         // false: the member reports only because it is slow
+  std::uint64_t lag = 0;        // packets before `delivered` that wait for one of its consumers
 
   static constexpr const char* label = "report";
   static void fields(auto& self, auto&& field) {
@@ -187,7 +188,9 @@ struct LogReport {
     field("member", self.member);
     field("delivered", self.delivered, field::u48);
     field("sampled", self.sampled);
+    field("lag", self.lag, field::u48);
   }
+  bool valid() const { return lag <= delivered; }
 };
 
 // The end of one log, as far as a node knows it.

@@ -99,6 +99,11 @@ std::expected<Engine, std::string> Engine::create(const EngineOptions& options, 
   return engine;
 }
 
+void Engine::set_consumer_lag(bool lags) {
+  // Pairs with the load in note_consumed().
+  impls_.front()->view().logs.consumer_lags.store(lags, std::memory_order_relaxed);
+}
+
 Engine::~Engine() = default;
 Engine::Engine(Engine&&) noexcept = default;
 Engine& Engine::operator=(Engine&&) noexcept = default;

@@ -64,6 +64,10 @@ class Engine {
   // be a shard's thread.
   CommandWriter& commands() { return *commands_; }
   EventReader& events() { return *events_; }
+  // While `lags` is true, the senders of busy logs pause for at most 250 ms at a time, which at
+  // most halves their rate. Delivery continues. It is for an application that buffers events for
+  // several consumers, of which one is behind. Any thread may call it.
+  void set_consumer_lag(bool lags);
 
  private:
   Engine() = default;

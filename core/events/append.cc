@@ -181,8 +181,10 @@ void begin_append(LogState& state, Instant now) {
   log.reporting.slowest = limit.slowest;
   own.end = log.head.packet + appended_packets_max;
   own.limited_by = AppendWait::none;
-  if (log.delivered + window < own.end) {
-    own.end = log.delivered + window;
+  const std::uint64_t local =
+      FlowControl::follows_slowest(now, own.quiet_at) ? note_consumed(state, log) : log.delivered;
+  if (local + window < own.end) {
+    own.end = local + window;
     own.limited_by = AppendWait::local;
   }
   if (limit.end < own.end && peers > 0) {

@@ -14,16 +14,18 @@ void FlowControl::on_report(Instant now, const LogReport& report) {
   drop_expired(now);
   const std::span<Reporter> known = std::span(reporters_).first(count_);
   auto reporter = std::ranges::find(known, report.member, &Reporter::member);
-  Reporter updated{report.member, report.delivered, now, report.sampled};
+  Reporter updated{report.member, report.delivered, report.delivered - report.lag, now,
+                   report.sampled};
   if (reporter != known.end()) {
     updated.delivered = std::max(updated.delivered, reporter->delivered);
+    updated.consumed = std::max(updated.consumed, reporter->consumed);
   } else if (count_ < reporters_.size()) {
     reporters_[count_++] = updated;
     return;
   } else {
     // Replace the fastest member outside the sample, which affects neither limit.
     reporter = std::ranges::max_element(
-        known, {}, [](const Reporter& each) { return std::pair(!each.sampled, each.delivered); });
+        known, {}, [](const Reporter& each) { return std::pair(!each.sampled, each.consumed); });
   }
   *reporter = updated;
 }
@@ -34,10 +36,12 @@ FlowControl::Limit FlowControl::limit(Instant now, std::uint64_t head, std::uint
   Limit limit{.slowest = head};
   std::array<std::uint64_t, reporters_max> positions;
   std::size_t sampled = 0;
+  std::uint64_t delivered_min = head;
   for (const Reporter& reporter : std::span(reporters_).first(count_)) {
     if (reporter.sampled) positions[sampled++] = reporter.delivered;
-    if (reporter.delivered > limit.slowest) continue;
-    limit.slowest = reporter.delivered;
+    delivered_min = std::min(delivered_min, reporter.delivered);
+    if (reporter.consumed > limit.slowest) continue;
+    limit.slowest = reporter.consumed;
     limit.slowest_member = reporter.member;
   }
   limit.sampled = sampled;
@@ -50,14 +54,13 @@ FlowControl::Limit FlowControl::limit(Instant now, std::uint64_t head, std::uint
     return limit;
   }
   limit.end = limit.slowest + window;
-  const std::int64_t phase_number = (now - burst_start) / phase;
-  if (phase_number % 2 != 0) {
+  if (!follows_slowest(now, burst_start)) {
     const std::span<std::uint64_t> sample = std::span(positions).first(sampled);
     const auto median = sample.begin() + static_cast<std::ptrdiff_t>(sampled / 2);
     std::ranges::nth_element(sample, median);
-    const Instant phase_start = burst_start + phase_number * phase;
+    const Instant phase_start = now - (now - burst_start) % phase;
     if (std::exchange(median_phase_start_, phase_start) != phase_start) median_phase_first_ = head;
-    limit.end = std::max({limit.end, *median + window / 3, median_phase_first_ + 1});
+    limit.end = std::max({delivered_min + window, *median + window / 3, median_phase_first_ + 1});
   }
   return limit;
 }

@@ -3,8 +3,9 @@
 // The scheme is sampled, after pgmcc (Rizzo 2000). About 16 members report their position
 // (reports.h). The sender stays within one window of the slowest reporter. In every second phase of
 // 250 ms, it may also be a third of a window ahead of the median reporter. A slow minority thus
-// pauses the sender for at most one phase at a time, and at most halves its rate. A plain value
-// without I/O.
+// pauses the sender for at most one phase at a time, and at most halves its rate. A reporter's
+// lagging consumer counts only in the first kind of phase, so it has the same bound even in a
+// cluster of two. A plain value without I/O.
 #pragma once
 
 #include <array>
@@ -30,10 +31,15 @@ class FlowControl {
 
   struct Limit {
     std::uint64_t end = 0;             // the first packet that must not be appended yet
-    std::uint64_t slowest = 0;         // position of the slowest reporter
+    std::uint64_t slowest = 0;         // position of the slowest reporter, less its lag
     std::uint64_t slowest_member = 0;  // its name hash; 0 if no member reports
     std::size_t sampled = 0;           // members of the sample that report
   };
+
+  // Returns true in the phases in which the sender waits for slow members and consumers.
+  static bool follows_slowest(Instant now, Instant burst_start) {
+    return (now - burst_start) / phase % 2 == 0;
+  }
 
   void on_report(Instant now, const LogReport& report);
   // `head` is the number of the next packet. Without reports, allows one window per report
@@ -42,7 +48,7 @@ class FlowControl {
 
  private:
   struct Reporter {
-    std::uint64_t member = 0, delivered = 0;
+    std::uint64_t member = 0, delivered = 0, consumed = 0;
     Instant at{};
     bool sampled = false;
   };

@@ -57,7 +57,9 @@ struct LogReporting {
   std::uint16_t window = 0;
   std::uint8_t intervals_behind = 0;
   bool counted_busy = false;
-  std::uint64_t slowest = 0, reported = 0;
+  std::uint64_t slowest = 0;
+  std::uint64_t consumed = 0;  // SenderLog::delivered when a consumer began to lag
+  std::uint64_t reported = 0;  // the sum of both positions in the last report
   Instant busy_until = Instant::min(), next_report = Instant::min();
   Instant next_draw = Instant::min();
   Instant volunteer_until = Instant::min(), quiet_until = Instant::min();

@@ -15,6 +15,8 @@ inline constexpr Duration log_busy_time = std::chrono::seconds(2);
 
 // Takes the sender's window and slowest position from a received packet.
 void note_flow_window(SenderLog& log, Instant now, const LogData& data);
+// Advances LogReporting::consumed, unless the log is busy and a consumer lags. Returns it.
+std::uint64_t note_consumed(const LogState& state, SenderLog& log);
 // Counts the log among the node's busy logs, or stops counting it.
 void set_busy(LogState& state, SenderLog& log, bool busy);
 // Sends a report if one is due. Returns when to call it again.

@@ -35,6 +35,7 @@ class ShardImpl {
   // See Shard::has_shard_messages.
   bool has_shard_messages() const { return shard_.queues.waiting(); }
   std::span<const StreamOp> take_stream_ops() { return shard_.out.take_stream_ops(); }
+  NodeView& view() { return *shard_.view; }
   // See Shard::take_idle_memory.
   MutableBytes take_idle_memory();
 

@@ -84,6 +84,7 @@ class Machine {
   void set_application_slow(bool slow);
   // Calls EventReader::pause_logs(). Requires a running process.
   void pause_logs(bool paused);
+  void set_consumer_lag(bool lags) { process_->engine().set_consumer_lag(lags); }
   bool application_slow() const { return application_slow_; }
   // Returns the number of datagrams that the most recently polled shard has not consumed.
   std::size_t unread() const { return unread_; }

@@ -89,7 +89,8 @@ struct LogText {
            field("start", status.start.packet) + field("head", status.head.packet);
   }
   std::string operator()(const LogReport& report) const {
-    return of("log-report", report.log) + field("delivered", report.delivered);
+    return of("log-report", report.log) + field("delivered", report.delivered) +
+           (report.lag > 0 ? field("lag", report.lag) : "");
   }
   std::string operator()(const LogNotice& notice) const { return of("log-notice", notice.end.log); }
   std::string operator()(const LogOffer& offer) const {

@@ -308,6 +308,10 @@ void World::pause_logs(NodeId node, bool paused) {
   touch(node).pause_logs(paused);
 }
 
+void World::set_consumer_lag(NodeId node, bool lags) {
+  if (running(node)) touch(node).set_consumer_lag(lags);
+}
+
 void World::set_keyring(const Keyring& keyring) {
   keyring_ = keyring;
   trace_.note(now_, "keys change");

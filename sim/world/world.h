@@ -73,6 +73,8 @@ class World : private MachineOutput {
   void set_application_slow(NodeId node, bool slow);
   // Makes the application stop or resume reading the events of sender logs only.
   void pause_logs(NodeId node, bool paused);
+  // Calls Engine::set_consumer_lag(). Ignored if the node is not running.
+  void set_consumer_lag(NodeId node, bool lags);
   void stall(NodeId node);  // holds back messages while timers run; nests
   void unstall(NodeId node);
 

@@ -46,7 +46,7 @@ std::vector<LogMessage> sample_log_messages() {
           LogAck{sample_log, 1, u48_max, {2, as_bytes("\2")}},
           LogRequest{sample_log, 1, SyncCookie{2}, 3, u48_max, {}},
           LogStatus{sample_log, 1, SyncCookie{2}, 3, {4, 5}, {6, u48_max}},
-          LogReport{sample_log, 1, u48_max, true},
+          LogReport{sample_log, 1, u48_max, true, 7},
           LogNotice{{sample_log, 1, {2, 3}, 4}, SyncCookie{5}},
           LogOffer{{sample_log, 1, {2, 3}, 4}, SyncCookie{5}},
           LogReceipt{sample_log, SyncCookie{1}, 2, u48_max},

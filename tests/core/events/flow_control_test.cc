@@ -22,6 +22,13 @@ TEST(FlowControl, FollowsTheSlowestAndTheMedianReporterInAlternatePhases) {
   EXPECT_EQ(flow.limit(Instant{300ms}, 1'010, 300).end, 1'100u);
 }
 
+TEST(FlowControl, LaggingConsumerOfTheOnlyReporterHoldsTheSenderInEverySecondPhase) {
+  FlowControl flow;
+  flow.on_report(Instant{200ms}, {.member = 1, .delivered = 1'000, .sampled = true, .lag = 900});
+  EXPECT_EQ(flow.limit(Instant{200ms}, 1'000, 300).end, 400u);
+  EXPECT_EQ(flow.limit(Instant{300ms}, 1'000, 300).end, 1'300u);
+}
+
 TEST(FlowControl, WithoutReportsAllowsOneWindowPerInterval) {
   FlowControl flow;
   report_positions(flow, Instant{0ms});

@@ -174,6 +174,23 @@ TEST_F(SenderLogCluster, StoppedMinorityAtMostHalvesTheRate) {
   EXPECT_GT(world_->report()[Count::event_gaps], 0u);
 }
 
+TEST_F(SenderLogCluster, LaggingConsumerHalvesTheRateAndItsMemberDeliversAll) {
+  for (const auto& [nodes, lagging] : {std::pair(2u, a), {2u, b}, {40u, NodeId{39}}}) {
+    WorldOptions options = cluster(nodes);
+    options.log_store_bytes = 1u << 20;
+    options.adjust_engine = [](NodeId, EngineOptions& engine) {
+      engine.events.bytes_per_second_max = 3'000'000;
+    };
+    start(options);
+    workload_->rule_out_faults();
+    world_->set_consumer_lag(lagging, true);
+    EXPECT_NEAR(rate_at(lagging, 6'000), 1.9e6, 0.5e6) << nodes;
+    world_->set_consumer_lag(lagging, false);
+    EXPECT_GT(rate_at(lagging, 3'000), 2.6e6) << nodes;
+    expect_no_violation();
+  }
+}
+
 TEST_F(SenderLogCluster, SenderKeepsToItsByteRate) {
   constexpr double limit = 500'000;
   WorldOptions options = cluster(3);
