@@ -276,6 +276,7 @@ void Agent::start_components(const EngineOptions& options) {
                          .query_manager = engine_->member().queries(),
                          .member_services = *member_services_,
                          .bench_tally = backend_->bench_tally(),
+                         .backlogs = backend_->backlogs(),
                          .snapshot = node_->snapshot(),
                          .tags = [this]() -> const Tags& { return backend_->tags(); }});
   stats_poller_ = std::make_unique<StatsPoller>(

@@ -55,8 +55,8 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
                 .protocol = options.versions.delegate_current},
                std::move(files.hosted)),
       path_query_(parts_.engine, member_.direct()),
-      backpressure_(parts_.engine.loop(), parts_.log,
-                    [this](bool paused) { parts_.engine.pause_logs(paused); }),
+      backlogs_(parts_.log, static_cast<std::size_t>(parts_.config.consumer_memory),
+                [this](bool lags) { parts_.engine.set_consumer_lag(lags); }),
       event_requests_(parts_.engine.loop(), event_request_lines_max,
                       [this](std::string_view, std::uint64_t count) {
                         parts_.log.debug("agent: Requested further user events: count={}", count);
@@ -309,7 +309,7 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   own["suspicions"] = text(engine.suspicions);
   own["paths_degraded"] = text(engine.paths_degraded);
   own["path_reports_dropped"] = text(parts_.history.degraded_paths().reports_dropped());
-  own["stream_events_missed"] = text(backpressure_.missed());
+  own["stream_events_missed"] = text(backlogs_.missed_by_clients);
   parts_.add_stats(own);
   parts_.member_services.add_stats(own);
   // The next three sections appear only when non-empty, so that the output usually has the same

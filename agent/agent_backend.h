@@ -85,7 +85,7 @@ class AgentBackend : public Backend {
   void count(std::string_view metric, std::uint64_t times) override {
     parts_.metrics.count(metric, {.sum = static_cast<double>(times), .times = times});
   }
-  Backpressure& backpressure() override { return backpressure_; }
+  BacklogPool& backlogs() override { return backlogs_; }
 
   EventAdmission submit_event(const EventView& event,
                               const std::shared_ptr<EventSender>& sender) override;
@@ -150,7 +150,7 @@ class AgentBackend : public Backend {
   member::Member& member_;
   Hosting hosting_;
   PathQuery path_query_;
-  Backpressure backpressure_;
+  BacklogPool backlogs_;
   BurstCounter event_requests_, event_warnings_;  // limit the log lines
   BenchParticipant bench_participant_{{.engine = parts_.engine,
                                        .dispatcher = member_.direct(),

@@ -71,12 +71,11 @@ std::vector<EventScript> scripts_of(const std::vector<std::string>& handlers) {
 EventRouter::EventRouter(Parts parts)
     : parts_(std::move(parts)),
       detect_others_(detect_time_from(parts_.config.detect_others).value_or(DetectTime())),
-      handlers_(handler_options()),
+      handlers_(parts_.loop, parts_.backlogs, handler_options()),
       ordered_handlers_({.loop = parts_.loop,
                          .log = parts_.log,
                          .ordering = parts_.member_services.ordering(),
                          .runner = handlers_,
-                         .self = std::bind_front(&EventRouter::handler_self, this),
                          .store =
                              [this](const std::string& key, const std::string& cursor) {
                                if (parts_.snapshot != nullptr)
@@ -93,7 +92,7 @@ EventRouter::EventRouter(Parts parts)
                  parts_.log.routine("delayed-handlers")
                      .info("agent: Running delayed handlers: delay={} event={}",
                            format_duration(event.delay), event_text(event));
-                 run_handlers(event);
+                 handlers_.submit(event);
                }},
           std::max(delayed_capacity_min, static_cast<std::size_t>(parts_.config.members_max))),
       pipeline_(
@@ -120,14 +119,11 @@ EventHandlers::Options EventRouter::handler_options() {
   EventHandlers::Options options;
   options.limits.time_limit = parts_.config.event_handler_timeout;
   options.adopt_orphans = gets_orphans();
-  options.on_report = [this](const HandlerReport& report) {
-    parts_.loop.post([this, report] { on_report(report); });
-  };
+  options.self = [this] { return HandlerSelf{parts_.config.node_name, parts_.tags()}; };
+  options.on_report = std::bind_front(&EventRouter::on_report, this);
   options.on_slow = [this](const std::string& command) {
-    parts_.loop.post([this, command] {
-      parts_.log.refused("script-slow")
-          .warn("agent: Script '{}' slow, execution exceeding 1s", command);
-    });
+    parts_.log.refused("script-slow")
+        .warn("agent: Script '{}' slow, execution exceeding 1s", command);
   };
   return options;
 }
@@ -192,7 +188,7 @@ void EventRouter::take(Instant, const events::Gap& gap) {
   event.name = gap.name;
   event.missed = gap.count;
   for (const Listener& listener : listeners_) listener(event, false);
-  run_handlers(event);
+  handlers_.submit(event);
 }
 
 void EventRouter::take(Instant, const events::Query& event) {
@@ -285,11 +281,11 @@ void EventRouter::publish(const HandlerEvent& event, bool coalesce) {
     parts_.log.routine("event-received").info("agent: Received event: {}", event_text(event));
   }
   for (const Listener& listener : listeners_) listener(event, coalesce);
-  if (is_user) return run_handlers(event);
+  if (is_user) return handlers_.submit(event);
   if (const std::size_t overflow = delayed_.on_delivered(event); overflow > 0) {
     parts_.log.count_limit("delayed_handlers", {}, overflow);
   }
-  run_handlers(event);
+  handlers_.submit(event);
 }
 
 bool EventRouter::still_applies(MemberEventKind change, std::string_view name) const {
@@ -308,19 +304,7 @@ bool EventRouter::still_applies(MemberEventKind change, std::string_view name) c
   std::unreachable();
 }
 
-void EventRouter::run_handlers(const HandlerEvent& event) {
-  if (!handlers_.wants(event) || handlers_.submit(event, handler_self())) return;
-  parts_.log.count_limit("handler_queue");
-}
-
-const HandlerSelf& EventRouter::handler_self() {
-  const Tags& tags = parts_.tags();
-  if (self_.name.empty() || self_.tags != tags) self_ = {parts_.config.node_name, tags};
-  return self_;
-}
-
 void EventRouter::on_report(const HandlerReport& report) {
-  handlers_.submit_gap(handler_self());
   parts_.metrics.sample("agent.invoke." + report.command,
                         std::chrono::duration<double, std::milli>(report.result.elapsed).count());
   if (report.responds) {

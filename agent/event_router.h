@@ -45,6 +45,7 @@ class EventRouter {
     QueryManager& query_manager;
     MemberServices& member_services;
     BenchTally& bench_tally;
+    BacklogPool& backlogs;
     node::Snapshot* snapshot;           // nullptr if not configured
     std::function<const Tags&()> tags;  // the local member's current tags
   };
@@ -92,8 +93,6 @@ class EventRouter {
   EventHandlers::Options handler_options();
   // receives the events that leave `pipeline_`
   void publish(const HandlerEvent& event, bool coalesce);
-  void run_handlers(const HandlerEvent& event);
-  const HandlerSelf& handler_self();
   bool still_applies(MemberEventKind change, std::string_view name) const;
   void on_report(const HandlerReport& report);  // called when a handler exits
 
@@ -104,9 +103,7 @@ class EventRouter {
   OrderedHandlers ordered_handlers_;
   DelayedEvents delayed_;
   EventPipeline pipeline_;
-  // Both are reused, so that a user event needs no allocation.
-  HandlerEvent user_event_;
-  HandlerSelf self_;
+  HandlerEvent user_event_;  // reused, so that a user event needs no allocation
   BurstCounter user_metrics_, user_lines_;
   PathLog path_log_{parts_.loop, parts_.log};
 };

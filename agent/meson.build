@@ -100,7 +100,7 @@ agent_sources = files(
   'discovery/service_index.cc',
   'discovery/service_pages.cc',
   'event_router.cc',
-  'handlers/backpressure.cc',
+  'handlers/backlog.cc',
   'handlers/delayed_events.cc',
   'handlers/event.cc',
   'handlers/filter.cc',

@@ -63,7 +63,7 @@ Servers::Servers(const Parts& parts)
                     .history = parts_.history,
                     .accusations = accusations_,
                     .readings = stats_history_}),
-      streams_(parts.loop, parts.backend.backpressure()) {}
+      streams_(parts.loop, parts.backend.backlogs()) {}
 
 std::expected<std::unique_ptr<Servers>, std::string> Servers::open(const Parts& parts) {
   std::unique_ptr<Servers> servers(new Servers(parts));
@@ -85,7 +85,6 @@ void Servers::on_stats(const starling::Stats& stats) {
   inputs.kv_tombstones_evicted = parts_.kv.replica().map().tombstones_evicted();
   inputs.kv_writes_refused = parts_.kv.replica().counters().writes_refused;
   inputs.path_reports_dropped = parts_.history.degraded_paths().reports_dropped();
-  inputs.stream_events_missed = parts_.backend.backpressure().missed();
   inputs.metric_names_dropped = parts_.metrics.dropped();
   inputs.storage_errors = parts_.node.storage_errors();
   limits_.check(EventLoop::now(), stats, inputs, parts_.node.reached_limit());
@@ -152,25 +151,26 @@ void Servers::add_metrics() {
          if (!last) return done(http_error(503, "statistics are not available yet"));
          const AgentProperties& facts = parts_.facts;
          const HandlerStats handlers = parts_.handler_stats();
-         done({.body = metrics_page(
-                           last->stats, changes_,
-                           {.version = program_version,
-                            .io = facts.io,
-                            .shards = facts.shards,
-                            .members_max = static_cast<std::uint64_t>(parts_.config.members_max),
-                            .memory_reserved = facts.memory_reserved}) +
-                       path_metrics(parts_.history.degraded_paths(), EventLoop::now()) +
-                       missed_event_metrics({.by_streams = parts_.backend.backpressure().missed(),
-                                             .by_handlers = handlers.dropped}) +
-                       connection_metrics({.rpc = parts_.rpc_closed(),
-                                           .http = http_ ? http_->closed() : ClosedConnections()}) +
-                       order_metrics(parts_.backend.ordering().status(EventLoop::now()),
-                                     handlers.lags) +
-                       discovery_->metrics() + kv_metrics(parts_.kv) +
-                       policy_metrics(parts_.backend.commands_denied()) +
-                       transport_metrics(parts_.transport_stats()) + limits_.metrics() +
-                       cell_metrics(parts_.cell_stats()) + process_metrics(),
-               .type = metrics_type});
+         done(
+             {.body =
+                  metrics_page(
+                      last->stats, changes_,
+                      {.version = program_version,
+                       .io = facts.io,
+                       .shards = facts.shards,
+                       .members_max = static_cast<std::uint64_t>(parts_.config.members_max),
+                       .memory_reserved = facts.memory_reserved}) +
+                  path_metrics(parts_.history.degraded_paths(), EventLoop::now()) +
+                  missed_event_metrics({.by_streams = parts_.backend.backlogs().missed_by_clients,
+                                        .by_handlers = handlers.dropped}) +
+                  connection_metrics({.rpc = parts_.rpc_closed(),
+                                      .http = http_ ? http_->closed() : ClosedConnections()}) +
+                  order_metrics(parts_.backend.ordering().status(EventLoop::now()), handlers.lags) +
+                  discovery_->metrics() + kv_metrics(parts_.kv) +
+                  policy_metrics(parts_.backend.commands_denied()) +
+                  transport_metrics(parts_.transport_stats()) + limits_.metrics() +
+                  cell_metrics(parts_.cell_stats()) + process_metrics(),
+              .type = metrics_type});
        }});
 }
 

@@ -18,7 +18,7 @@
 #include "agent/api/bench_requests.h"
 #include "agent/base/chunk_source.h"
 #include "agent/base/log/log.h"
-#include "agent/handlers/backpressure.h"
+#include "agent/handlers/backlog.h"
 #include "agent/handlers/event.h"
 #include "agent/host/requests.h"
 #include "agent/status/explain_response.h"
@@ -57,7 +57,7 @@ class Backend {
   virtual bool retains(std::string_view /*name*/) const { return false; }
   virtual Log& log() = 0;
   virtual void count(std::string_view metric, std::uint64_t times) = 0;  // increments a counter
-  virtual Backpressure& backpressure() = 0;
+  virtual BacklogPool& backlogs() = 0;
 
   // Cells. remote_members() returns the body of an RPC response from a directory, or null if
   // members() has all matching members.

@@ -40,6 +40,7 @@ struct Config : node::Options {
   std::string rpc_auth;
   std::string rpc_auth_file, rpc_read_auth_file;
   bool read_only = false;
+  int consumer_memory = 256 << 20;  // bytes
   int rpc_clients_max = 128;
   int rpc_request_bytes_max = 1 << 20;
   // See RpcOptions. Zero disables a timeout.
@@ -641,6 +642,12 @@ inline constexpr auto all_options = std::to_array<Option>({
     shared("event_retention", {"event-retention", "bytes",
                                "Memory per shard for recent user events, which serves repair\n"
                                "and slow consumers, 256 KiB to 1 GiB. Default: 64 MiB."}),
+    {"consumer_memory",
+     &Config::consumer_memory,
+     {"consumer-memory", "bytes",
+      "Memory for the events that wait for handlers and clients, 32\n"
+      "MiB to 1 GiB. Each may use a quarter. Default: 256 MiB."},
+     {.min = 32 << 20, .max = 1 << 30}},
     {"disable_bench",
      &Config::disable_bench,
      {"disable-bench", "",

@@ -157,6 +157,8 @@ std::vector<std::string> handler_environment(const HandlerEvent& event, const Ha
   if (event.missed > 0) {
     variables.push_back("STARLING_SENDER=" + event.name);
     variables.push_back("STARLING_MISSED=" + std::to_string(event.missed));
+    variables.push_back("STARLING_MISSED_TYPE=" + std::string(event.missed_kind_text()));
+    variables.push_back("STARLING_HANDLER=" + event.missed_by);
   }
   if (event.position) {
     variables.push_back("STARLING_TOPIC=" + event.position->topic);

@@ -43,7 +43,7 @@ struct EventPosition {
 
 struct HandlerEvent {
   // A gap represents events that cannot be recovered. For ordered events it has a position, and
-  // only `ordered` filters match it. For other user events, `missed` is set. With
+  // only `ordered` filters match it. For other events, `missed` is set. With
   // optimistic delivery, an event that awaits its sequencer is delivered as tentative and may
   // become void; only `optimistic` filters match those two kinds. Progress is not an event: it
   // reports only a consumer's new cursor.
@@ -63,8 +63,11 @@ struct HandlerEvent {
   std::string payload;
   std::string signer = {};  // the name of the signing key in the policy; empty if unsigned
 
-  // A gap without a position: the number of missing user events. `name` is their sender, if known.
+  // A gap without a position: the number of missing events, and their kind. `name` is their sender,
+  // if known. `missed_by` is the command of a handler that was too slow for them.
   std::uint64_t missed = 0;
+  Kind missed_kind = Kind::user;
+  std::string missed_by = {};
 
   // set for ordered user events, their gaps, and tentative and void events
   std::optional<EventPosition> position;
@@ -75,6 +78,10 @@ struct HandlerEvent {
 
   // Returns Serf's name ("member-join", "user", "query", ...), or the name of another kind.
   std::string_view kind_text() const;
+  // Returns "member", "user" or "query".
+  std::string_view missed_kind_text() const {
+    return missed_kind == Kind::member ? "member" : missed_kind == Kind::user ? "user" : "query";
+  }
   bool is_optimistic() const { return kind == Kind::tentative || kind == Kind::voided; }
 };
 

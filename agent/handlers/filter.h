@@ -15,7 +15,7 @@ namespace starling::agent {
 // One element of a filter list:
 // - "*", a member event, "user", "query", "user:NAME" or "query:NAME";
 // - "ordered" or "ordered:TOPIC": ordered events and gaps;
-// - "gap": missed user events. Streams also receive these gaps with "*" and "user" filters;
+// - "gap": missed events. Streams receive the gaps of their other filters without it;
 // - "optimistic" or "optimistic:TOPIC": tentative and void events;
 // - streams only: "kv" or "kv:PREFIX", for changes of the KV store;
 // - handlers only: a delayed member event such as "member-failed+30s" (delayed_events.h).

@@ -8,18 +8,30 @@
 #include <utility>
 
 #include "agent/base/shell.h"
+#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 namespace {
 
-bool in_user_queue(const HandlerEvent& event) {
-  return event.kind == HandlerEvent::Kind::user || event.missed > 0;
+// Estimates of the memory that the allocator and the containers add.
+constexpr std::size_t run_overhead_bytes = 256, tag_overhead_bytes = 112;
+
+std::size_t memory_of(const Tags& tags) {
+  std::size_t bytes = 0;
+  for (const auto& [key, value] : tags) bytes += tag_overhead_bytes + key.size() + value.size();
+  return bytes;
 }
 
 }  // namespace
 
-EventHandlers::EventHandlers(Options options) : options_(std::move(options)) {
-  environment_ = own_environment();
+EventHandlers::Queue::Queue(EventHandlers& owner, const QueueKey& key)
+    : backlog(
+          owner.pool_, "handler=" + (key.command.empty() ? "member-*" : go_quote(key.command)),
+          [&owner, this] { owner.evict(*this); },
+          key.of_queries ? owner.options_.query_bytes_max : SIZE_MAX) {}
+
+EventHandlers::EventHandlers(EventLoop& loop, BacklogPool& pool, Options options)
+    : loop_(loop), pool_(pool), options_(std::move(options)), environment_(own_environment()) {
   if (options_.adopt_orphans) start_worker();
 }
 
@@ -30,173 +42,212 @@ EventHandlers::~EventHandlers() {
 void EventHandlers::set_scripts(std::vector<EventScript> scripts) {
   scripts_ = std::move(scripts);
   std::erase_if(scripts_, [](const EventScript& script) { return script.filter.needs_consumer(); });
-  has_gap_script_ = std::ranges::any_of(
-      scripts_, [](const EventScript& script) { return script.filter.kind == "gap"; });
-  if (!has_gap_script_) missed_ = 0;
+}
+
+// ---- queues -------------------------------------------------------------------------------------
+
+EventHandlers::Queue& EventHandlers::queue_for(const std::string& command,
+                                               const HandlerEvent& event) {
+  const bool only_members = std::ranges::all_of(scripts_, [&](const EventScript& script) {
+    return script.command != command || script.filter.kind.starts_with("member-");
+  });
+  const QueueKey key{only_members ? "" : command, event.kind == HandlerEvent::Kind::query};
+  return queues_.try_emplace(key, *this, key).first->second;
+}
+
+std::shared_ptr<EventHandlers::Work> EventHandlers::make_work(HandlerEvent event) const {
+  Work work{.event = {}, .self = options_.self(), .since = EventLoop::now()};
+  work.bytes = run_overhead_bytes + sizeof event + event.name.size() + event.payload.size() +
+               memory_of(work.self.tags);
+  for (const MemberInfo& member : event.members)
+    work.bytes += sizeof member + member.name.size() + memory_of(member.tags);
+  work.event = std::make_shared<const HandlerEvent>(std::move(event));
+  return std::make_shared<Work>(std::move(work));
+}
+
+void EventHandlers::submit(const HandlerEvent& event) {
+  const auto matches = [&](const EventScript& script) { return script.filter.matches(event); };
+  if (*stopped_ || std::ranges::none_of(scripts_, matches)) return;
+  offer(event);
+  dispatch();
+}
+
+void EventHandlers::offer(const HandlerEvent& event) {
+  std::shared_ptr<Work> work;
+  for (const EventScript& script : scripts_) {
+    if (!script.filter.matches(event)) continue;
+    Queue& queue = queue_for(script.command, event);
+    if (!queue.backlog.admits(run_overhead_bytes + event.payload.size())) {
+      drop(queue, event);
+      continue;
+    }
+    if (!work) work = make_work(event);
+    enqueue(queue, work, script.command);
+  }
+}
+
+void EventHandlers::enqueue(Queue& queue, std::shared_ptr<Work> work, const std::string& command) {
+  queue.backlog.resize(queue.backlog.bytes() + work->bytes + command.size());
+  queue.waiting.push_back({std::move(work), command, ++last_run_});
+  ++unstarted_;
+}
+
+void EventHandlers::drop(Queue& queue, const HandlerEvent& event) {
+  if (event.kind == HandlerEvent::Kind::gap) return queue.gaps.add(event);
+  queue.events.add(event);
+  ++dropped_;
+}
+
+void EventHandlers::evict(Queue& queue) {
+  for (const Run& run : std::exchange(queue.waiting, {})) {
+    drop(queue, *run.work->event);
+    queue.backlog.resize(queue.backlog.bytes() - run.work->bytes - run.command.size());
+    --unstarted_;
+  }
+  post([this] { dispatch(); });
+}
+
+void EventHandlers::report_gaps(const QueueKey& key, Queue& queue) {
+  queue.gaps.take(
+      [&](HandlerEvent gap) { enqueue(queue, make_work(std::move(gap)), key.command); });
+  queue.events.take([&](HandlerEvent gap) {
+    gap.missed_by = key.command;
+    offer(gap);
+  });
+}
+
+// Returns when no earlier run delays this one.
+Instant EventHandlers::start_time(const Run& run) const {
+  Instant due = Instant::min();
+  const auto follow = [&](std::uint64_t number, Instant since) {
+    if (number < run.number) due = std::max(due, since + options_.wait_max);
+  };
+  for (const auto& [key, queue] : queues_) {
+    if (!queue.running.empty()) {
+      follow(queue.running.begin()->first, queue.running.begin()->second);
+    } else if (!queue.waiting.empty()) {
+      follow(queue.waiting.front().number, queue.waiting.front().work->since);
+    }
+  }
+  return due;
+}
+
+void EventHandlers::start_first(Queue& queue) {
+  const Run run = std::move(queue.waiting.front());
+  queue.waiting.pop_front();
+  queue.running.emplace(run.number, run.work->since);
+  start(
+      run, [this] { --unstarted_; },
+      [this, &queue, run](const ScriptResult&) {
+        queue.running.erase(run.number);
+        queue.backlog.resize(queue.backlog.bytes() - run.work->bytes - run.command.size());
+        dispatch();
+      });
+}
+
+void EventHandlers::dispatch() {
+  // A gap can itself be refused, so this repeats until no queue recovers.
+  for (bool recovered = true; std::exchange(recovered, false);) {
+    for (auto& [key, queue] : queues_) {
+      if (!queue.backlog.recovers()) continue;
+      report_gaps(key, queue);
+      recovered = true;
+    }
+  }
+  const Instant now = EventLoop::now();
+  Instant next = Instant::max();
+  for (auto& [key, queue] : queues_) {
+    while (!queue.waiting.empty() &&
+           queue.running.size() < (key.of_queries ? options_.concurrent_queries_max : 1)) {
+      if (const Instant due = start_time(queue.waiting.front()); due > now) {
+        next = std::min(next, due);
+        break;
+      }
+      start_first(queue);
+    }
+  }
+  std::erase_if(queues_, [](const auto& each) { return each.second.backlog.bytes() == 0; });
+  loop_.cancel(std::exchange(timer_, 0));
+  if (next != Instant::max()) timer_ = loop_.at(next, [this] { dispatch(); });
+}
+
+// ---- the worker ---------------------------------------------------------------------------------
+
+void EventHandlers::run_concurrently(std::shared_ptr<const HandlerEvent> event, std::string command,
+                                     std::function<void(const ScriptResult&)> on_end) {
+  if (*stopped_) return;
+  const Run run{std::make_shared<Work>(Work{std::move(event), options_.self()}),
+                std::move(command)};
+  start(
+      run, [] {}, std::move(on_end));
+}
+
+void EventHandlers::start(const Run& run, std::function<void()> on_input_done,
+                          std::function<void(const ScriptResult&)> on_end) {
+  ScriptRunner::Callbacks callbacks;
+  callbacks.on_slow = [this, command = run.command] {
+    post([this, command] { options_.on_slow(command); });
+  };
+  callbacks.on_input_done = [this, on_input_done] { post(on_input_done); };
+  callbacks.on_end = [this, run, on_end](const ScriptResult& result) {
+    post([this, run, on_end, result] {
+      const bool responds = run.work->event->kind == HandlerEvent::Kind::query &&
+                            result.succeeded() && !result.output.empty() &&
+                            !std::exchange(run.work->responded, true);
+      options_.on_report({run.work->event, run.command, result, responds});
+      on_end(result);
+    });
+  };
+  if (!start_worker()) {
+    callbacks.on_input_done();
+    return callbacks.on_end(
+        {.end = ScriptResult::End::not_started, .status = EAGAIN, .output = {}});
+  }
+  // The worker reads only the fields of the Work that never change.
+  worker_loop_.post([this, run, callbacks] {
+    const HandlerEvent& event = *run.work->event;
+    std::vector<std::string> environment = environment_;
+    std::ranges::move(handler_environment(event, run.work->self), std::back_inserter(environment));
+    runner_->run(
+        {.command = run.command, .environment = environment, .input = handler_input(event)},
+        callbacks);
+  });
+}
+
+// Any thread may call this.
+void EventHandlers::post(std::function<void()> callback) {
+  loop_.post([stopped = stopped_, callback = std::move(callback)] {
+    if (!*stopped) callback();
+  });
 }
 
 bool EventHandlers::start_worker() {
   if (worker_.running()) return true;
-  if (!loop_.open()) return false;
-  auto started = io::Thread::start([this] { run(); });
+  if (!worker_loop_.open()) return false;
+  auto started = io::Thread::start([this] { run_worker(); });
   if (!started) return false;
   worker_ = std::move(*started);
   return true;
 }
 
-bool EventHandlers::wants(const HandlerEvent& event) const {
-  return std::ranges::any_of(
-      scripts_, [&](const EventScript& script) { return script.filter.matches(event); });
-}
-
-bool EventHandlers::has_space(const HandlerEvent& event) const {
-  if (!in_user_queue(event)) return pending() < options_.events_max + user_events_;
-  return missed_ == 0 && user_events_ < options_.events_max && user_bytes_ < options_.bytes_max;
-}
-
-bool EventHandlers::submit(const HandlerEvent& event, const HandlerSelf& self) {
-  if (!wants(event)) return true;
-  submit_gap(self);
-  if (has_space(event) && enqueue(event, self)) return true;
-  if (has_gap_script_ && in_user_queue(event)) missed_ += std::max<std::uint64_t>(event.missed, 1);
-  if (event.missed > 0) return true;  // the next gap includes this one
-  ++dropped_;
-  return false;
-}
-
-void EventHandlers::submit_gap(const HandlerSelf& self) {
-  if (missed_ == 0 || user_events_ > options_.events_max / 2) return;
-  HandlerEvent gap;
-  gap.kind = HandlerEvent::Kind::gap;
-  gap.missed = missed_;
-  if (enqueue(gap, self)) missed_ = 0;
-}
-
-bool EventHandlers::enqueue(const HandlerEvent& event, const HandlerSelf& self) {
-  if (stopped_ || !start_worker()) return false;
-  const auto work = std::make_shared<Work>();
-  for (const EventScript& script : scripts_) {
-    if (script.filter.matches(event)) work->commands.push_back(script.command);
-  }
-  if (in_user_queue(event)) {
-    ++user_events_;
-    user_bytes_ += event.payload.size();
-  }
-  work->environment = environment_for(event, self);
-  work->event = std::make_shared<const HandlerEvent>(event);
-  ++pending_;
-  ++unstarted_;
-  loop_.post([this, work] { take(work); });
-  return true;
-}
-
-std::vector<std::string> EventHandlers::environment_for(const HandlerEvent& event,
-                                                        const HandlerSelf& self) const {
-  std::vector<std::string> environment = environment_;
-  for (std::string& entry : handler_environment(event, self)) {
-    environment.push_back(std::move(entry));
-  }
-  return environment;
-}
-
-void EventHandlers::run_concurrently(std::shared_ptr<const HandlerEvent> event,
-                                     const HandlerSelf& self, std::string command,
-                                     std::function<void(const ScriptResult&)> on_end) {
-  if (stopped_) return;
-  ScriptRunner::Callbacks callbacks;
-  if (options_.on_slow) callbacks.on_slow = [this, command] { options_.on_slow(command); };
-  callbacks.on_end = [this, event, command, on_end](const ScriptResult& result) {
-    if (options_.on_report) options_.on_report({event, command, result});
-    on_end(result);
-  };
-  if (!start_worker()) {
-    return callbacks.on_end(
-        {.end = ScriptResult::End::not_started, .status = EAGAIN, .output = {}});
-  }
-  loop_.post([this, event, command, callbacks, environment = environment_for(*event, self)] {
-    runner_->run({.command = command, .environment = environment, .input = handler_input(*event)},
-                 callbacks);
-  });
-}
-
 void EventHandlers::stop() {
-  stopped_ = true;
+  *stopped_ = true;
+  loop_.cancel(std::exchange(timer_, 0));
   if (!worker_.running()) return;
-  loop_.post([this] { loop_.stop(); });
+  worker_loop_.post([this] { worker_loop_.stop(); });
   worker_.join();
 }
 
-void EventHandlers::run() {
+void EventHandlers::run_worker() {
   // The control thread handles signals. Blocking SIGPIPE also keeps the process alive when a script
   // does not read its input.
   sigset_t all;
   ::sigfillset(&all);
   ::pthread_sigmask(SIG_BLOCK, &all, nullptr);
-  runner_ = std::make_unique<ScriptRunner>(loop_, options_.limits);
+  runner_ = std::make_unique<ScriptRunner>(worker_loop_, options_.limits);
   if (options_.adopt_orphans) runner_->adopt_orphans();
-  loop_.run();
+  worker_loop_.run();
   runner_.reset();
-}
-
-void EventHandlers::take(std::shared_ptr<Work> work) {
-  work->since = EventLoop::now();
-  queue_.push_back(std::move(work));
-  start_due();
-  if (queue_.back()->next == 0) loop_.after(options_.query_wait_max, [this] { start_due(); });
-}
-
-void EventHandlers::start_due() {
-  const Instant now = EventLoop::now();
-  std::vector<std::shared_ptr<Work>> due;
-  bool after_event = false, after_query = false;
-  std::size_t queries = 0;
-  for (const auto& work : queue_) {
-    queries += work->is_query() && work->next > 0 ? 1 : 0;
-  }
-  for (const auto& work : queue_) {
-    const bool within_wait_limit = now - work->since < options_.query_wait_max;
-    const bool queued_behind = work->is_query() ? after_event || after_query : after_query;
-    const bool blocked = (queued_behind && within_wait_limit) || (!work->is_query() && after_event);
-    const bool at_query_limit = work->is_query() && queries >= options_.concurrent_queries_max;
-    if (work->next == 0 && !blocked && !at_query_limit) {
-      due.push_back(work);
-      queries += work->is_query() ? 1 : 0;
-    }
-    (work->is_query() ? after_query : after_event) = true;
-  }
-  for (const auto& work : due) run_next(work);
-}
-
-void EventHandlers::run_next(const std::shared_ptr<Work>& work) {
-  const std::string& command = work->commands[work->next++];
-  ScriptRunner::Callbacks callbacks;
-  callbacks.on_end = [this, work, command](ScriptResult result) {
-    on_end(work, command, std::move(result));
-  };
-  if (options_.on_slow) callbacks.on_slow = [this, command] { options_.on_slow(command); };
-  if (work->next == work->commands.size()) callbacks.on_input_done = [this] { --unstarted_; };
-  runner_->run(
-      {.command = command, .environment = work->environment, .input = handler_input(*work->event)},
-      std::move(callbacks));
-}
-
-void EventHandlers::on_end(const std::shared_ptr<Work>& work, const std::string& command,
-                           ScriptResult result) {
-  HandlerReport report{.event = work->event, .command = command, .result = std::move(result)};
-  report.responds = work->is_query() && !work->responded && report.result.succeeded() &&
-                    !report.result.output.empty();
-  work->responded = work->responded || report.responds;
-  const bool last = work->next == work->commands.size();
-  // The space must be free before the report, because the report triggers submit_gap().
-  if (last && in_user_queue(*work->event)) {
-    --user_events_;
-    user_bytes_ -= work->event->payload.size();
-  }
-  if (options_.on_report) options_.on_report(report);
-  if (!last) return run_next(work);
-  queue_.remove(work);
-  --pending_;
-  start_due();
 }
 
 }  // namespace starling::agent

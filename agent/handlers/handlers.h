@@ -1,30 +1,26 @@
-// Runs event handler scripts: one event at a time, and the scripts of an event in sequence.
+// Runs event handler scripts. See protocol/serf section 16.4.
 //
-// See protocol/serf section 16.4. The control thread submits events and a worker thread runs the
-// scripts, so a slow script delays only other scripts. Scripts are selected at submission, so a
-// reload applies from the next event on.
+// Each command has its own queue and runs for one event at a time, so a slow handler fills only its
+// own Backlog. Commands that handle only member events share a queue, because they usually depend
+// on the order of joins and leaves. A command's queries have a further queue.
 //
-// In Serf, events and queries share one queue, so a slow script makes queries miss their deadline.
-// They share one queue here too, but a query waits at most `query_wait_max` and then runs
-// concurrently with the work ahead of it. Likewise, a query delays the events behind it by at most
-// `query_wait_max`.
+// As in Serf, scripts run one after another, in the order of their events and of the configuration.
+// But a queue whose oldest event has waited for `wait_max` no longer delays the others.
 //
-// Owned by the agent; call from the control thread. `on_report` and `on_slow` run on the worker
-// thread. At most `events_max` user events and `events_max` other events are queued or running.
-// No user event is added while their payloads total `bytes_max`. Further events are dropped and
-// counted. `gap` handlers receive the number of dropped user events once half of the queue is free.
-// At most `concurrent_queries_max` queries run concurrently.
+// An event that does not fit is counted, and `gap` handlers later receive that number. Scripts are
+// selected at submission, so a reload applies from the next event on. Control thread only; a worker
+// thread starts the scripts and serves their pipes.
 #pragma once
 
-#include <atomic>
+#include <deque>
 #include <functional>
-#include <list>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "agent/base/script.h"
-#include "agent/handlers/event.h"
+#include "agent/handlers/backlog.h"
 #include "agent/handlers/filter.h"
 #include "io/thread/thread.h"
 
@@ -43,19 +39,21 @@ struct HandlerReport {
 class EventHandlers {
  public:
   struct Options {
-    std::size_t events_max = 1024;
-    std::size_t bytes_max = 64U << 20;
-    std::size_t concurrent_queries_max = 16;
-    Duration query_wait_max = std::chrono::milliseconds(500);
+    // Per command. Queries have deadlines, so a long queue of them is of no use.
+    std::size_t concurrent_queries_max = 16, query_bytes_max = 1U << 20;
+    Duration wait_max = std::chrono::milliseconds(500);
     bool adopt_orphans = false;  // see ScriptRunner::adopt_orphans
-    ScriptLimits limits;
-    std::function<void(const HandlerReport&)> on_report;
-    std::function<void(const std::string& command)> on_slow;  // the script exceeded slow_after
+    ScriptLimits limits = {};
+    // Returns the local member. Called once for each event that has a script.
+    std::function<HandlerSelf()> self = [] { return HandlerSelf(); };
+    std::function<void(const HandlerReport&)> on_report = [](const HandlerReport&) {};
+    // The script has exceeded ScriptLimits::slow_after.
+    std::function<void(const std::string& command)> on_slow = [](const std::string&) {};
   };
 
   // Copies the process environment. The worker starts with the first event that matches a script,
-  // or immediately if `adopt_orphans` is set.
-  explicit EventHandlers(Options options);
+  // or immediately if `adopt_orphans` is set. `loop` and `pool` must outlive this object.
+  EventHandlers(EventLoop& loop, BacklogPool& pool, Options options);
   ~EventHandlers();
   EventHandlers(const EventHandlers&) = delete;
   EventHandlers& operator=(const EventHandlers&) = delete;
@@ -63,67 +61,79 @@ class EventHandlers {
   // Ignores the scripts that OrderedHandlers runs.
   void set_scripts(std::vector<EventScript> scripts);
 
-  // Returns false and drops the event if the queue is full or the worker thread cannot be started.
-  // Events that match no script are not queued.
-  bool submit(const HandlerEvent& event, const HandlerSelf& self);
-  // Runs one script at once, outside the queue and its limits. `on_end` is called once, on any
-  // thread, unless stop() comes first.
-  void run_concurrently(std::shared_ptr<const HandlerEvent> event, const HandlerSelf& self,
-                        std::string command, std::function<void(const ScriptResult&)> on_end);
-  // Returns true if a script matches the event.
-  bool wants(const HandlerEvent& event) const;
-  // Queues the gap for dropped user events, if there is one and the queue has space. Call it after
-  // each report.
-  void submit_gap(const HandlerSelf& self);
+  // Queues the event for each script that matches it.
+  void submit(const HandlerEvent& event);
+  // Runs one script at once, outside the queues and their limits. `on_end` is called once, from the
+  // event loop, unless stop() comes first.
+  void run_concurrently(std::shared_ptr<const HandlerEvent> event, std::string command,
+                        std::function<void(const ScriptResult&)> on_end);
 
+  // These count scripts, of which one event can have several.
   std::uint64_t dropped() const { return dropped_; }
-  // Returns the number of queued or running events.
-  std::size_t pending() const { return pending_.load(std::memory_order_relaxed); }
-  // Returns the number of events with a script that has not started or not received all its input.
-  std::size_t unstarted() const { return unstarted_.load(std::memory_order_relaxed); }
+  // Those that have not started, or have not received all their input.
+  std::size_t unstarted() const { return unstarted_; }
 
   // Stops the worker and starts no more scripts. Running scripts continue. Idempotent.
   void stop();
 
  private:
+  // What the scripts of one event share.
   struct Work {
     std::shared_ptr<const HandlerEvent> event;
-    std::vector<std::string> environment;
-    std::vector<std::string> commands;
+    HandlerSelf self;
     Instant since{};
-    std::size_t next = 0;  // index of the next command; 0 while queued
+    std::size_t bytes = 0;
     bool responded = false;
-
-    bool is_query() const { return event->kind == HandlerEvent::Kind::query; }
   };
-  bool has_space(const HandlerEvent& event) const;
-  bool enqueue(const HandlerEvent& event, const HandlerSelf& self);
-  std::vector<std::string> environment_for(const HandlerEvent& event,
-                                           const HandlerSelf& self) const;
+  struct Run {
+    std::shared_ptr<Work> work;
+    std::string command;
+    std::uint64_t number = 0;  // orders the runs of all queues
+  };
+  struct QueueKey {
+    std::string command;  // empty for the commands that handle only member events
+    bool of_queries = false;
+    friend auto operator<=>(const QueueKey&, const QueueKey&) = default;
+  };
+  struct Queue {
+    Queue(EventHandlers& owner, const QueueKey& key);
+    Backlog backlog;
+    std::deque<Run> waiting;
+    std::map<std::uint64_t, Instant> running;  // Work::since, by Run::number
+    MissedCounts events;                       // refused; for all `gap` handlers
+    MissedCounts gaps;                         // refused; for this command
+  };
+
+  Queue& queue_for(const std::string& command, const HandlerEvent& event);
+  std::shared_ptr<Work> make_work(HandlerEvent event) const;
+  void offer(const HandlerEvent& event);
+  void enqueue(Queue& queue, std::shared_ptr<Work> work, const std::string& command);
+  void drop(Queue& queue, const HandlerEvent& event);
+  void evict(Queue& queue);
+  void report_gaps(const QueueKey& key, Queue& queue);
+  Instant start_time(const Run& run) const;
+  void start_first(Queue& queue);
+  void dispatch();
+  void start(const Run& run, std::function<void()> on_input_done,
+             std::function<void(const ScriptResult&)> on_end);
+  void post(std::function<void()> callback);
   bool start_worker();
-  void run();
-  // Worker thread only.
-  void take(std::shared_ptr<Work> work);
-  void start_due();
-  void run_next(const std::shared_ptr<Work>& work);
-  void on_end(const std::shared_ptr<Work>& work, const std::string& command, ScriptResult result);
+  void run_worker();
 
+  EventLoop& loop_;
+  BacklogPool& pool_;
   const Options options_;
-  std::vector<std::string> environment_;
+  const std::vector<std::string> environment_;
   std::vector<EventScript> scripts_;
-  std::uint64_t dropped_ = 0;
-  std::uint64_t missed_ = 0;  // user events that the next gap reports
-  bool has_gap_script_ = false;
-  bool stopped_ = false;
+  std::map<QueueKey, Queue> queues_;  // those that are not idle
+  std::uint64_t last_run_ = 0, dropped_ = 0;
+  std::size_t unstarted_ = 0;
+  EventLoop::TimerId timer_ = 0;
+  // Posted callbacks may outlive this object.
+  const std::shared_ptr<bool> stopped_ = std::make_shared<bool>(false);
 
-  // Counters read by the control thread; they publish no other data.
-  std::atomic<std::size_t> pending_ = 0, unstarted_ = 0;
-  std::atomic<std::size_t> user_events_ = 0, user_bytes_ = 0;  // the part of pending_; with gaps
-
-  EventLoop loop_;                        // worker thread only, except post()
+  EventLoop worker_loop_;                 // worker thread only, except post()
   std::unique_ptr<ScriptRunner> runner_;  // worker thread only
-  // queued and running work, in arrival order; worker thread only
-  std::list<std::shared_ptr<Work>> queue_;
   io::Thread worker_;
 };
 

@@ -142,13 +142,10 @@ void OrderedHandlers::pull(const std::shared_ptr<Handler>& handler) {
 }
 
 void OrderedHandlers::run(const std::shared_ptr<Handler>& handler) {
-  parts_.runner.run_concurrently(
-      handler->running, parts_.self(), handler->definition.command,
-      [this, &loop = parts_.loop, weak = std::weak_ptr(handler)](const ScriptResult& result) {
-        loop.post([this, weak, result] {
-          if (const auto locked = weak.lock()) on_end(locked, result);
-        });
-      });
+  parts_.runner.run_concurrently(handler->running, handler->definition.command,
+                                 [this, weak = std::weak_ptr(handler)](const ScriptResult& result) {
+                                   if (const auto locked = weak.lock()) on_end(locked, result);
+                                 });
 }
 
 void OrderedHandlers::on_end(const std::shared_ptr<Handler>& handler, const ScriptResult& result) {

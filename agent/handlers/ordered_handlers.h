@@ -35,7 +35,6 @@ class OrderedHandlers {
     Log& log;
     order::Ordering& ordering;
     EventHandlers& runner;
-    std::function<const HandlerSelf&()> self;
     // Stores the cursor of the handler with this key, or removes it if `cursor` is empty.
     std::function<void(const std::string& key, const std::string& cursor)> store;
   };

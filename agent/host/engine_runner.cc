@@ -42,11 +42,6 @@ void EngineRunner::stop() {
   if (bell_.open()) loop_.forget(bell_.descriptor());
 }
 
-void EngineRunner::pause_logs(bool paused) {
-  engine_->events().pause_logs(paused);
-  if (!paused) bell_.ring();
-}
-
 std::uint64_t EngineRunner::wall_us() {
   const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
   return static_cast<std::uint64_t>(

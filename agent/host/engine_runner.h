@@ -61,8 +61,7 @@ class EngineRunner final : private member::Host {
   CommandQueue& commands() { return member_->commands(); }
   Resolver& resolver() { return resolver_; }
   JoinCommands& join_commands() { return join_commands_; }
-  // See EventReader::pause_logs. Delivery continues in the next loop iteration after a pause.
-  void pause_logs(bool paused);
+  void set_consumer_lag(bool lags) { engine_->set_consumer_lag(lags); }
   // Returns why a shard could not be pinned to its core, or an empty string.
   std::string pin_error() const { return threads_->pin_error(); }
   EventLoop& loop() { return loop_; }

@@ -50,8 +50,8 @@ class ReportTopic : public StreamTopic {
 
 Site::Site(EventLoop& loop, Log& log, const std::string& title)
     : mirror_(0, random_seed()),
-      backpressure_(loop, log, [](bool) {}),
-      streams_(loop, backpressure_) {
+      backlogs_(log, EventStreams::streams_max * 2 * StreamOutput::waiting_bytes_max, [](bool) {}),
+      streams_(loop, backlogs_) {
   add_web_page(routes_, streams_,
                {.loop = loop, .members = mirror_, .suspected = [this] { return suspected_; }});
   member_pages_.add_to(routes_);

@@ -38,7 +38,7 @@ class Site {
   MembersMirror mirror_;
   CallbackList<const Report&> updates_;
   MemberPages member_pages_{mirror_};
-  Backpressure backpressure_;
+  BacklogPool backlogs_;
   EventStreams streams_;
   HttpRoutes routes_;
 };

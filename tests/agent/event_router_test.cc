@@ -28,6 +28,7 @@ struct EventRouterFixture : BackendFixture {
                 .query_manager = engine->member().queries(),
                 .member_services = member_services,
                 .bench_tally = service.bench_tally(),
+                .backlogs = service.backlogs(),
                 .snapshot = nullptr,
                 .tags = [this]() -> const Tags& { return service.tags(); }}) {
     engine->hooks().on_event = [this](const Event& event, MemberStatus before) {

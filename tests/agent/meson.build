@@ -133,7 +133,7 @@ agent_tests = files(
   'discovery/service_index_test.cc',
   'discovery/service_pages_test.cc',
   'event_router_test.cc',
-  'handlers/backpressure_test.cc',
+  'handlers/backlog_test.cc',
   'handlers/delayed_events_test.cc',
   'handlers/event_test.cc',
   'handlers/filter_test.cc',

@@ -15,9 +15,8 @@ struct FakeBackend : Backend {
   MembersMirror mirror;
   Log lines{LogLevel::err, [](std::string_view) {}};
   std::vector<std::string> asked;
-  EventLoop backpressure_loop;
-  bool logs_paused = false;
-  Backpressure consumers{backpressure_loop, lines, [this](bool paused) { logs_paused = paused; }};
+  bool consumer_lags = false;
+  BacklogPool consumers{lines, 32U << 20, [this](bool lags) { consumer_lags = lags; }};
 
   void record(std::string_view what, std::string_view about) {
     asked.push_back(std::string(what) + " " + std::string(about));
@@ -27,7 +26,7 @@ struct FakeBackend : Backend {
   bool hosts(std::string_view name) const override { return name.ends_with('7'); }
   Log& log() override { return lines; }
   void count(std::string_view, std::uint64_t) override {}
-  Backpressure& backpressure() override { return consumers; }
+  BacklogPool& backlogs() override { return consumers; }
 
   EventAdmission submit_event(const EventView& event,
                               const std::shared_ptr<EventSender>&) override {

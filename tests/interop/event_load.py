@@ -35,7 +35,7 @@ class Connection:
     def spool(self, stage):
         """Lets another process drain the idle connection into a file, from which record() then reads.
 
-        A thread of the harness can stall for the 250 ms after which the agent treats a client as slow.
+        A thread of the harness can stall for so long that its backlog overflows.
         """
         self.socket.setblocking(True)
         stage.spawn(["bash", "-c", f"exec cat <&{self.socket.fileno()}"], "spool", pass_fds=[self.socket.fileno()])
@@ -200,7 +200,7 @@ def event_acknowledged_before_sigterm_reaches_the_peer(stage):
 @check(90)
 def stalled_stream_gets_exact_gap_and_other_stream_loses_nothing(stage):
     """Of 40 MB of events, a client that does not read receives a prefix and a gap record. A client that reads receives all."""
-    sender, receiver = starlings(stage, 2)
+    sender, receiver = starlings(stage, 2, args=[f"-consumer-memory={128 << 20}"])
     stalled, reading = (Connection(stage, receiver, "user") for _ in range(2))
     payloads = [f"{number:08}" * 1000 for number in range(BURST)]
     reading.spool(stage)
@@ -212,9 +212,37 @@ def stalled_stream_gets_exact_gap_and_other_stream_loses_nothing(stage):
     while (record := stalled.record())["Event"] == "user":
         expect(record["Payload"] == payloads[delivered], f"event {delivered} of the stalled client differs")
         delivered += 1
-    expect_equal(record, {"Event": "gap", "Sender": "", "Count": BURST - delivered}, "the gap record")
+    expect_equal(record, {"Event": "gap", "Sender": "", "Count": BURST - delivered, "Type": "user"}, "the gap record")
     expect_equal(counter(receiver, "stream_events_missed"), BURST - delivered, "stream_events_missed")
-    receiver.expect_logged("Slow client missed user events")
+    stage.wait("the agent warns", lambda: ("consumer_backlog" in receiver.log(), None), 20)
+
+
+@check(180)
+def burst_reaches_a_handler_beside_stalled_consumers(stage):
+    """A handler runs for all of 10,000 events, while 100 MB overflow a hung handler and eight clients that do not read."""
+    seen = stage.directory / "seen"
+    hung = f"user=while test -d {stage.directory} && kill -0 $PPID; do sleep 1; done"
+    handlers = [f"-event-handler={each}" for each in (hung, f"user:deploy=read -r n; echo $n >>{seen}")]
+    (sender,) = starlings(stage, 1)
+    receiver = stage.started("starling", join=[sender], handle=None, args=handlers)
+    stage.expect_all_alive([sender, receiver])
+    before = resident_peak_mib(receiver)
+    stalled = [Connection(stage, receiver, "user") for _ in range(8)]
+    client, numbers = Connection(stage, sender), [str(number) for number in range(10_000)]
+    for start in range(0, len(numbers), 1000):
+        client.send_events(["x" * 100_000] * 100)
+        client.send_events(numbers[start : start + 1000], "deploy")
+
+    def handled():
+        return seen.read_text().split() if seen.exists() else []
+
+    stage.wait("the handler has run for each event", lambda: ((n := len(handled())) >= len(numbers), n), 150)
+    expect(handled() == numbers, "the handler's events are out of order")
+    expect_equal(counter(receiver, "log_events_missed"), 0, "events that the agent missed")
+    expect(counter(receiver, "rpc_clients") <= len(stalled), "no client was disconnected")
+    growth = resident_peak_mib(receiver) - before
+    expect(growth < 256 + 64 + 96, f"the agent grew by {growth} MiB")  # backlogs, retention and spare capacity
+    return f"the agent grew by {growth} MiB"
 
 
 @check(90)

@@ -5,6 +5,9 @@
 #include <utility>
 #include <vector>
 
+#include <fmt/format.h>
+
+#include "agent/api/http/member_json.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::agent {
@@ -12,50 +15,65 @@ namespace {
 
 constexpr std::size_t stream_piece_bytes = 64U << 10;
 
+std::string event_line(const HandlerEvent& event) {
+  std::string line = "{\"name\": ";
+  append_json(line, event.name);
+  line += fmt::format(", \"time\": {}, ", to_number(event.time));
+  append_json_bytes(line, "payload", event.payload);
+  if (event.position) {
+    line += ", \"topic\": ";
+    append_json(line, event.position->topic);
+    line += ", \"order\": ";
+    append_json(line, event.position->order);
+    line += ", \"sender\": ";
+    append_json(line, event.position->sender);
+    line += fmt::format(", \"id\": \"{}\"", event.position->id);
+  }
+  return line + '}';
+}
+
 }  // namespace
 
 void StreamOutput::append(std::string_view event, std::string_view data) {
   const bool was_empty = waiting_.empty();
   waiting_.append("event: ").append(event).append("\ndata: ").append(data).append("\n\n");
+  backlog_.resize(buffered());
   if (was_empty) wake();
 }
 
 void StreamOutput::send(std::string_view event, std::string_view data) {
   if (overflowed_) return;
   append(event, data);
-  if (buffered() > waiting_bytes_max + user_bytes_) end_with_reload();
+  if (buffered() > waiting_bytes_max + event_bytes_) end_with_reload();
 }
 
-bool StreamOutput::admit_user_event(std::size_t bytes) {
-  if (overflowed_) return false;
-  if (consumer_.admits(buffered(), bytes)) return true;
-  consumer_.missed();
-  ++missed_;
-  return false;
-}
-
-void StreamOutput::send_user_event(std::string_view data) {
-  const std::size_t before = buffered();
-  append("event", data);
-  user_bytes_ += buffered() - before;
-  consumer_.added(buffered(), buffered() - before);
-}
-
-void StreamOutput::send_gap(std::string_view sender, std::uint64_t count) {
+void StreamOutput::send_event(const HandlerEvent& event) {
   if (overflowed_) return;
-  if (!consumer_.admits(buffered(), 0)) {
-    missed_ += count;
-    return;
-  }
-  const std::size_t before = buffered();
-  append("gap",
-         "{\"sender\": " + json_quote(sender) + ", \"count\": " + std::to_string(count) + "}");
-  user_bytes_ += buffered() - before;
+  if (backlog_.admits(event.payload.size())) return append_event(event);
+  ++backlogs_.missed_by_clients;
+  missed_.add(event);
+  report_missed();
 }
 
-// Long output is taken in pieces, so that Backpressure sees a slow client's progress.
+void StreamOutput::append_event(const HandlerEvent& event) {
+  const std::size_t before = buffered();
+  if (event.kind == HandlerEvent::Kind::gap) {
+    append("gap", fmt::format(R"({{"sender": {}, "count": {}, "type": "{}"}})",
+                              json_quote(event.name), event.missed, event.missed_kind_text()));
+  } else {
+    append(event.kind == HandlerEvent::Kind::query ? "query" : "event", event_line(event));
+  }
+  event_bytes_ += buffered() - before;
+}
+
+void StreamOutput::report_missed() {
+  if (!overflowed_ && backlog_.recovers())
+    missed_.take([this](const HandlerEvent& gap) { append_event(gap); });
+}
+
+// Events are taken in pieces, so that the backlog counts them until the server needs them.
 void StreamOutput::take(std::string& chunk) {
-  const bool whole = overflowed_ || user_bytes_ == 0;
+  const bool whole = overflowed_ || event_bytes_ == 0;
   chunk.assign(waiting_, taken_, whole ? std::string::npos : stream_piece_bytes);
   taken_ += chunk.size();
   if (buffered() == 0) {
@@ -66,8 +84,9 @@ void StreamOutput::take(std::string& chunk) {
     // One byte stays, so that a nonzero taken_ still shows that an event may be incomplete.
     waiting_.erase(0, std::exchange(taken_, 1) - 1);
   }
-  user_bytes_ = std::min(user_bytes_, buffered());
-  if (consumer_.sent(buffered()) && missed_ > 0) send_gap("", std::exchange(missed_, 0));
+  event_bytes_ = std::min(event_bytes_, buffered());
+  backlog_.resize(buffered());
+  report_missed();
 }
 
 void StreamOutput::end_with_reload() {
@@ -75,6 +94,8 @@ void StreamOutput::end_with_reload() {
   // The rest of an event that the server has begun to send must stay.
   waiting_.resize(taken_ == 0 ? 0 : waiting_.find("\n\n", taken_ - 1) + 2);
   waiting_ += "event: reload\ndata: {}\n\n";
+  waiting_.shrink_to_fit();
+  backlog_.resize(buffered());
   wake();
 }
 
@@ -89,15 +110,11 @@ void StreamOutput::wake() {
 
 class EventStreams::Stream : public HttpBody {
  public:
-  Stream(std::shared_ptr<std::map<const void*, StreamOutput*>> open, Backpressure& backpressure)
-      : out(backpressure), open_(std::move(open)) {
+  Stream(std::shared_ptr<std::map<const void*, StreamOutput*>> open, BacklogPool& backlogs)
+      : out(backlogs), open_(std::move(open)) {
     open_->emplace(this, &out);
-    share_buffer_space();
   }
-  ~Stream() override {
-    open_->erase(this);
-    share_buffer_space();
-  }
+  ~Stream() override { open_->erase(this); }
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 
@@ -116,13 +133,6 @@ class EventStreams::Stream : public HttpBody {
   std::vector<std::unique_ptr<StreamTopic>> topics;  // hold references to `out`
 
  private:
-  void share_buffer_space() {
-    for (const auto& [stream, output] : *open_) {
-      output->consumer_.set_limit(
-          std::min(Backpressure::overflow_bytes, user_event_bytes_max / open_->size()));
-    }
-  }
-
   const std::shared_ptr<std::map<const void*, StreamOutput*>> open_;
   std::size_t initial_topic_ = 0;  // index of the topic that is sending its initial state
 };
@@ -133,7 +143,7 @@ std::size_t EventStreams::streams() const {
 
 void EventStreams::open(const HttpRequest& request, const HttpDone& done) {
   if (open_->size() >= streams_max) return done(http_busy("too many open streams"));
-  auto stream = std::make_unique<Stream>(open_, backpressure_);
+  auto stream = std::make_unique<Stream>(open_, backlogs_);
   std::set<std::string> named;
   for (const std::string& name : split(request.argument("topics"), ',')) {
     if (!named.insert(name).second)

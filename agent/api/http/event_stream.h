@@ -8,9 +8,9 @@
 //
 // Bounds: streams_max clients, and waiting_bytes_max buffered for each. On overflow the buffer is
 // dropped, the client receives a `reload` event, and the stream ends. A client that reconnects
-// receives the initial state again; there is no replay. User events do not count towards that
-// bound. Backpressure limits them, and a `gap` event reports any that the client missed. Control
-// thread only.
+// receives the initial state again; there is no replay. User events and queries do not count
+// towards that bound. A Backlog limits them, and a `gap` event reports any that the client missed.
+// A stream never slows the senders down. Control thread only.
 #pragma once
 
 #include <expected>
@@ -22,7 +22,7 @@
 
 #include "agent/api/http/exchange.h"
 #include "agent/base/event_loop.h"
-#include "agent/handlers/backpressure.h"
+#include "agent/handlers/backlog.h"
 
 namespace starling::agent {
 
@@ -31,16 +31,12 @@ class StreamOutput {
  public:
   static constexpr std::size_t waiting_bytes_max = std::size_t{1} << 20;
 
-  explicit StreamOutput(Backpressure& backpressure) : consumer_(backpressure, "http") {}
+  explicit StreamOutput(BacklogPool& backlogs) : backlogs_(backlogs) {}
 
   // Queues an event; may be called at any time. `data` is JSON or other text without line breaks.
   void send(std::string_view event, std::string_view data);
-  // Returns true if a user event with a payload of `bytes` may be sent. Otherwise counts it as
-  // missed.
-  bool admit_user_event(std::size_t bytes);
-  void send_user_event(std::string_view data);
-  // Reports `count` user events that the agent did not receive. `sender` may be empty.
-  void send_gap(std::string_view sender, std::uint64_t count);
+  // Queues a user event, a query or a gap, or counts it for a later gap.
+  void send_event(const HandlerEvent& event);
   // Returns false once the client lags too far. It then receives only a final `reload` event.
   bool open() const { return !overflowed_; }
   // Returns the bytes that wait for the client.
@@ -55,13 +51,16 @@ class StreamOutput {
   void wake();
 
   void append(std::string_view event, std::string_view data);
+  void append_event(const HandlerEvent& event);
+  void report_missed();
   void take(std::string& chunk);
 
-  Backpressure::Consumer consumer_;
+  BacklogPool& backlogs_;
+  Backlog backlog_{backlogs_, "client=http", [this] { end_with_reload(); }};
   std::string waiting_;
-  std::size_t taken_ = 0;       // bytes at the front of waiting_ that the server has read
-  std::size_t user_bytes_ = 0;  // at least the bytes of user events and gaps that are buffered
-  std::uint64_t missed_ = 0;    // user events that no gap has reported yet
+  std::size_t taken_ = 0;        // bytes at the front of waiting_ that the server has read
+  std::size_t event_bytes_ = 0;  // at least the buffered bytes that send_event() has added
+  MissedCounts missed_;
   bool overflowed_ = false;
   std::function<void()> wake_;
 };
@@ -78,15 +77,12 @@ class StreamTopic {
 class EventStreams {
  public:
   static constexpr std::size_t streams_max = 16;
-  // The open streams share this much buffer space for user events, in equal parts.
-  static constexpr std::size_t user_event_bytes_max = streams_max * 2 * Backpressure::full_bytes;
   static constexpr Duration comment_interval = std::chrono::seconds(15);
   static constexpr std::string_view content_type = "text/event-stream";
   // The browser's reconnect delay in milliseconds. It gives a restarting agent time to come up.
   static constexpr std::string_view preamble = "retry: 2000\n\n";
 
-  EventStreams(EventLoop& loop, Backpressure& backpressure)
-      : loop_(loop), backpressure_(backpressure) {}
+  EventStreams(EventLoop& loop, BacklogPool& backlogs) : loop_(loop), backlogs_(backlogs) {}
   ~EventStreams() { loop_.cancel(comment_timer_); }
   EventStreams(const EventStreams&) = delete;
   EventStreams& operator=(const EventStreams&) = delete;
@@ -106,7 +102,7 @@ class EventStreams {
   void comment_all();
 
   EventLoop& loop_;
-  Backpressure& backpressure_;
+  BacklogPool& backlogs_;
   std::map<std::string, MakeTopic, std::less<>> topics_;
   // Shared with the streams, which may outlive this object in the server.
   std::shared_ptr<std::map<const void*, StreamOutput*>> open_ =

@@ -251,10 +251,10 @@ std::string path_metrics(const DegradedPaths& paths, Instant now) {
 std::string missed_event_metrics(const MissedEvents& missed) {
   std::string page;
   append_scalar(page, "starling_stream_events_missed_total", "counter",
-                "User events reported as a gap to an RPC or HTTP stream whose client was too slow.",
+                "Events and log lines that an RPC or HTTP client missed because it was too slow.",
                 static_cast<double>(missed.by_streams));
   append_scalar(page, "starling_handler_events_dropped_total", "counter",
-                "Events for which no handler ran because the handler queue was full, or because "
+                "Handler runs that were skipped because the handler's backlog was full, or because "
                 "an ordered event's name was too long for the environment.",
                 static_cast<double>(missed.by_handlers));
   return page;

@@ -167,8 +167,8 @@ std::string_view preview_of(std::string_view text, std::size_t bytes_max) {
   return text.substr(0, size);
 }
 
-// Sends a sample of the user events and queries to a monitoring client, and counts the others. It
-// takes no part in Backpressure, and its output is bounded at any event size and rate.
+// Sends a sample of the user events and queries to a monitoring client, and counts the others. Its
+// output is bounded at any event size and rate.
 class PreviewsTopic : public StreamTopic {
  public:
   PreviewsTopic(const TopicSources& sources, StreamOutput& out)
@@ -212,34 +212,14 @@ class PreviewsTopic : public StreamTopic {
   CallbackHandle events_, seconds_;
 };
 
-std::string event_line(const HandlerEvent& event) {
-  std::string line = "{\"name\": ";
-  append_json(line, event.name);
-  line += fmt::format(", \"time\": {}, ", to_number(event.time));
-  append_json_bytes(line, "payload", event.payload);
-  if (event.position) {
-    line += ", \"topic\": ";
-    append_json(line, event.position->topic);
-    line += ", \"order\": ";
-    append_json(line, event.position->order);
-    line += ", \"sender\": ";
-    append_json(line, event.position->sender);
-    line += fmt::format(", \"id\": \"{}\"", event.position->id);
-  }
-  return line + '}';
-}
-
 void send_user_event_or_gap(const HandlerEvent& event, StreamOutput& out) {
-  if (event.missed > 0) return out.send_gap(event.name, event.missed);
   // This event was sent earlier, when its order was not yet known.
   if (event.position && event.position->already_delivered) return;
-  if (event.kind == HandlerEvent::Kind::user && out.admit_user_event(event.payload.size())) {
-    out.send_user_event(event_line(event));
-  }
+  if (event.kind == HandlerEvent::Kind::user || event.missed > 0) out.send_event(event);
 }
 
 void send_query_event(const HandlerEvent& event, StreamOutput& out) {
-  if (event.kind == HandlerEvent::Kind::query && out.open()) out.send("query", event_line(event));
+  if (event.kind == HandlerEvent::Kind::query) out.send_event(event);
 }
 
 EventStreams::MakeTopic events_topic(CallbackList<const HandlerEvent&>& events,

@@ -377,12 +377,14 @@ class UserEventEncoder {
 struct MissedRecord {
   std::string sender;  // empty if unknown, or if the client was too slow
   std::uint64_t count = 0;
+  std::string type = "user";  // see HandlerEvent::missed_kind_text()
 };
 template <>
 inline constexpr auto form_of<MissedRecord> = form("missed events",
                                                    field("Event", AlwaysText{"gap"}, OnlyWritten{}),
                                                    field("Sender", &MissedRecord::sender),
-                                                   field("Count", &MissedRecord::count));
+                                                   field("Count", &MissedRecord::count),
+                                                   field("Type", &MissedRecord::type));
 
 // A query delivered on a stream. The client passes `id` to the `respond` command.
 struct QueryEventRecord {

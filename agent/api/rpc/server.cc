@@ -179,6 +179,8 @@ void RpcServer::check_clients() {
 }
 
 void RpcServer::update_interest(const Client& client) {
+  // The next poll reports the hangup, also if the client never reads.
+  if (client.session->evicted()) shutdown(client.socket.descriptor(), SHUT_RDWR);
   const bool to_send = !client.session->output().empty() || client.session->closing() ||
                        client.session->unfinished();
   const bool to_read =
@@ -198,7 +200,8 @@ void RpcServer::on_ready(int descriptor, short events) {
   client.session->continue_work();
   if (alive) alive = write_to(client, sends_per_poll);
   record_progress(client, EventLoop::now());
-  if (!alive || (client.session->closing() && client.session->output().empty())) {
+  if (!alive || client.session->evicted() ||
+      (client.session->closing() && client.session->output().empty())) {
     drop(descriptor);
     return;
   }

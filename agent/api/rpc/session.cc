@@ -177,17 +177,14 @@ void RpcSession::sent(std::size_t bytes) {
     output_.clear();
     if (output_.capacity() > retained_bytes_max) output_.shrink_to_fit();
     output_sent_ = 0;
-    if (dropped_ > 0) {
-      const std::uint64_t dropped = std::exchange(dropped_, 0);
-      backend_.log().count_limit("rpc_output", "client=" + peer_, dropped);
-    }
   } else if (output_sent_ >= std::max(output().size(), listing_bytes_max)) {
     output_.erase(0, output_sent_);
     output_sent_ = 0;
   }
   if (listing_) continue_listing();
-  if (consumer_.sent(buffered())) streams_.report_missed();
-  if (buffered() <= Backpressure::full_bytes / 2) streams_.pull();
+  account();
+  report_missed();
+  if (buffered() <= Backlog::lag_bytes / 2) streams_.pull();
   process();
 }
 
@@ -222,6 +219,7 @@ void RpcSession::process() {
     backend_.count("agent.ipc.command", std::exchange(commands_uncounted_, 0));
   }
   processing_ = false;
+  account();
   if (requests_wait_) return on_output_();
   if (input_ended_ && !busy()) close("");
 }
@@ -392,7 +390,9 @@ void RpcSession::monitor(const MonitorRequest& request) {
   monitor_sequence_ = header_.sequence;
   const auto show = [this, level = *level](const LogLine& line) {
     if (line.level < level) return;
-    add_record(monitor_sequence_, [&](std::string& out) { append(out, LogRecord{line.text}); });
+    if (admits(line.text.size())) return add_log_line(line.text);
+    ++missed_log_lines_;
+    report_missed();
   };
   for (const LogLine& line : backend_.log().ring()) show(line);
   monitor_ = backend_.log().listen(show);
@@ -436,14 +436,8 @@ void RpcSession::query(const QueryRequest& request) {
 }
 
 void RpcSession::add_query_record(std::uint64_t sequence, const QueryRecord& record) {
-  if (closing_ || record.type == "ack" || record.type == "response") {
+  if (admits_essential(record.payload.size()))
     add_record(sequence, [&](std::string& out) { append(out, record); });
-    return;
-  }
-  // Even a slow client must learn how its query has ended.
-  append(record_output(), ResponseHeader{.error = "", .sequence = sequence});
-  append(record_output(), record);
-  on_output_();
 }
 
 void RpcSession::forget_queries() {
@@ -456,32 +450,56 @@ void RpcSession::respond_to_query(const RespondRequest& request) {
   backend_.respond_to_query(*query, request.payload.value_or(""), begin());
 }
 
-bool RpcSession::add_record(std::uint64_t sequence,
-                            const std::function<void(std::string&)>& append_body) {
-  if (closing_) return true;
-  if (consumer_.overflows(buffered())) {
-    ++dropped_;
-    return false;
+bool RpcSession::admits(std::size_t bytes) {
+  if (evicted_) return false;
+  if (backlog_.admits(bytes)) return true;
+  ++backlogs_.missed_by_clients;
+  return false;
+}
+
+bool RpcSession::admits_essential(std::size_t bytes) {
+  if (!evicted_ && !backlog_.admits_essential(bytes)) {
+    backend_.log().count_limit("consumer_backlog", "client=" + peer_);
+    evict();
   }
+  return !evicted_;
+}
+
+// This can run while the streams are iterated, so it changes nothing else.
+void RpcSession::evict() {
+  evicted_ = true;
+  account();
+  on_output_();
+}
+
+void RpcSession::report_missed() {
+  if (!backlog_.recovers()) return;
+  streams_.report_missed();
+  if (const std::uint64_t count = std::exchange(missed_log_lines_, 0); count > 0 && monitor_ != 0)
+    add_log_line(fmt::format("[WARN] agent.ipc: Slow client missed log lines: count={}", count));
+}
+
+void RpcSession::add_log_line(std::string_view text) {
+  add_record(monitor_sequence_,
+             [&](std::string& out) { append(out, LogRecord{std::string(text)}); });
+}
+
+void RpcSession::add_record(std::uint64_t sequence,
+                            const std::function<void(std::string&)>& append_body) {
+  if (closing_) return;
   std::string& out = record_output();
   append(out, ResponseHeader{.error = "", .sequence = sequence});
   append_body(out);
+  account();
   on_output_();
-  return true;
 }
 
 void RpcSession::publish(const HandlerEvent& event, bool coalesce) {
   streams_.publish(event, coalesce);
+  report_missed();
 }
 void RpcSession::publish(const KvChange& change) {
   streams_.publish(change);
-  close_if_records_dropped();
-}
-
-// Subscribers to KV changes rely on a complete stream. If a record was dropped,
-// disconnect the client, so that it notices and can resume.
-void RpcSession::close_if_records_dropped() {
-  if (streams_.has_gaps()) close("too slow: KV changes were dropped");
 }
 
 // Authentication and authorization.
@@ -606,25 +624,22 @@ bool RpcSession::within_size_limit() {
   return !blocked_;
 }
 
-bool RpcSession::add_user_event(std::uint64_t stream, const HandlerEvent& event, bool coalesce) {
+void RpcSession::add_user_event(std::uint64_t stream, const HandlerEvent& event, bool coalesce) {
   const std::size_t before = buffered();
-  if (!consumer_.admits(before, event.payload.size())) {
-    consumer_.missed();
-    return false;
-  }
   user_event_encoder_.append(record_output(), stream,
                              {.time = to_number(event.time),
                               .name = event.name,
                               .payload = event.payload,
                               .coalesce = coalesce});
-  consumer_.added(buffered(), buffered() - before);
-  if (before == 0 || busy()) on_output_();
-  return true;
+  on_event_added(before, true);
 }
 
-bool RpcSession::add_gap(std::uint64_t stream, const MissedRecord& gap) {
-  if (!consumer_.admits(buffered(), 0)) return false;
-  return add_record(stream, [&](std::string& out) { append(out, gap); });
+// Slower senders would not help a replay, and a reader must not affect the cluster.
+void RpcSession::on_event_added(std::size_t buffered_before, bool live) {
+  account();
+  if (live && backlog_.bytes() >= Backlog::lag_bytes && privilege() == Privilege::admin)
+    backlog_.report_lag();
+  if (buffered_before == 0 || busy()) on_output_();
 }
 
 // Member lists, which are selected and encoded in batches.
@@ -817,7 +832,6 @@ void RpcSession::stream(const StreamRequest& request) {
   if (!error.empty()) return;
   for (const KvEntry& entry : current.entries) streams_.publish(KvChange::of(entry), stream);
   if (current.ready) streams_.publish(KvChange{.live = true}, stream);
-  close_if_records_dropped();
   streams_.pull();
 }
 
@@ -832,8 +846,7 @@ void RpcSession::follow(const FollowRequest& request) {
 void RpcSession::add_ordered(std::uint64_t stream, const HandlerEvent& event, bool live) {
   const std::size_t before = buffered();
   append_order_record(record_output(), stream, event);
-  consumer_.added(buffered(), buffered() - before, live);
-  if (before == 0 || busy()) on_output_();
+  on_event_added(before, live);
 }
 
 }  // namespace starling::agent

@@ -16,8 +16,8 @@
 //
 // Bounds: a request has at most RpcAccess::request_bytes_max bytes and msgpack_nesting_max levels.
 // The body of an `event` or `publish` may have event_request_bytes_max bytes, with a permit from
-// the backend. No input is read while a complete request waits. While the output overflows
-// (Backpressure), records are dropped and no further requests are read. A list adds at most
+// the backend. No input is read while a complete request waits. The output is a Backlog, and
+// no further requests are read while it exceeds output_bytes_max. A list adds at most
 // listing_bytes_max plus one member to the pending output. The engine bounds open queries, and
 // RpcStreams bounds streams.
 #pragma once
@@ -63,7 +63,7 @@ struct TokenThrottle {
 
 class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcStreams::Output {
  public:
-  static constexpr std::size_t output_bytes_max = Backpressure::overflow_bytes;
+  static constexpr std::size_t output_bytes_max = 8U << 20;
   // The largest event, and space for the other fields of its request.
   static constexpr std::size_t event_request_bytes_max = event_bytes_upper + 4096;
   static constexpr std::size_t listing_bytes_max = 64U << 10;
@@ -110,7 +110,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   // is full, or the session is closing.
   bool busy() const {
     return pending_ || blocked_ || listing_ || remote_list_ || closing_ ||
-           consumer_.overflows(output().size());
+           output().size() >= (backlogs_.full() ? listing_bytes_max : output_bytes_max);
   }
   // Whether the client has completed the handshake and, if required, authenticated.
   bool introduced() const { return handshaken_ && privilege() != Privilege::none; }
@@ -126,6 +126,8 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   std::uint64_t requests_taken() const { return requests_taken_; }
   // Closes the session on the server's behalf and logs `why`.
   void cut_off(std::string_view why) { close(why); }
+  // Whether the output has been given up. The server must then end the connection at once.
+  bool evicted() const { return evicted_; }
   bool input_ended() const { return input_ended_; }
   // Whether to close the connection once the output has been sent.
   bool closing() const {
@@ -191,12 +193,17 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   template <class Request>
   bool read_body(std::string_view body, Request& request);
   void respond(std::string_view error);
-  void close_if_records_dropped();
-  bool add_record(std::uint64_t sequence,
+  void account() { backlog_.resize(evicted_ ? 0 : buffered()); }
+  void evict();
+  void report_missed();
+  void add_log_line(std::string_view text);
+  bool admits(std::size_t bytes) override;
+  bool admits_essential(std::size_t bytes) override;
+  void add_record(std::uint64_t sequence,
                   const std::function<void(std::string&)>& append_body) override;
-  bool add_user_event(std::uint64_t stream, const HandlerEvent& event, bool coalesce) override;
-  bool add_gap(std::uint64_t stream, const MissedRecord& gap) override;
-  bool has_room() const override { return buffered() < Backpressure::full_bytes; }
+  void add_user_event(std::uint64_t stream, const HandlerEvent& event, bool coalesce) override;
+  void on_event_added(std::size_t buffered_before, bool live);
+  bool has_room() const override { return buffered() < Backlog::lag_bytes; }
   void add_ordered(std::uint64_t stream, const HandlerEvent& event, bool live) override;
   void close(std::string_view why);
   void close_invalid(const WireError& error);  // for a body that cannot be decoded
@@ -280,8 +287,9 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
 
   std::string output_;
   std::size_t output_sent_ = 0;
-  Backpressure::Consumer consumer_{backend_.backpressure(), peer_};
-  std::uint64_t dropped_ = 0;                      // records other than user events
+  BacklogPool& backlogs_ = backend_.backlogs();
+  Backlog backlog_{backlogs_, "client=" + peer_, [this] { evict(); }};
+  bool evicted_ = false;
   std::optional<MembersMirror::Listing> listing_;  // the list that is being sent
   MemberSelector selector_;                        // empty once selection is complete
   std::function<void()> next_batch_;
@@ -300,6 +308,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   RpcStreams streams_{*this, backend_.ordering()};
   std::uint64_t monitor_sequence_ = 0;
   Log::ListenerId monitor_ = 0;  // 0: none
+  std::uint64_t missed_log_lines_ = 0;
 };
 
 }  // namespace starling::agent

@@ -110,19 +110,20 @@ void RpcStreams::publish(const HandlerEvent& event, bool coalesce) {
   for (Stream& stream : streams_) {
     // The stream's consumer delivers this event, with its ordering metadata.
     if (event.position && selects_delivery(stream.filters, event)) continue;
-    if ((plain_user_event && stream.all_user_events) ||
-        std::ranges::any_of(stream.filters, selects)) {
+    if (!(plain_user_event && stream.all_user_events) &&
+        std::ranges::none_of(stream.filters, selects))
+      continue;
+    if (output_.admits(event.payload.size())) {
       show(stream, event, coalesce);
+    } else {
+      stream.missed.add(event);
     }
   }
 }
 
 void RpcStreams::report_missed() {
-  for (Stream& stream : streams_) {
-    if (stream.missed > 0 && output_.add_gap(stream.number, {.count = stream.missed})) {
-      stream.missed = 0;
-    }
-  }
+  for (Stream& stream : streams_)
+    stream.missed.take([&](const HandlerEvent& gap) { show(stream, gap, false); });
 }
 
 void RpcStreams::publish(const KvChange& change, std::optional<std::uint64_t> only) {
@@ -132,20 +133,14 @@ void RpcStreams::publish(const KvChange& change, std::optional<std::uint64_t> on
     };
     if (only && stream.number != *only) continue;
     if (!std::ranges::any_of(stream.filters, selects)) continue;
-    has_gaps_ |= !output_.add_record(stream.number, [&](std::string& out) { append(out, change); });
+    if (!output_.admits_essential(change.value.size())) return;
+    output_.add_record(stream.number, [&](std::string& out) { append(out, change); });
   }
 }
 
 void RpcStreams::show(Stream& stream, const HandlerEvent& event, bool coalesce) {
-  if (event.kind == HandlerEvent::Kind::user) {
-    if (!output_.add_user_event(stream.number, event, coalesce)) ++stream.missed;
-    return;
-  }
-  if (event.missed > 0) {
-    const MissedRecord gap{.sender = event.name, .count = event.missed};
-    if (!output_.add_gap(stream.number, gap)) stream.missed += event.missed;
-    return;
-  }
+  if (event.kind == HandlerEvent::Kind::user)
+    return output_.add_user_event(stream.number, event, coalesce);
   output_.add_record(stream.number, [&](std::string& out) {
     switch (event.kind) {
       case HandlerEvent::Kind::member:
@@ -158,8 +153,10 @@ void RpcStreams::show(Stream& stream, const HandlerEvent& event, bool coalesce) 
                                   .time = to_number(event.time),
                                   .name = event.name,
                                   .payload = event.payload});
-      case HandlerEvent::Kind::user:
       case HandlerEvent::Kind::gap:
+        return append(
+            out, MissedRecord{event.name, event.missed, std::string(event.missed_kind_text())});
+      case HandlerEvent::Kind::user:
       case HandlerEvent::Kind::tentative:
       case HandlerEvent::Kind::voided:
       case HandlerEvent::Kind::progress:

@@ -16,7 +16,7 @@
 
 #include "agent/api/rpc/messages.h"
 #include "agent/api/rpc/shown_queries.h"
-#include "agent/handlers/event.h"
+#include "agent/handlers/backlog.h"
 #include "agent/handlers/filter.h"
 #include "agent/host/requests.h"
 #include "node/order/ordering.h"
@@ -28,17 +28,19 @@ class RpcStreams {
   static constexpr std::size_t streams_max = 128;
   static constexpr std::size_t stream_filters_max = 256;  // per stream
 
-  // The connection's output. Each function returns false if the record was dropped because the
-  // output is full.
+  // The connection's output.
   class Output {
    public:
     virtual ~Output() = default;
+    // Returns true if an event of about `bytes` may be added. Otherwise the owner calls
+    // report_missed() before it admits the next.
+    virtual bool admits(std::size_t bytes) = 0;
+    // The same for a record that must not be lost. Otherwise the connection ends.
+    virtual bool admits_essential(std::size_t bytes) = 0;
     // Sends a record on `stream`, with the body that `append_body` appends.
-    virtual bool add_record(std::uint64_t stream,
+    virtual void add_record(std::uint64_t stream,
                             const std::function<void(std::string&)>& append_body) = 0;
-    // Once one of these two has failed, both fail until the owner calls report_missed().
-    virtual bool add_user_event(std::uint64_t stream, const HandlerEvent& event, bool coalesce) = 0;
-    virtual bool add_gap(std::uint64_t stream, const MissedRecord& gap) = 0;
+    virtual void add_user_event(std::uint64_t stream, const HandlerEvent& event, bool coalesce) = 0;
     // Returns true if add_ordered() may be called. Once it is true again, the owner calls pull().
     virtual bool has_room() const = 0;
     // `live` is false while the stream replays earlier events.
@@ -59,10 +61,8 @@ class RpcStreams {
   void publish(const HandlerEvent& event, bool coalesce);
   // Sends a change to all matching streams, or only to the stream `only`.
   void publish(const KvChange& change, std::optional<std::uint64_t> only = {});
-  // Sends a gap record to each stream that has missed user events because the output was full.
+  // Sends gap records for the events that the output has refused.
   void report_missed();
-  // Whether a record was dropped from a stream that must be complete (KV changes).
-  bool has_gaps() const { return has_gaps_; }
   // Maps a query id sent on a stream to the agent's query id.
   std::optional<std::uint64_t> query(std::uint64_t shown) const;
 
@@ -71,7 +71,7 @@ class RpcStreams {
     std::uint64_t number;
     std::vector<EventFilter> filters;
     bool all_user_events = false;  // a shortcut for `filters`
-    std::uint64_t missed = 0;      // user events that no gap record has reported yet
+    MissedCounts missed = {};
     // Null without ordered events. A stream of `follow` has no filters and gets every delivery.
     std::unique_ptr<order::Consumer> consumer = nullptr;
     bool ready = false;  // the consumer may have a delivery
@@ -87,7 +87,6 @@ class RpcStreams {
   std::size_t turn_ = 0;  // the stream that pull() tried last
   HandlerEvent pulled_;   // reused, so that an event needs no allocation
   ShownQueries shown_;
-  bool has_gaps_ = false;
 };
 
 }  // namespace starling::agent

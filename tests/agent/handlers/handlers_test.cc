@@ -9,11 +9,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
-#include <mutex>
 #include <sstream>
-#include <thread>
-
-#include "tests/agent/timeouts.h"
 
 namespace starling::agent {
 namespace {
@@ -50,14 +46,10 @@ class EventHandlersTest : public testing::Test {
     directory_ = ::mkdtemp(name.data());
     ::setenv("HANDLER_DIRECTORY", directory_.c_str(), 1);
     options_.limits.term_grace = seconds(60);  // every script here exits on SIGTERM
-    options_.on_report = [this](const HandlerReport& report) {
-      const std::lock_guard lock(mutex_);
-      reports_.push_back(report);
-    };
-    options_.on_slow = [this](const std::string& command) {
-      const std::lock_guard lock(mutex_);
-      slow_.push_back(command);
-    };
+    options_.wait_max = std::chrono::hours(1);
+    options_.self = [] { return HandlerSelf{"me", {{"role", "db"}}}; };
+    options_.on_report = [this](const HandlerReport& report) { reports_.push_back(report); };
+    options_.on_slow = [this](const std::string& command) { slow_.push_back(command); };
   }
   ~EventHandlersTest() override {
     std::filesystem::remove_all(directory_);
@@ -65,16 +57,17 @@ class EventHandlersTest : public testing::Test {
     EXPECT_EQ(errno, ECHILD) << "a running or zombie child remains";
   }
 
-  std::vector<HandlerReport> wait_for_reports(std::size_t count) {
-    std::vector<HandlerReport> reports;
-    const bool arrived = eventually([&] {
-      const std::lock_guard lock(mutex_);
-      reports = reports_;
-      return reports.size() >= count;
-    });
-    EXPECT_TRUE(arrived) << reports.size() << " reports instead of " << count;
-    return reports;
+  bool run_until(const std::function<bool()>& done) {
+    for (const Instant end = EventLoop::now() + seconds(60); !done() && EventLoop::now() < end;)
+      loop_.run_once(milliseconds(10));
+    return done();
   }
+  std::vector<HandlerReport> wait_for_reports(std::size_t count) {
+    EXPECT_TRUE(run_until([&] { return reports_.size() >= count; }))
+        << reports_.size() << " reports instead of " << count;
+    return reports_;
+  }
+  void release() const { std::ofstream(directory_ + "/go") << "now"; }
   std::string read(const std::string& file) const {
     std::ifstream in(directory_ + "/" + file);
     std::ostringstream text;
@@ -83,20 +76,22 @@ class EventHandlersTest : public testing::Test {
   }
 
   EventHandlers::Options options_;
-  HandlerSelf self_{"me", {{"role", "db"}}};
+  const std::string blocked = "until test -e $HANDLER_DIRECTORY/go; do sleep 0.02; done";
+  EventLoop loop_;
+  Log log_{LogLevel::err, [](std::string_view) {}};
+  BacklogPool backlogs_{log_, 4U << 20, {}};
   std::string directory_;
-  std::mutex mutex_;
   std::vector<HandlerReport> reports_;
   std::vector<std::string> slow_;
 };
 
 TEST_F(EventHandlersTest, RunsARealScriptWithInputAndEnvironment) {
-  EventHandlers handlers(options_);
+  EventHandlers handlers(loop_, backlogs_, options_);
   handlers.set_scripts(scripts(
       {"user:deploy=cat; echo $SERF_EVENT $SERF_USER_EVENT $SERF_USER_LTIME $SERF_SELF_NAME "
        "$SERF_SELF_ROLE $SERF_TAG_ROLE; test -n \"$PATH\" && echo inherited"}));
-  EXPECT_TRUE(handlers.submit(user("deploy", "payload"), self_));
-  EXPECT_TRUE(handlers.submit(user("other", "payload"), self_));
+  handlers.submit(user("deploy", "payload"));
+  handlers.submit(user("other", "payload"));
   const auto reports = wait_for_reports(1);
   EXPECT_TRUE(reports[0].result.succeeded());
   EXPECT_EQ(reports[0].result.output, "payload\nuser deploy 7 me db db\ninherited\n");
@@ -105,17 +100,17 @@ TEST_F(EventHandlersTest, RunsARealScriptWithInputAndEnvironment) {
 }
 
 TEST_F(EventHandlersTest, RunsEventsAndScriptsInOrderOneAtATime) {
-  EventHandlers handlers(options_);
+  EventHandlers handlers(loop_, backlogs_, options_);
   handlers.set_scripts(
       scripts({"user=sleep 0.05; echo first $SERF_USER_EVENT >> $HANDLER_DIRECTORY/log",
                "user=echo second $SERF_USER_EVENT >> $HANDLER_DIRECTORY/log"}));
-  for (const char* name : {"a", "b", "c"}) EXPECT_TRUE(handlers.submit(user(name), self_));
+  for (const char* name : {"a", "b", "c"}) handlers.submit(user(name));
   wait_for_reports(6);
   EXPECT_EQ(read("log"), "first a\nsecond a\nfirst b\nsecond b\nfirst c\nsecond c\n");
 }
 
 TEST_F(EventHandlersTest, MemberEventsMatchByKind) {
-  EventHandlers handlers(options_);
+  EventHandlers handlers(loop_, backlogs_, options_);
   handlers.set_scripts(
       scripts({"member-failed=echo failed", "member-join,user=cat", "*=echo all"}));
   HandlerEvent event;
@@ -123,7 +118,7 @@ TEST_F(EventHandlersTest, MemberEventsMatchByKind) {
   event.members.resize(1);
   event.members[0].name = "n1";
   event.members[0].address = IpAddress::v4(10, 1, 2, 3);
-  EXPECT_TRUE(handlers.submit(event, self_));
+  handlers.submit(event);
   const auto reports = wait_for_reports(2);
   ASSERT_EQ(reports.size(), 2u);
   EXPECT_EQ(reports[0].result.output, "n1\t10.1.2.3\t\t\n");
@@ -131,13 +126,13 @@ TEST_F(EventHandlersTest, MemberEventsMatchByKind) {
 }
 
 TEST_F(EventHandlersTest, OnlyFirstSuccessfulOutputRespondsToQuery) {
-  EventHandlers handlers(options_);
+  EventHandlers handlers(loop_, backlogs_, options_);
   handlers.set_scripts(scripts({"query:load=echo failed; exit 1", "query:load=true",
                                 "query:load=echo one", "query=echo two"}));
   HandlerEvent event = user("load");
   event.kind = HandlerEvent::Kind::query;
   event.query = 99;
-  EXPECT_TRUE(handlers.submit(event, self_));
+  handlers.submit(event);
   const auto reports = wait_for_reports(4);
   std::vector<bool> responds;
   for (const HandlerReport& report : reports) {
@@ -149,45 +144,76 @@ TEST_F(EventHandlersTest, OnlyFirstSuccessfulOutputRespondsToQuery) {
 }
 
 TEST_F(EventHandlersTest, ReloadAppliesFromNextEvent) {
-  EventHandlers handlers(options_);
+  EventHandlers handlers(loop_, backlogs_, options_);
   handlers.set_scripts(scripts({"user=echo old"}));
-  EXPECT_TRUE(handlers.submit(user("a"), self_));
+  handlers.submit(user("a"));
   handlers.set_scripts(scripts({"user=echo new"}));
-  EXPECT_TRUE(handlers.submit(user("b"), self_));
+  handlers.submit(user("b"));
   const auto reports = wait_for_reports(2);
   EXPECT_EQ(reports[0].result.output, "old\n");
   EXPECT_EQ(reports[1].result.output, "new\n");
 }
 
-TEST_F(EventHandlersTest, FullQueueDropsAndCountsEvents) {
-  options_.events_max = 3;
-  EventHandlers handlers(options_);
-  handlers.set_scripts(scripts(
-      {"user:slow=until test -e $HANDLER_DIRECTORY/go; do sleep 0.02; done", "user:fast=true"}));
-  EXPECT_TRUE(handlers.submit(user("slow"), self_));
-  int refused = 0;
-  for (int i = 0; i < 10; ++i) refused += handlers.submit(user("fast"), self_) ? 0 : 1;
-  EXPECT_GE(refused, 7);  // 8 if the worker has not dequeued the slow event yet
-  EXPECT_EQ(handlers.dropped(), static_cast<std::uint64_t>(refused));
-  EXPECT_TRUE(handlers.submit(user("unmatched"), self_));
-  EXPECT_LE(handlers.pending(), 4u);
-  std::ofstream(directory_ + "/go") << "now";
-  wait_for_reports(static_cast<std::size_t>(11 - refused));
+TEST_F(EventHandlersTest, SlowHandlerMissesOnlyItsOwnEventsAndGapsCountThem) {
+  options_.wait_max = milliseconds(50);
+  EventHandlers handlers(loop_, backlogs_, options_);
+  handlers.set_scripts(
+      scripts({"user,member-join=" + blocked, "user=echo fast",
+               "gap=echo $STARLING_MISSED $STARLING_MISSED_TYPE $STARLING_HANDLER"}));
+  for (std::size_t i = 1; i <= 10; ++i) {
+    handlers.submit(user("a", std::string(300'000, 'x')));
+    EXPECT_EQ(wait_for_reports(i).back().result.output, "fast\n");
+  }
+  handlers.submit(HandlerEvent());
+  EXPECT_EQ(handlers.dropped(), 7U);
+  release();
+  std::string gaps;
+  for (const HandlerReport& report : wait_for_reports(16))
+    gaps += report.event->missed > 0 ? report.result.output : "";
+  EXPECT_EQ(gaps, "1 member " + blocked + "\n6 user " + blocked + "\n");
+  EXPECT_EQ(backlogs_.bytes(), 0U);
+}
+
+TEST_F(EventHandlersTest, EvictedHandlerReceivesAGapBeforeItsNextEvent) {
+  EventHandlers handlers(loop_, backlogs_, options_);
+  handlers.set_scripts(
+      scripts({"user,gap=" + blocked + "; echo $SERF_USER_EVENT$STARLING_MISSED"}));
+  for (const char* name : {"a", "b", "c"}) handlers.submit(user(name, std::string(300'000, 'x')));
+  std::deque<Backlog> others;
+  while (!backlogs_.full()) others.emplace_back(backlogs_, "", [] {}).resize(100'000);
+  EXPECT_TRUE(others.back().admits(1));
+  release();
+  wait_for_reports(1);
+  handlers.submit(user("d"));
+  std::string seen;
+  for (const HandlerReport& report : wait_for_reports(3)) seen += report.result.output;
+  EXPECT_EQ(seen, "a\n2\nd\n");
+}
+
+TEST_F(EventHandlersTest, HandlersOfOnlyMemberEventsKeepTheirOrder) {
+  options_.wait_max = {};
+  EventHandlers handlers(loop_, backlogs_, options_);
+  handlers.set_scripts(scripts({"member-join=" + blocked, "member-leave=true", "*=echo"}));
+  handlers.submit({.change = MemberEventKind::join});
+  handlers.submit({.change = MemberEventKind::leave});
+  wait_for_reports(2);
+  release();
+  EXPECT_EQ(wait_for_reports(4).back().command, "true");
 }
 
 TEST_F(EventHandlersTest, StopLeavesRunningScriptAlive) {
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   {
-    EventHandlers handlers(options_);
+    EventHandlers handlers(loop_, backlogs_, options_);
     handlers.set_scripts(scripts(
         {"user=echo begun >>$HANDLER_DIRECTORY/log; until test -e $HANDLER_DIRECTORY/go; do "
          "sleep 0.02; done; echo said; echo done >>$HANDLER_DIRECTORY/log"}));
-    for (int i = 0; i < 3; ++i) EXPECT_TRUE(handlers.submit(user("x"), self_));
-    EXPECT_TRUE(eventually([&] { return !read("log").empty() && handlers.unstarted() == 2; }));
+    for (int i = 0; i < 3; ++i) handlers.submit(user("x"));
+    EXPECT_TRUE(run_until([&] { return !read("log").empty() && handlers.unstarted() == 2; }));
     handlers.stop();
     handlers.stop();
     EXPECT_EQ(read("log"), "begun\n");
-    EXPECT_FALSE(handlers.submit(user("late"), self_));
+    handlers.submit(user("late"));
   }
   std::ofstream(directory_ + "/go") << "now";
   while (::waitpid(-1, nullptr, 0) > 0) {
@@ -203,51 +229,49 @@ HandlerEvent query_event(std::string name) {
 }
 
 TEST_F(EventHandlersTest, SlowScriptDoesNotBlockQueries) {
-  options_.query_wait_max = milliseconds(50);
-  EventHandlers handlers(options_);
+  options_.wait_max = milliseconds(50);
+  EventHandlers handlers(loop_, backlogs_, options_);
   handlers.set_scripts(
       scripts({"user,query:slow=until test -e $HANDLER_DIRECTORY/go; do sleep 0.02; "
                "done; echo slow",
                "query:quick=echo quick"}));
-  EXPECT_TRUE(handlers.submit(user("first"), self_));
-  EXPECT_TRUE(handlers.submit(user("second"), self_));
-  EXPECT_TRUE(handlers.submit(query_event("slow"), self_));
-  for (int i = 0; i < 3; ++i) EXPECT_TRUE(handlers.submit(query_event("quick"), self_));
+  handlers.submit(user("first"));
+  handlers.submit(user("second"));
+  handlers.submit(query_event("slow"));
+  for (int i = 0; i < 3; ++i) handlers.submit(query_event("quick"));
   for (const HandlerReport& report : wait_for_reports(3)) {
     EXPECT_EQ(report.result.output, "quick\n");
     EXPECT_TRUE(report.responds);
   }
-  // The last query stays pending until its report callback returns.
-  EXPECT_TRUE(eventually([&] { return handlers.pending() == 3 && handlers.unstarted() == 1; }))
+  EXPECT_TRUE(run_until([&] { return handlers.unstarted() == 1; }))
       << "events run one at a time, so the second must not have started";
   std::ofstream(directory_ + "/go") << "now";
   wait_for_reports(6);
 }
 
 TEST_F(EventHandlersTest, FastEventsAndQueriesKeepTheirOrder) {
-  options_.query_wait_max = std::chrono::hours(1);
-  EventHandlers handlers(options_);
+  EventHandlers handlers(loop_, backlogs_, options_);
   handlers.set_scripts(
       scripts({"*=echo $SERF_EVENT >>$HANDLER_DIRECTORY/log; sleep 0.05; "
                "echo end >>$HANDLER_DIRECTORY/log"}));
-  EXPECT_TRUE(handlers.submit(user("a"), self_));
-  EXPECT_TRUE(handlers.submit(query_event("b"), self_));
-  EXPECT_TRUE(handlers.submit(query_event("c"), self_));
-  EXPECT_TRUE(handlers.submit(user("d"), self_));
+  handlers.submit(user("a"));
+  handlers.submit(query_event("b"));
+  handlers.submit(query_event("c"));
+  handlers.submit(user("d"));
   wait_for_reports(4);
   EXPECT_EQ(read("log"), "user\nend\nquery\nend\nquery\nend\nuser\nend\n");
 }
 
 TEST_F(EventHandlersTest, LimitsConcurrentQueries) {
-  options_.query_wait_max = {};
+  options_.wait_max = {};
   options_.concurrent_queries_max = 2;
-  EventHandlers handlers(options_);
+  EventHandlers handlers(loop_, backlogs_, options_);
   handlers.set_scripts(
       scripts({"query=echo >>$HANDLER_DIRECTORY/log; until test -e "
                "$HANDLER_DIRECTORY/go; do sleep 0.02; done"}));
-  for (int i = 0; i < 5; ++i) EXPECT_TRUE(handlers.submit(query_event("q"), self_));
-  EXPECT_TRUE(eventually([&] { return handlers.unstarted() == 3; }));
-  std::this_thread::sleep_for(milliseconds(100));
+  for (int i = 0; i < 5; ++i) handlers.submit(query_event("q"));
+  EXPECT_TRUE(run_until([&] { return handlers.unstarted() == 3; }));
+  run_until([end = EventLoop::now() + milliseconds(100)] { return EventLoop::now() > end; });
   EXPECT_EQ(handlers.unstarted(), 3u);
   std::ofstream(directory_ + "/go") << "now";
   wait_for_reports(5);
@@ -262,9 +286,9 @@ TEST_F(EventHandlersTest, SlowAndEndlessScriptsAreReported) {
     slow_.clear();
     options_.limits.slow_after = longer * milliseconds(50);
     options_.limits.time_limit = longer * milliseconds(200);
-    EventHandlers handlers(options_);
+    EventHandlers handlers(loop_, backlogs_, options_);
     handlers.set_scripts(scripts({"user=sleep 300", "user=echo next"}));
-    EXPECT_TRUE(handlers.submit(user("x"), self_));
+    handlers.submit(user("x"));
     reports = wait_for_reports(2);
     handlers.stop();
     ASSERT_EQ(reports.size(), 2u);

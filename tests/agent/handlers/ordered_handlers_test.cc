@@ -60,14 +60,13 @@ class OrderedHandlersTest : public testing::Test {
   EventLoop loop_;
   Log log_{LogLevel::err, [](std::string_view) {}};
   LoneMember member_;
-  HandlerSelf self_;
-  EventHandlers runner_{{.events_max = 1, .limits = {}, .on_report = {}, .on_slow = {}}};
+  BacklogPool backlogs_{log_, 0, {}};
+  EventHandlers runner_{loop_, backlogs_, {}};
   node::HandlerCursors cursors_;
   OrderedHandlers handlers_{{.loop = loop_,
                              .log = log_,
                              .ordering = member_.ordering,
                              .runner = runner_,
-                             .self = [this]() -> const HandlerSelf& { return self_; },
                              .store =
                                  [this](const std::string& key, const std::string& cursor) {
                                    cursors_[key] = cursor;

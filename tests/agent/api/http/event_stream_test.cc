@@ -24,9 +24,8 @@ class Three : public StreamTopic {
 struct EventStreamFixture {
   EventLoop loop;
   Log log{LogLevel::err, [](std::string_view) {}};
-  bool paused = false;
-  Backpressure backpressure{loop, log, [this](bool pause) { paused = pause; }};
-  EventStreams streams{loop, backpressure};
+  BacklogPool backlogs{log, 32U << 20, [](bool) { ADD_FAILURE(); }};
+  EventStreams streams{loop, backlogs};
   HttpRoutes routes;
   StreamOutput* out = nullptr;
   EventStreamFixture() {
@@ -46,18 +45,19 @@ struct EventStreamFixture {
   }
 };
 
-TEST(EventStreams, OpenStreamsShareSpaceForUserEvents) {
+TEST(EventStreams, UnreadStreamsStayWithinThePoolAndTheLargestMakesSpace) {
   EventStreamFixture f;
   std::vector<RecordedResponse> clients;
-  while (clients.size() < EventStreams::streams_max) {
+  const HandlerEvent event{.kind = HandlerEvent::Kind::user, .payload = std::string(100'000, 'x')};
+  for (int events : {80, 80, 80, 80, 30}) {
     clients.push_back(call_route(f.routes, "/s?topics=three"));
+    while (events-- > 0) f.out->send_event(event);
+    EXPECT_FALSE(f.backlogs.full());
   }
-  const std::string event(1000, 'x');
-  std::size_t bytes = 0;
-  for (; f.out->admit_user_event(event.size()); bytes += event.size())
-    f.out->send_user_event(event);
-  EXPECT_GT(bytes, Backpressure::full_bytes);
-  EXPECT_LE(bytes * clients.size(), EventStreams::user_event_bytes_max);
+  EXPECT_EQ(f.backlogs.missed_by_clients, 0U);
+  for (RecordedResponse& client : clients) client.read_available();
+  EXPECT_EQ(std::ranges::count(clients, true, &RecordedResponse::ended), 1);
+  EXPECT_FALSE(clients.back().ended);
 }
 
 TEST(EventStreams, SendInitialStateThenChanges) {
@@ -116,37 +116,33 @@ TEST(EventStreams, OverflowOfUserEventsEndsInGapWithExactCount) {
   EventStreamFixture f;
   RecordedResponse stream = call_route(f.routes, "/s?topics=three");
   const std::string data(100'000, 'x');
-  std::size_t sent = 0;
-  for (int i = 0; i < 200; ++i) {
-    if (!f.out->admit_user_event(data.size())) continue;
-    f.out->send_user_event(data);
-    ++sent;
-  }
-  f.out->send_gap("b", 7);
+  for (int i = 0; i < 200; ++i)
+    f.out->send_event({.kind = HandlerEvent::Kind::user, .payload = data});
+  const std::size_t sent = 200 - f.backlogs.missed_by_clients;
+  f.out->send_event({.kind = HandlerEvent::Kind::gap, .name = "b", .missed = 7});
   f.out->send("other", "{}");
-  EXPECT_TRUE(f.paused);
   ASSERT_LT(sent, 200U);
   stream.body.clear();
   stream.read_available();
-  EXPECT_FALSE(f.paused);
   EXPECT_FALSE(stream.ended);
   EXPECT_EQ(std::ranges::count(stream.body, 'x'), sent * data.size());
   EXPECT_TRUE(stream.body.ends_with(
-      fmt::format("event: gap\ndata: {{\"sender\": \"\", \"count\": {}}}\n\n", 207 - sent)));
+      fmt::format("event: gap\ndata: {{\"sender\": \"\", \"count\": {}, \"type\": \"user\"}}\n\n",
+                  207 - sent)));
 }
 
 TEST(EventStreams, ReloadCompletesPartlySentUserEvent) {
   EventStreamFixture f;
   RecordedResponse stream = call_route(f.routes, "/s?topics=three");
   const std::string data(150'000, 'x');
-  f.out->send_user_event(data);
-  f.out->send_user_event("dropped");
+  for (const std::string& payload : {data, std::string("dropped")})
+    f.out->send_event({.kind = HandlerEvent::Kind::user, .payload = payload});
   stream.body.clear();
   stream.rest->read(stream.body);
   ASSERT_LT(stream.body.size(), data.size());
   f.out->end_with_reload();
   stream.read_available();
-  EXPECT_TRUE(stream.body == "event: event\ndata: " + data + "\n\nevent: reload\ndata: {}\n\n");
+  EXPECT_TRUE(stream.body.ends_with(data + "\"}\n\nevent: reload\ndata: {}\n\n"));
 }
 
 }  // namespace

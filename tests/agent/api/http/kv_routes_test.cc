@@ -11,8 +11,8 @@ namespace {
 
 struct KvRoutesFixture : KvFixture {
   using Arguments = std::vector<std::pair<std::string, std::string>>;
-  Backpressure backpressure{loop, log, [](bool) {}};
-  EventStreams streams{loop, backpressure};
+  BacklogPool backlogs{log, 32U << 20, [](bool) {}};
+  EventStreams streams{loop, backlogs};
   HttpRoutes routes;
 
   explicit KvRoutesFixture(bool joins = false)

@@ -69,8 +69,8 @@ class MemberMapTest : public testing::Test {
   MembersMirror members_;
   MemberHistory history_;
   Log log_{LogLevel::err, [](std::string_view) {}};
-  Backpressure backpressure_{loop_, log_, [](bool) {}};
-  EventStreams streams_{loop_, backpressure_};
+  BacklogPool backlogs_{log_, 32U << 20, [](bool) {}};
+  EventStreams streams_{loop_, backlogs_};
   std::unique_ptr<HttpBody> body_;
 };
 

@@ -114,8 +114,8 @@ TEST(Topics, PreviewClientThatDoesNotReadPausesNoLogAndGetsAGap) {
     f.events.notify(event);
     f.readings.add(EventLoop::now(), {});
   }
-  EXPECT_FALSE(f.backend.logs_paused);
-  EXPECT_EQ(f.backend.consumers.missed(), 0U);
+  EXPECT_FALSE(f.backend.consumer_lags);
+  EXPECT_EQ(f.backend.consumers.missed_by_clients, 0U);
   const std::string buffered = more(stream);
   EXPECT_LT(buffered.size(), 65U << 10);
   f.readings.add(EventLoop::now(), {});

@@ -309,19 +309,38 @@ TEST(RpcSession, MonitorStreamsLogLinesUntilStopped) {
   EXPECT_EQ(f.take(), "");
 }
 
-TEST(RpcSession, SlowConsumersLoseQueriesWithWarning) {
+TEST(RpcSession, SlowClientReceivesGapsForMemberEventsQueriesAndLogLines) {
   RpcSessionFixture f;
   f.greet();
   f.request("stream", StreamRequest{.type = "*"});
+  f.request("monitor", MonitorRequest{.log_level = "warn"}, 10);
   HandlerEvent event;
   event.kind = HandlerEvent::Kind::query;
   event.payload = std::string(1U << 20, 'x');
   for (int i = 0; i < 20; ++i) f.session->publish(event, false);
+  f.session->publish(HandlerEvent(), false);
+  f.log.warn("missed");
   EXPECT_LT(f.session->output().size(), RpcSession::output_bytes_max + (2U << 20));
   EXPECT_TRUE(f.session->busy());
   f.take();
   EXPECT_FALSE(f.session->busy());
-  EXPECT_GT(f.log.limit_count("rpc_output").times, 0U);
+  std::string gaps;
+  for (const MissedRecord& gap : {MissedRecord{"", 1, "member"}, {"", 12, "query"}})
+    append(gaps += header("", 9), gap);
+  append(gaps += header("", 10),
+         LogRecord{"[WARN] agent.ipc: Slow client missed log lines: count=1"});
+  EXPECT_EQ(f.take(), gaps);
+  EXPECT_EQ(f.log.limit_count("consumer_backlog").times, 1U);
+}
+
+TEST(RpcSession, ClientThatWouldMissAKvChangeIsEvicted) {
+  RpcSessionFixture f;
+  f.greet();
+  f.request("stream", StreamRequest{.type = "kv"});
+  const KvChange change{.key = "k", .value = std::string(1U << 20, 'x')};
+  for (int i = 0; i < 40; ++i) f.session->publish(change);
+  EXPECT_TRUE(f.session->evicted());
+  EXPECT_EQ(f.backend.consumers.bytes(), 0U);
 }
 
 TEST(RpcSession, ForwardsHostingCommandsToBackend) {

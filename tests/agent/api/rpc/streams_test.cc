@@ -14,17 +14,19 @@ struct StreamsFixture : RpcStreams::Output {
   RpcStreams streams{*this, member.ordering};
   bool has_space = true;
 
-  bool add_record(std::uint64_t stream,
+  bool admits(std::size_t) override { return has_space; }
+  bool admits_essential(std::size_t) override { return has_space; }
+  void add_record(std::uint64_t stream,
                   const std::function<void(std::string&)>& append_body) override {
     std::string body;
     append_body(body);
-    return show(stream, nlohmann::json::from_msgpack(body).value("Event", ""));
+    const nlohmann::json record = nlohmann::json::from_msgpack(body);
+    const std::string kind = record.value("Event", "");
+    show(stream,
+         kind != "gap" ? kind : "gap " + record.value("Sender", "") + " " + record["Count"].dump());
   }
-  bool add_user_event(std::uint64_t stream, const HandlerEvent&, bool) override {
-    return show(stream, "user");
-  }
-  bool add_gap(std::uint64_t stream, const MissedRecord& gap) override {
-    return show(stream, "gap " + gap.sender + " " + std::to_string(gap.count));
+  void add_user_event(std::uint64_t stream, const HandlerEvent&, bool) override {
+    show(stream, "user");
   }
   bool has_room() const override { return has_space; }
   void add_ordered(std::uint64_t stream, const HandlerEvent& event, bool) override {

@@ -129,7 +129,7 @@ TEST(RpcSessionEvents, PayloadMayBeArrayOfIntegers) {
   EXPECT_EQ(f.backend.payload_bytes, 3U);
 }
 
-TEST(RpcSessionEvents, FullOutputPausesLogsAndOverflowEndsInExactGap) {
+TEST(RpcSessionEvents, LagSlowsSendersAndOverflowEndsInExactGap) {
   PipelineFixture f;
   f.receive(request_bytes("stream", 9, StreamRequest{.type = "user"}));
   f.take();
@@ -137,17 +137,18 @@ TEST(RpcSessionEvents, FullOutputPausesLogsAndOverflowEndsInExactGap) {
   std::string record = header("", 9);
   append(record, UserEventRecord{.payload = event.payload});
   f.session->publish(event, false);
-  EXPECT_FALSE(f.backend.logs_paused);
-  for (int i = 1; i < 200; ++i) f.session->publish(event, false);
-  EXPECT_TRUE(f.backend.logs_paused);
+  EXPECT_FALSE(f.backend.consumer_lags);
+  for (int i = 1; i < 10; ++i) f.session->publish(event, false);
+  EXPECT_TRUE(f.backend.consumer_lags);
+  for (int i = 10; i < 200; ++i) f.session->publish(event, false);
+  EXPECT_FALSE(f.backend.consumer_lags);
   const std::string received = f.take();
-  EXPECT_FALSE(f.backend.logs_paused);
   EXPECT_TRUE(received.starts_with(record));
   const std::uint64_t missed = 200 - received.size() / record.size();
   std::string gap = header("", 9);
   append(gap, MissedRecord{.count = missed});
   EXPECT_EQ(f.take(), gap);
-  EXPECT_EQ(f.backend.consumers.missed(), missed);
+  EXPECT_EQ(f.backend.consumers.missed_by_clients, missed);
 }
 
 }  // namespace

@@ -100,13 +100,13 @@ TEST(RpcSessionOrdered, StopsReadingWithoutSpaceAndThenTakesTurns) {
   EXPECT_FALSE(f.session->busy() || other->busy());
 }
 
-TEST(RpcSessionOrdered, FollowerThatDoesNotReadPausesLogsAndLosesNoEvent) {
+TEST(RpcSessionOrdered, FollowerThatDoesNotReadSlowsSendersAndLosesNoEvent) {
   OrderedSessionFixture f;
   f.request("follow", FollowRequest{});
   f.settle();
   f.publish_numbered(120, 100'000);
-  EXPECT_LT(f.session->output().size(), Backpressure::full_bytes + 101'000);
-  EXPECT_TRUE(f.backend.logs_paused);
+  EXPECT_LT(f.session->output().size(), Backlog::lag_bytes + 101'000);
+  EXPECT_TRUE(f.backend.consumer_lags);
   int next = 0;
   while (!f.session->output().empty()) {
     for (const nlohmann::json& record : f.settle()) {
@@ -115,16 +115,16 @@ TEST(RpcSessionOrdered, FollowerThatDoesNotReadPausesLogsAndLosesNoEvent) {
     }
   }
   EXPECT_EQ(next, 120);
-  EXPECT_FALSE(f.backend.logs_paused);
+  EXPECT_FALSE(f.backend.consumer_lags);
 }
 
-TEST(RpcSessionOrdered, ReplayDoesNotPauseLogs) {
+TEST(RpcSessionOrdered, ReplayDoesNotSlowSenders) {
   OrderedSessionFixture f;
   f.publish_numbered(20, 100'000);
   f.request("follow", FollowRequest{.after = "oldest"});
   f.backend.member.settle();
-  EXPECT_GE(f.session->output().size(), Backpressure::full_bytes);
-  EXPECT_FALSE(f.backend.logs_paused);
+  EXPECT_GE(f.session->output().size(), Backlog::lag_bytes);
+  EXPECT_FALSE(f.backend.consumer_lags);
 }
 
 TEST(RpcSessionOrdered, InvalidRequestsGetErrorsAndKeepTheConnection) {
