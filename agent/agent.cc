@@ -31,6 +31,8 @@ unsigned usable_cores() {
 constexpr Duration graceful_leave_max = std::chrono::seconds(3);
 // How long shutdown waits for the handlers of queued events to start, and ordered ones to exit.
 constexpr Duration last_handlers_max = std::chrono::seconds(1);
+// The events that shutdown still takes from the engine, among which are the agent's own last ones.
+constexpr std::size_t last_events_max = 65'536;
 
 }  // namespace
 
@@ -277,8 +279,9 @@ void Agent::start_components(const EngineOptions& options) {
                          .member_services = *member_services_,
                          .bench_tally = backend_->bench_tally(),
                          .backlogs = backend_->backlogs(),
-                         .snapshot = node_->snapshot(),
+                         .node = *node_,
                          .tags = [this]() -> const Tags& { return backend_->tags(); }});
+  router_->restore_handlers(std::exchange(files_.handlers, {}));
   stats_poller_ = std::make_unique<StatsPoller>(
       StatsPoller::Parts{.config = config_,
                          .loop = loop_,
@@ -652,13 +655,21 @@ void Agent::stop_with(int status) {
 void Agent::shut_down() {
   if (!node_) return;
   router_->ordered_handlers().stop(last_handlers_max);
+  engine_->member().drain(last_events_max);
+  node_->end_delivery();
   router_->flush();
   if (node_->has_left() && status_ == 0) router_->start_queued_handlers(last_handlers_max);
+  router_->save_handlers(last_handlers_max);
   servers_.reset();
   log_.info("agent: requesting serf shutdown");
   if (!node_->has_left()) log_.warn("serf: Shutdown without a Leave");
+  // The last checkpoint passes the queued scripts only if their file is durable.
+  std::string error =
+      node_->handlers_file.pending() ? storage_->finish(node::SavedFile::write_timeout) : "";
   node_->close();
-  if (const std::string error = storage_->finish(node::SavedFile::write_timeout); !error.empty()) {
+  if (const std::string last = storage_->finish(node::SavedFile::write_timeout); error.empty())
+    error = last;
+  if (!error.empty()) {
     log_.err("agent: Failed to save the state at shutdown: {}", error);
     status_ = 1;
   }

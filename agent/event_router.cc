@@ -3,11 +3,13 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include <fmt/ranges.h>
 #include <algorithm>
 
 #include <fmt/format.h>
 
 #include "node/member/log/trace_log.h"
+#include "wire/base/number.h"
 #include "wire/tags.h"
 
 namespace starling::agent {
@@ -56,6 +58,17 @@ std::string invalid_detect_tag(Bytes meta) {
   return value;
 }
 
+// Lists the running scripts as ID:COMMAND, with the command in base64, and then the ids of those
+// that earlier crashes have interrupted. The limits keep it within a line of the snapshot.
+constexpr const char* running_handler_key = "running:";
+constexpr std::size_t recorded_scripts_max = 16, recorded_command_bytes_max = 128;
+
+node::Cursors ordered_cursors(const node::Snapshot* snapshot) {
+  node::Cursors cursors = snapshot != nullptr ? snapshot->recovered().cursors : node::Cursors();
+  std::erase_if(cursors, [](const auto& cursor) { return cursor.first.contains(':'); });
+  return cursors;
+}
+
 }  // namespace
 
 std::vector<EventScript> scripts_of(const std::vector<std::string>& handlers) {
@@ -78,11 +91,10 @@ EventRouter::EventRouter(Parts parts)
                          .runner = handlers_,
                          .store =
                              [this](const std::string& key, const std::string& cursor) {
-                               if (parts_.snapshot != nullptr)
-                                 parts_.snapshot->set_cursor(key, cursor);
+                               if (node::Snapshot* const snapshot = parts_.node.snapshot())
+                                 snapshot->set_cursor(key, cursor);
                              }},
-                        parts_.snapshot != nullptr ? parts_.snapshot->recovered().cursors
-                                                   : node::HandlerCursors()),
+                        ordered_cursors(parts_.node.snapshot())),
       delayed_(
           parts_.loop,
           {.still_applies = [this](MemberEventKind change,
@@ -106,6 +118,89 @@ EventRouter::EventRouter(Parts parts)
                     parts_.log.info("agent: Received further user events: count={}", count);
                   }) {
   set_handlers(parts_.config.event_handlers);
+  if (parts_.node.checkpoints() != nullptr) start_checkpoints();
+}
+
+void EventRouter::start_checkpoints() {
+  using enum node::Checkpoints::Stage;
+  node::Checkpoints& checkpoints = *parts_.node.checkpoints();
+  checkpoints.watch(coalescing, {[this] { return pipeline_.progress(); }});
+  checkpoints.watch(consumers, {[this] { return handlers_.progress(); }});
+  const node::Cursors& earlier = parts_.node.snapshot()->recovered().cursors;
+  if (const auto line = earlier.find(running_handler_key); line != earlier.end()) {
+    for (const std::string& script : split(line->second, ' ')) {
+      const std::vector<std::string> parts = split(script, ':');
+      const auto id = parts.empty() ? std::nullopt : number_from<std::uint64_t>(parts.front());
+      if (id && *id != 0) interrupted_.push_back(*id);
+      if (parts.size() != 2) continue;
+      parts_.log.warn(
+          "agent: A handler was running when the agent ended, and does not run again: command={}; "
+          "check that it has completed",
+          go_quote(member::base64_decode(parts.back()).value_or("")));
+    }
+  }
+  handlers_.skip_interrupted({interrupted_.begin(), interrupted_.end()});
+  record_running(true);
+}
+
+// After a graceful exit no event is repeated, so the ids are needed only after a crash.
+void EventRouter::record_running(bool with_ids) {
+  std::vector<std::string> scripts;
+  for (const auto& [id, command] : handlers_.running()) {
+    scripts.push_back(
+        fmt::format("{}:{}", with_ids ? id : 0,
+                    member::base64_encode(command.substr(0, recorded_command_bytes_max))));
+  }
+  if (with_ids) {
+    for (const std::uint64_t id : interrupted_) scripts.push_back(std::to_string(id));
+  }
+  scripts.resize(std::min(scripts.size(), recorded_scripts_max));
+  parts_.node.snapshot()->set_cursors(
+      {{running_handler_key, fmt::format("{}", fmt::join(scripts, " "))}});
+}
+
+void EventRouter::on_handler_progress() {
+  if (restored_runs_ > 0 && handlers_.progress().passed >= restored_runs_) {
+    restored_runs_ = 0;
+    parts_.node.handlers_file.save("");
+  }
+  if (parts_.node.checkpoints() == nullptr) return;
+  record_running(true);
+  parts_.node.checkpoints()->advance_soon();
+}
+
+void EventRouter::restore_handlers(std::string_view content) {
+  if (content.empty()) return;
+  if (const std::size_t unknown = handlers_.restore(*read_message<SavedRuns>(as_bytes(content)))) {
+    parts_.log.warn("agent: Skipping saved events of handlers that were removed: count={}",
+                    unknown);
+  }
+  restored_runs_ = handlers_.progress().accepted;
+  if (restored_runs_ == 0) parts_.node.handlers_file.save("");
+}
+
+void EventRouter::save_handlers(Duration limit) {
+  handlers_.suspend();
+  const Instant until = EventLoop::now() + limit;
+  while (handlers_.is_starting() && EventLoop::now() < until)
+    parts_.loop.run_once(std::chrono::milliseconds(10));
+  parts_.node.end_delivery();
+  flush();
+  node::SavedFile& file = parts_.node.handlers_file;
+  if (!file.enabled()) {
+    if (const std::size_t left = handlers_.unstarted(); left > 0)
+      parts_.log.warn("agent: Shutting down: skipping handlers for {} queued events", left);
+    return;
+  }
+  const auto saved = [this](const Error& error) {
+    if (!error.empty()) return;
+    handlers_.on_saved();
+    if (parts_.node.checkpoints() != nullptr) record_running(false);
+  };
+  std::string content = handlers_.save();
+  if (content.empty() && restored_runs_ == 0) return saved({});
+  file.save(std::move(content), saved);
+  file.flush();
 }
 
 void EventRouter::set_handlers(const std::vector<std::string>& handlers) {
@@ -121,6 +216,7 @@ EventHandlers::Options EventRouter::handler_options() {
   options.adopt_orphans = gets_orphans();
   options.self = [this] { return HandlerSelf{parts_.config.node_name, parts_.tags()}; };
   options.on_report = std::bind_front(&EventRouter::on_report, this);
+  options.on_progress = [this] { on_handler_progress(); };
   options.on_slow = [this](const std::string& command) {
     parts_.log.refused("script-slow")
         .warn("agent: Script '{}' slow, execution exceeding 1s", command);
@@ -147,9 +243,6 @@ void EventRouter::start_queued_handlers(Duration limit) {
   while (handlers_.unstarted() > 0 && EventLoop::now() < until) {
     parts_.loop.run_once(std::chrono::milliseconds(10));
   }
-  if (const std::size_t left = handlers_.unstarted(); left > 0) {
-    parts_.log.warn("agent: Shutting down: skipping handlers for {} queued events", left);
-  }
 }
 
 void EventRouter::take(Instant at, const events::User& event) {
@@ -158,12 +251,14 @@ void EventRouter::take(Instant at, const events::User& event) {
   user_event_.kind = HandlerEvent::Kind::user;
   if (user_event_.name != event.name) user_event_.name = event.name;
   user_event_.time = event.time;
+  user_event_.past = event.past;
   user_event_.payload = as_text(event.payload);
   pipeline_.user(user_event_, event.coalesce, event.sender);
   if (event.payload.size() > reused_payload_bytes_max) std::string().swap(user_event_.payload);
 }
 
 void EventRouter::on_ordered(const HandlerEvent& event) {
+  if (event.kind == HandlerEvent::Kind::gap) return publish_gap(event);
   record_user_event(event.name);
   publish(event, false);
 }
@@ -187,6 +282,10 @@ void EventRouter::take(Instant, const events::Gap& gap) {
   event.kind = HandlerEvent::Kind::gap;
   event.name = gap.name;
   event.missed = gap.count;
+  publish_gap(event);
+}
+
+void EventRouter::publish_gap(const HandlerEvent& event) {
   for (const Listener& listener : listeners_) listener(event, false);
   handlers_.submit(event);
 }

@@ -23,6 +23,7 @@
 #include "core/swim/detect_time.h"
 #include "node/member/mirror/mirror.h"
 #include "node/member/query/query_manager.h"
+#include "node/node.h"
 #include "node/state/snapshot.h"
 
 namespace starling::agent {
@@ -46,7 +47,7 @@ class EventRouter {
     MemberServices& member_services;
     BenchTally& bench_tally;
     BacklogPool& backlogs;
-    node::Snapshot* snapshot;           // nullptr if not configured
+    node::Node& node;
     std::function<const Tags&()> tags;  // the local member's current tags
   };
   explicit EventRouter(Parts parts);
@@ -61,13 +62,20 @@ class EventRouter {
   void on_remote_member(const events::Member& event, MemberStatus before);
   // Handles a query from the QueryManager that matches the local member.
   void on_query(SeenQuery query);
-  // Passes an ordered event to the clients and handlers of ordinary user events.
+  // Passes an ordered event, or a gap without a position, to the clients and handlers of ordinary
+  // user events.
   void on_ordered(const HandlerEvent& event);
   // Immediately delivers all events that are buffered for coalescing, and reports the sums of
   // metrics and log lines.
   void flush();
   // Runs the event loop until every queued event has started its handlers, for at most `limit`.
   void start_queued_handlers(Duration limit);
+  // Queues the scripts that the earlier run has saved. `content` is that of Node::handlers_file,
+  // and must be valid.
+  void restore_handlers(std::string_view content);
+  // Starts no further script, waits at most `limit` for those that are starting, and
+  // passes the queued ones to the storage. The event loop must not run afterwards.
+  void save_handlers(Duration limit);
   // Replaces the handlers after a configuration reload.
   void set_handlers(const std::vector<std::string>& handlers);
   EventHandlers& handlers() { return handlers_; }
@@ -93,6 +101,10 @@ class EventRouter {
   EventHandlers::Options handler_options();
   // receives the events that leave `pipeline_`
   void publish(const HandlerEvent& event, bool coalesce);
+  void start_checkpoints();
+  void record_running(bool with_ids);
+  void on_handler_progress();
+  void publish_gap(const HandlerEvent& event);
   bool still_applies(MemberEventKind change, std::string_view name) const;
   void on_report(const HandlerReport& report);  // called when a handler exits
 
@@ -103,7 +115,9 @@ class EventRouter {
   OrderedHandlers ordered_handlers_;
   DelayedEvents delayed_;
   EventPipeline pipeline_;
-  HandlerEvent user_event_;  // reused, so that a user event needs no allocation
+  std::uint64_t restored_runs_ = 0;         // the file is cleared once these have started
+  std::vector<std::uint64_t> interrupted_;  // see EventHandlers::skip_interrupted()
+  HandlerEvent user_event_;                 // reused, so that a user event needs no allocation
   BurstCounter user_metrics_, user_lines_;
   PathLog path_log_{parts_.loop, parts_.log};
 };

@@ -33,6 +33,11 @@ void MemberServices::add_stats(Tags& numbers) const {
 }
 
 void MemberServices::deliver(const order::Delivery& delivery) {
+  // The engine reports the gaps of sender logs itself.
+  if (delivery.kind == order::Delivery::Kind::gap && delivery.sequenced()) {
+    return parts_.on_ordered(
+        {.kind = HandlerEvent::Kind::gap, .missed = std::max<std::uint64_t>(delivery.missed, 1)});
+  }
   if (delivery.kind != order::Delivery::Kind::event || delivery.already_delivered) return;
   assign(delivery, nullptr, delivered_);
   parts_.on_ordered(delivered_);

@@ -56,6 +56,7 @@ core_sources = files(
   'events/relay.cc',
   'events/repair.cc',
   'events/reports.cc',
+  'events/runs.cc',
   'events/sender_logs.cc',
   'events/serf_copies.cc',
   'events/state.cc',

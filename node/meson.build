@@ -60,6 +60,7 @@ node_sources = files(
   'order/token.cc',
   'ordered_events.cc',
   'own_tags.cc',
+  'state/checkpoints.cc',
   'state/decoders.cc',
   'state/formats.cc',
   'state/recovery.cc',

@@ -24,6 +24,7 @@ Node::Node(Parts parts)
     : keyring_file(parts.member.context(), parts.storage, StateFile::keyring, "keyring"),
       tags_file(parts.member.context(), parts.storage, StateFile::tags, "tags"),
       kv_file(parts.member.context(), parts.storage, StateFile::kv, "KV"),
+      handlers_file(parts.member.context(), parts.storage, StateFile::handlers, "handlers"),
       tags(parts.member.context(), parts.options, tags_file, [this] { return admit(); }),
       member_(parts.member),
       context_(member_.context()),
@@ -31,12 +32,8 @@ Node::Node(Parts parts)
       seed_(parts.seed),
       discovers_(parts.discovers && options_.start_join.empty() && options_.retry_join.empty()),
       table_limit_(static_cast<std::uint32_t>(options_.members_max)) {
-  if (parts.storage != nullptr && !parts.storage->path(StateFile::snapshot).empty()) {
-    snapshot_.emplace(context_, *parts.storage, member_.mirror(), parts.earlier,
-                      Snapshot::Options{});
-    snapshot_->set_cell(parts.cell);
-    snapshot_->start([this] { sample_engine(); });
-  }
+  if (parts.storage != nullptr && !parts.storage->path(StateFile::snapshot).empty())
+    start_snapshot(parts);
   // The members at this node's former address were its own. A peer at its present address may have
   // swapped addresses with it.
   const std::vector<SnapshotNode>& earlier =
@@ -64,10 +61,6 @@ Node::Node(Parts parts)
     member_.keys().save_with([this](const Keyring& keyring, member::KeyManager::Applied done) {
       keyring_file.save(keyring_text(keyring), std::move(done));
     });
-  }
-  if (snapshot_) {
-    member_.on_event_time = [this](LamportTime time) { snapshot_->on_user_event(to_number(time)); };
-    member_.on_query_time = [this](LamportTime time) { snapshot_->on_query(to_number(time)); };
   }
   member_.join_monitor().on_update([this] { on_join_update(); });
   member_.attach(*this);
@@ -376,21 +369,52 @@ void Node::sample_engine() {
   });
 }
 
+void Node::start_snapshot(const Parts& parts) {
+  snapshot_.emplace(context_, *parts.storage, member_.mirror(), parts.earlier,
+                    Snapshot::Options{.rejoin_after_leave = options_.rejoin_after_leave});
+  snapshot_->set_cell(parts.cell);
+  checkpoints_.emplace(member_, *snapshot_);
+  for (const auto& [rest, from] : checkpoints_->saved(signed_events_key)) {
+    // After a fault the file may still have the cursor, and a crash would allow replays.
+    if (from.size() == 1 && parts.earlier.fault.empty()) context_.gate.resume_from(from.front());
+  }
+  snapshot_->set_cursors({{signed_events_key, ""}});
+  member_.on_event_time = [this](LamportTime time) { snapshot_->on_user_event(to_number(time)); };
+  member_.on_query_time = [this](LamportTime time) { snapshot_->on_query(to_number(time)); };
+  snapshot_->start([this] {
+    sample_engine();
+    checkpoints_->advance();
+  });
+}
+
+void Node::end_delivery() {
+  if (!checkpoints_) return;
+  member_.engine().events().close_logs();
+  ending_delivery.notify();
+}
+
 void Node::close() {
+  end_delivery();
   closing.notify();
-  if (snapshot_) snapshot_->stop();
-  for (SavedFile* file : {&keyring_file, &tags_file, &kv_file}) file->flush();
+  if (snapshot_) {
+    checkpoints_->advance();
+    if (context_.gate.enabled()) {
+      snapshot_->set_cursor(signed_events_key, std::to_string(context_.gate.unused_from_us()));
+    }
+    snapshot_->stop();
+  }
+  for (SavedFile* file : {&keyring_file, &tags_file, &kv_file, &handlers_file}) file->flush();
 }
 
 std::string Node::storage_fault() const {
-  for (const SavedFile* file : {&keyring_file, &tags_file, &kv_file}) {
+  for (const SavedFile* file : {&keyring_file, &tags_file, &kv_file, &handlers_file}) {
     if (!file->fault().empty()) return file->fault();
   }
   return snapshot_ ? snapshot_->fault() : "";
 }
 
 std::uint64_t Node::storage_errors() const {
-  return keyring_file.errors() + tags_file.errors() + kv_file.errors() +
+  return keyring_file.errors() + tags_file.errors() + kv_file.errors() + handlers_file.errors() +
          (snapshot_ ? snapshot_->errors() : 0);
 }
 

@@ -12,6 +12,7 @@
 #include "node/member/base/callback_list.h"
 #include "node/member/member.h"
 #include "node/own_tags.h"
+#include "node/state/checkpoints.h"
 #include "node/state/snapshot.h"
 #include "node/table_limit.h"
 #include "node/view_status.h"
@@ -95,6 +96,10 @@ class Node final : private member::Service {
     Duration leave_after, drain_max;
   };
   void leave(Patience patience, Done done);
+  // Delivers no further event of a sender log, and passes the events that wait for their order to
+  // the host. If its consumers then take all events before close(), the next run repeats none. Does
+  // nothing without a snapshot.
+  void end_delivery();
   // Passes all unsaved state to the storage. The host calls it last, and then waits for the
   // storage.
   void close();
@@ -147,8 +152,10 @@ class Node final : private member::Service {
   member::Member& member() { return member_; }
   const Options& options() const { return options_; }
   Snapshot* snapshot() { return snapshot_ ? &*snapshot_ : nullptr; }
-  SavedFile keyring_file, tags_file, kv_file;
+  Checkpoints* checkpoints() { return checkpoints_ ? &*checkpoints_ : nullptr; }
+  SavedFile keyring_file, tags_file, kv_file, handlers_file;
   OwnTags tags;
+  member::CallbackList<> ending_delivery;
   member::CallbackList<> closing;  // requests the last content of the files
 
  private:
@@ -158,6 +165,7 @@ class Node final : private member::Service {
   void on_trace(const events::Trace& trace) override;
   bool take(const events::User&) override { return false; }
   void sample_engine();
+  void start_snapshot(const Parts& parts);
   void advance_search(Search next);
   void on_join_update();
   void await_cluster();
@@ -177,6 +185,7 @@ class Node final : private member::Service {
   const bool discovers_;  // and has no join target
   Fleet* fleet_ = nullptr;
   std::optional<Snapshot> snapshot_;
+  std::optional<Checkpoints> checkpoints_;  // with the snapshot
   std::vector<member::JoinLoop::FormerPeer> earlier_peers_;
 
   Phase phase_ = Phase::starting;  // `serving` also stands for `joining` and `loading`

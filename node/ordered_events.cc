@@ -1,4 +1,6 @@
 #include "node/ordered_events.h"
+#include "node/member/base/format.h"
+#include "wire/base/number.h"
 
 namespace starling::node {
 namespace {
@@ -17,12 +19,31 @@ order::OrderOptions order_options(const Options& shared, const EngineOptions& en
   return options;
 }
 
-void save_time_and_deliver(Node& node, const OrderedEvents::Deliver& deliver,
-                           const order::Delivery& delivery) {
-  if (node.snapshot() != nullptr && delivery.kind == order::Delivery::Kind::event &&
-      !delivery.already_delivered)
-    node.snapshot()->on_user_event(to_number(delivery.time));
-  if (deliver) deliver(delivery);
+// "run:ID" has the number of a SavedOrder::Run, and its time while it is in the frontier.
+// "group:HIGH" has a GroupId and its position. "order:" shows that the earlier run had ordering.
+constexpr const char *order_run_prefix = "run:", *order_group_prefix = "group:",
+                     *order_key = "order:";
+
+std::optional<order::SavedOrder> saved_order(const Checkpoints& checkpoints) {
+  if (checkpoints.saved(order_key).empty()) return std::nullopt;
+  order::SavedOrder saved{.joined_at = checkpoints.resumed()->joined_at,
+                          .saved_at = checkpoints.resumed()->saved_at};
+  for (const auto& [key, values] : checkpoints.saved(order_run_prefix)) {
+    const auto id = number_from<std::uint64_t>(key);
+    if (!id || values.empty()) continue;
+    saved.runs.push_back({*id, values[0]});
+    if (values.size() > 1) saved.runs.back().in_frontier = checkpoints.from_timeline(values[1]);
+  }
+  for (const auto& [key, values] : checkpoints.saved(order_group_prefix)) {
+    if (values.size() == 4) saved.cursor[{values[0], values[1]}] = {values[2], values[3]};
+  }
+  return saved;
+}
+
+order::OrderOptions with_checkpoints(order::OrderOptions options, const Checkpoints* checkpoints) {
+  options.tracks_changes = checkpoints != nullptr;
+  if (checkpoints != nullptr) options.resumed = saved_order(*checkpoints);
+  return options;
 }
 
 }  // namespace
@@ -31,11 +52,40 @@ OrderedEvents::OrderedEvents(Node& node, const EngineOptions& engine, Sequencer 
                              Deliver deliver, std::uint64_t seed)
     : node_(node),
       key_(Ed25519Key::from_secret(as_bytes(sequencer.signing_key))),
-      service_(
-          node.member(), order_options(node.options(), engine, sequencer, seed),
-          {.deliver = std::bind_front(save_time_and_deliver, std::ref(node), std::move(deliver)),
-           .advertise = std::bind_front(&OrderedEvents::advertise, this),
-           .admit = std::bind_front(&Node::admit, &node)}) {}
+      service_(node.member(),
+               with_checkpoints(order_options(node.options(), engine, sequencer, seed),
+                                node.checkpoints()),
+               {.deliver = std::move(deliver),
+                .advertise = std::bind_front(&OrderedEvents::advertise, this),
+                .admit = std::bind_front(&Node::admit, &node)}) {
+  if (node.checkpoints() == nullptr) return;
+  order::Ordering& ordering = service_.ordering();
+  const auto progress = [&ordering] {
+    return Checkpoints::Progress{ordering.accepted(), ordering.passed()};
+  };
+  node.checkpoints()->watch(Checkpoints::Stage::ordering,
+                            {progress, std::bind_front(&OrderedEvents::save, this)});
+  ending_delivery_ = node.ending_delivery.add([this] {
+    service_.ordering().release_held();
+    service_.poll();
+  });
+}
+
+void OrderedEvents::save(Cursors& changes) {
+  const order::SavedOrder state = service_.ordering().take_changes();
+  for (const order::SavedOrder::Run& run : state.runs) {
+    std::string& value = changes[order_run_prefix + std::to_string(run.id)];
+    if (run.number == 0) continue;
+    value = std::to_string(run.number);
+    if (run.in_frontier)
+      value += " " + std::to_string(node_.checkpoints()->to_timeline(*run.in_frontier));
+  }
+  for (const auto& [group, position] : state.cursor) {
+    changes[order_group_prefix + std::to_string(group.high)] =
+        member::format_text("{} {} {} {}", group.high, group.low, position.epoch, position.counter);
+  }
+  changes[order_key] = "1";
+}
 
 void OrderedEvents::advertise(std::string_view topics, std::uint64_t since) {
   const std::string since_text = topics.empty() || since == 0 ? "" : std::to_string(since);

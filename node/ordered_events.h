@@ -30,10 +30,12 @@ class OrderedEvents {
 
  private:
   void advertise(std::string_view topics, std::uint64_t since);
+  void save(Cursors& changes);
 
   Node& node_;
   const std::optional<Ed25519Key> key_;
   member::OrderService service_;
+  member::CallbackHandle ending_delivery_;
 };
 
 }  // namespace starling::node

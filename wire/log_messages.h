@@ -27,7 +27,7 @@ inline constexpr std::uint8_t log_message_type = 86;
 // Identifies the log of one run of one node.
 struct LogId {
   std::uint64_t sender = 0;  // hash of the name of the node's first member
-  std::uint32_t run = 0;     // chosen at random at each start
+  std::uint32_t run = 0;     // chosen at random at each start, and after a revert
   friend bool operator==(const LogId&, const LogId&) = default;
 
   static constexpr const char* label = "log_id";
@@ -70,6 +70,8 @@ struct LogData {
   std::uint16_t window = 0;        // flow control window in packets; 0: send no reports
   std::uint64_t slowest = 0;       // the position of the slowest reporter, less its lag
   Bytes bytes;                     // part of the stream of wire/log_event.h
+  // The nonce differs between two packets that were given one position. 0 means unknown.
+  std::uint16_t nonce = 0, previous_nonce = 0;
 
   static constexpr const char* label = "data";
   static void fields(auto& self, auto&& field) {
@@ -88,11 +90,13 @@ struct LogData {
     field("transmission", self.transmission, field::u48);
     field("window", self.window);
     field("slowest", self.slowest, field::u48);
+    field("nonce", self.nonce);
+    field("previous_nonce", self.previous_nonce);
     field("bytes", self.bytes, field::Items{});
   }
   bool valid() const { return std::size_t{first_start} + starts <= bytes.size(); }
 };
-inline constexpr std::size_t log_data_header_bytes = 61;  // including the type byte
+inline constexpr std::size_t log_data_header_bytes = 65;  // including the type byte
 
 // Requests an ack. It has half the size of the largest one.
 struct LogProbe {
@@ -248,9 +252,21 @@ struct LogReceipt {
   }
 };
 
+// Tells a sender that a member has received two different packets with one number.
+struct LogConflict {
+  LogId log;
+  std::uint64_t packet = 0;
+
+  static constexpr const char* label = "conflict";
+  static void fields(auto& self, auto&& field) {
+    field("log", self.log);
+    field("packet", self.packet, field::u48);
+  }
+};
+
 // Append only: the variant index is the kind on the wire.
 using LogMessage = std::variant<LogData, LogAck, LogRequest, LogStatus, LogReport, LogNotice,
-                                LogOffer, LogReceipt, LogProbe>;
+                                LogOffer, LogReceipt, LogProbe, LogConflict>;
 
 // Expects the bytes after the type byte.
 Decoded<LogMessage> decode_log_message(Bytes body);

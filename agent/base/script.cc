@@ -51,7 +51,7 @@ class ScriptRunner::Run {
     if (!ended_) unregister_child();
     for (const EventLoop::TimerId timer : {slow_, deadline_, linger_, exit_poll_})
       loop_.cancel(timer);
-    for (io::File* file : {&input_, &output_, &errors_, &end_}) close(*file);
+    for (io::File* file : {&output_, &errors_, &end_}) close(*file);
   }
   Run(const Run&) = delete;
   Run& operator=(const Run&) = delete;
@@ -59,9 +59,11 @@ class ScriptRunner::Run {
   void start() {
     started_at_ = EventLoop::now();
     std::unique_lock starting(awaited_children().lock);
-    auto process = start_shell(script_.command, script_.environment, script_.error_output);
+    auto process = start_shell(script_.command, script_.environment,
+                               std::exchange(script_.input, {}), script_.error_output);
     if (process) awaited_children().pids.insert(process->pid);
     starting.unlock();
+    if (callbacks_.on_start) callbacks_.on_start();
     if (!process) {
       result_.status = process.error();
       ended_ = true;
@@ -69,9 +71,7 @@ class ScriptRunner::Run {
       return;
     }
     pid_ = process->pid;
-    input_ = std::move(process->input);
     output_ = std::move(process->output);
-    loop_.watch(input_.descriptor(), POLLOUT, [this](short) { feed(); });
     loop_.watch(output_.descriptor(), POLLIN, [this](short) { listen(); });
     errors_ = std::move(process->errors);
     if (errors_.open()) loop_.watch(errors_.descriptor(), POLLIN, [this](short) { read_errors(); });
@@ -125,7 +125,6 @@ class ScriptRunner::Run {
     close(end_);
     if (reported_) return release_if_drained();
     record_exit(reaped, status);
-    finish_input();
     if (!output_.open()) return report();
     // Wait at least one loop iteration, which reads the output written before the exit.
     linger_ =
@@ -148,21 +147,6 @@ class ScriptRunner::Run {
       schedule_exit_poll();
       check_exit();
     });
-  }
-
-  void feed() {
-    const std::string_view rest = std::string_view(script_.input).substr(fed_bytes_);
-    const ssize_t written =
-        rest.empty() ? 0 : ::write(input_.descriptor(), rest.data(), rest.size());
-    if (written < 0 && (errno == EAGAIN || errno == EINTR)) return;
-    // A write error means that the script closed its input, which is allowed.
-    if (written >= 0) fed_bytes_ += static_cast<std::size_t>(written);
-    if (written < 0 || fed_bytes_ == script_.input.size()) finish_input();
-  }
-
-  void finish_input() {
-    close(input_);
-    if (const auto on_input_done = std::exchange(callbacks_.on_input_done, {})) on_input_done();
   }
 
   void listen() {
@@ -219,7 +203,6 @@ class ScriptRunner::Run {
     for (const EventLoop::TimerId timer : {slow_, deadline_, linger_}) loop_.cancel(timer);
     if (errors_.open()) read_errors();
     reported_ = true;
-    finish_input();
     keep_last_output();
     result_.elapsed = EventLoop::now() - started_at_;
     const auto on_end = std::move(callbacks_.on_end);
@@ -240,9 +223,8 @@ class ScriptRunner::Run {
   Callbacks callbacks_;
   ScriptResult result_;
   pid_t pid_ = -1;
-  io::File input_, output_, errors_;
+  io::File output_, errors_;
   io::File end_;  // pidfd, readable once the process has exited
-  std::size_t fed_bytes_ = 0;
   Instant started_at_{};
   EventLoop::TimerId slow_ = 0, deadline_ = 0, linger_ = 0, exit_poll_ = 0;
   int signals_sent_ = 0;  // signals sent at the time limit

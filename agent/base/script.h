@@ -1,4 +1,4 @@
-// Runs scripts concurrently on one loop: writes their input, reads their output, reports their
+// Runs scripts concurrently on one loop: passes their input, reads their output, reports their
 // exit.
 //
 // See protocol/serf section 16.4; shell.h starts the processes. A script is terminated only at a
@@ -69,8 +69,8 @@ class ScriptRunner {
  public:
   // The loop calls each at most once, never from within run(). Only on_end is required.
   struct Callbacks {
-    std::function<void()> on_slow;        // the script exceeded `slow_after`
-    std::function<void()> on_input_done;  // the input was fully written, or the script closed it
+    std::function<void()> on_slow;   // the script exceeded `slow_after`
+    std::function<void()> on_start;  // during run(); the script has its input, or has failed
     std::function<void(ScriptResult)> on_end;
   };
 

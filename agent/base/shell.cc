@@ -1,8 +1,10 @@
 #include "agent/base/shell.h"
+#include "io/storage/text_file.h"
 
 #include <fcntl.h>
 #include <signal.h>
 #include <spawn.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -88,6 +90,18 @@ int spawn_shell(std::string command, char* const* environment, std::array<int, 3
   return error;
 }
 
+std::expected<io::File, int> readable_copy(std::string_view text) {
+  auto pipe = make_pipe();
+  if (!pipe) return std::unexpected(pipe.error());
+  set_nonblocking(pipe->write_end);
+  if (io::write_whole(pipe->write_end.descriptor(), text)) return std::move(pipe->read_end);
+  io::File file(::memfd_create("input", MFD_CLOEXEC));
+  if (!file.open() || !io::write_whole(file.descriptor(), text) ||
+      ::lseek(file.descriptor(), 0, SEEK_SET) != 0)
+    return std::unexpected(errno);
+  return file;
+}
+
 }  // namespace
 
 std::vector<std::string> own_environment() {
@@ -100,13 +114,12 @@ std::vector<std::string> own_environment() {
 
 std::expected<ShellProcess, int> start_shell(const std::string& command,
                                              const std::vector<std::string>& environment,
-                                             ErrorOutput error_output) {
-  auto input = make_pipe();
-  if (!input) return std::unexpected(input.error());
+                                             std::string_view input, ErrorOutput error_output) {
+  const auto input_file = readable_copy(input);
+  if (!input_file) return std::unexpected(input_file.error());
   auto output = make_pipe();
   if (!output) return std::unexpected(output.error());
-  ShellProcess process{.input = std::move(input->write_end), .output = std::move(output->read_end)};
-  set_nonblocking(process.input);
+  ShellProcess process{.output = std::move(output->read_end)};
   set_nonblocking(process.output);
   io::File errors_write_end;
   if (error_output == ErrorOutput::separate) {
@@ -117,7 +130,7 @@ std::expected<ShellProcess, int> start_shell(const std::string& command,
     set_nonblocking(process.errors);
   }
   const std::array standard{
-      input->read_end.descriptor(), output->write_end.descriptor(),
+      input_file->descriptor(), output->write_end.descriptor(),
       (errors_write_end.open() ? errors_write_end : output->write_end).descriptor()};
   const std::vector<char*> pointers = environment_pointers(environment);
   if (const int error = spawn_shell(command, pointers.data(), standard, process.pid)) {

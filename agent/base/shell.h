@@ -1,14 +1,14 @@
 // Starts shell commands, and drains the output of detached processes.
 //
 // protocol/serf section 16.4. The command runs as `/bin/sh -c COMMAND` in its own process group,
-// with default signal actions and only the three standard descriptors. The calling thread must
-// block SIGPIPE. Errors are errno values.
+// with default signal actions and only the three standard descriptors. Errors are errno values.
 #pragma once
 
 #include <sys/types.h>
 
 #include <expected>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "io/file.h"
@@ -17,7 +17,6 @@ namespace starling::agent {
 
 struct ShellProcess {
   pid_t pid = -1;
-  io::File input;        // standard input; non-blocking
   io::File output;       // standard output and error, combined; non-blocking
   io::File errors = {};  // takes standard error instead with ErrorOutput::separate; non-blocking
 };
@@ -27,9 +26,12 @@ enum class ErrorOutput : bool { combined, separate };
 // Returns this process's environment as NAME=VALUE entries.
 std::vector<std::string> own_environment();
 
-// `environment` is the complete environment as NAME=VALUE; the last duplicate wins.
+// `environment` is the complete environment as NAME=VALUE; the last duplicate wins. The command can
+// read all of `input` even after this process has ended: from a pipe if it fits, or else from a
+// file in memory.
 std::expected<ShellProcess, int> start_shell(const std::string& command,
                                              const std::vector<std::string>& environment,
+                                             std::string_view input = {},
                                              ErrorOutput error_output = ErrorOutput::combined);
 
 // Hands the read end of a pipe to a process that drains it until all writers have closed it, even

@@ -110,7 +110,7 @@ void CheckProbe::answer(Answer answer) {
 
 void CheckProbe::run_script() {
   scripts_.run({.command = check_.what, .environment = environment_, .input = {}},
-               {.on_slow = {}, .on_input_done = {}, .on_end = [this](const ScriptResult& result) {
+               {.on_slow = {}, .on_start = {}, .on_end = [this](const ScriptResult& result) {
                   answer({.healthy = result.succeeded(),
                           .text = to_text(result),
                           .reason = script_reason(result)});

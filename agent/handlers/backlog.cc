@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "wire/log_event.h"
 
@@ -32,17 +33,23 @@ bool Backlog::recovers() {
 }
 
 bool Backlog::make_space(std::size_t bytes) {
-  while (pool_.bytes_ + bytes > pool_.bytes_max_) {
-    Backlog& largest = *std::ranges::max(pool_.backlogs_, {}, &Backlog::bytes);
-    const std::size_t before = largest.bytes_;
-    if (before <= 2 * (bytes_ + bytes)) return false;
-    largest.refuse();
-    largest.evict_();
-    // A running handler keeps its event.
-    if (largest.bytes_ == before) return false;
-    pool_.log_.count_limit("consumer_memory", largest.name_);
+  std::vector<Backlog*> largest(pool_.backlogs_.begin(), pool_.backlogs_.end());
+  std::ranges::sort(largest, std::greater(), &Backlog::bytes);
+  for (Backlog* const other : largest) {
+    const std::size_t before = other->bytes_;
+    if (before <= 2 * bytes_ + std::min(2 * bytes, lag_bytes)) break;
+    const State state = other->state_;
+    if (state != State::refusing) other->recovery_bytes_ = before / 2;
+    other->set_state(State::refusing);
+    other->evict_();
+    if (other->bytes_ == before) {  // a running handler keeps its event
+      other->set_state(state);
+      continue;
+    }
+    pool_.log_.count_limit("consumer_memory", other->name_);
+    if (pool_.bytes_ + bytes <= pool_.bytes_max_) return true;
   }
-  return true;
+  return false;
 }
 
 void Backlog::refuse() {

@@ -3,13 +3,14 @@
 //
 // The agent never waits for a consumer. A backlog that has reached its limit refuses events until
 // half of it has drained, and its owner then reports a gap. If the pool is full, the largest
-// backlog is evicted for one of less than half its size (push-out; Thareja, Agrawala 1984), so that
-// slow consumers cannot take the space of the others.
+// backlogs are evicted for one of less than half their size (push-out; Thareja, Agrawala 1984), so
+// that slow consumers cannot take the space of the others.
 //
 // A backlog can also ask the senders to slow down; see Engine::set_consumer_lag(). Once it has
 // overflowed, it does not ask again until it has caught up. Control thread only.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <functional>
@@ -61,6 +62,8 @@ class Backlog {
   Backlog& operator=(const Backlog&) = delete;
 
   std::size_t bytes() const { return bytes_; }
+  void set_limit(std::size_t bytes) { limit_bytes_ = std::min(bytes, pool_.bytes_max_ / 4); }
+  bool is_filling() const { return bytes_ > limit_bytes_ / 4; }
   // Call after each change of the consumer's buffer.
   void resize(std::size_t bytes) {
     pool_.bytes_ += bytes - bytes_;
@@ -96,7 +99,7 @@ class Backlog {
   BacklogPool& pool_;
   const std::string name_;
   const std::function<void()> evict_;
-  const std::size_t limit_bytes_;
+  std::size_t limit_bytes_;
   std::size_t bytes_ = 0, recovery_bytes_ = 0;
   State state_ = State::current;
 };

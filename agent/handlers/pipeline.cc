@@ -29,6 +29,7 @@ void EventPipeline::user(const HandlerEvent& event, bool coalesce, std::uint64_t
     flush_users();
     users_.add(event.time, event.name, event, now, sender);
   }
+  ++progress_.accepted;
   user_bytes_ += event.name.size() + event.payload.size();
   if (user_bytes_ >= user_bytes_max_) flush_users();
   schedule();
@@ -49,6 +50,7 @@ void EventPipeline::flush_members() {
 void EventPipeline::flush_users() {
   user_bytes_ = 0;
   users_.flush([&](HandlerEvent&& event) { sink_(event, true); });
+  progress_.passed = progress_.accepted;
 }
 
 void EventPipeline::flush() {

@@ -11,6 +11,7 @@
 #include "agent/base/event_loop.h"
 #include "agent/handlers/event.h"
 #include "core/serf/coalesce.h"
+#include "node/state/checkpoints.h"
 
 namespace starling::agent {
 
@@ -37,6 +38,8 @@ class EventPipeline {
   void user(const HandlerEvent& event, bool coalesce, std::uint64_t sender = 0);
   // Delivers all pending events now.
   void flush();
+  // Counts the user events that were taken for coalescing, and those of them that are settled.
+  node::Checkpoints::Progress progress() const { return progress_; }
 
  private:
   struct SameToHandlers {
@@ -55,6 +58,7 @@ class EventPipeline {
   UserCoalescer<HandlerEvent> users_;
   const std::size_t user_bytes_max_;
   std::size_t user_bytes_ = 0;
+  node::Checkpoints::Progress progress_;
   EventLoop::TimerId timer_ = 0;
   Instant timer_due_ = Instant::max();
 };

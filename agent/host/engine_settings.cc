@@ -11,6 +11,7 @@
 #include "agent/config/services.h"
 #include "agent/config/shard_choice.h"
 #include "agent/config/tag_space.h"
+#include "agent/handlers/saved_runs.h"
 #include "agent/host/hosting.h"
 #include "core/swim/tree_position.h"
 #include "io/environment.h"
@@ -86,6 +87,16 @@ std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
                    .hosted = {},
                    .map = std::move(saved->kv),
                    .runtime_tags = saved->tags};
+  if (io::file_exists(paths.handlers)) {
+    auto content = io::read_text_file(paths.handlers, SIZE_MAX);
+    if (!content) return std::unexpected("data_dir: " + content.error());
+    if (const auto runs = read_message<SavedRuns>(as_bytes(*content)); !runs) {
+      return std::unexpected(
+          fmt::format("data_dir: {} is damaged at byte {}; move the file aside to start without it",
+                      paths.handlers, runs.error().offset));
+    }
+    files.handlers = std::move(*content);
+  }
   if (!config.tags_file.empty()) {
     if (!config.tags.empty()) {
       return std::unexpected("Tags config not allowed while using tag files");

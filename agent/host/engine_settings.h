@@ -23,6 +23,7 @@ struct NamedFiles {
   std::optional<kv::MapFile> map = {};     // the saved KV store, if any
   std::optional<std::string> policy = {};  // valid text
   node::RuntimeTags runtime_tags = {};     // as found in the data directory
+  std::string handlers = {};               // a valid SavedRuns
 };
 // Returns the files that the agent writes.
 io::StatePaths state_paths(const Config& config);

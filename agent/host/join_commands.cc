@@ -53,7 +53,7 @@ void JoinCommands::resolve(Lookup lookup, Resolver& resolver) {
                .environment = own_environment(),
                .input = {},
                .error_output = ErrorOutput::separate},
-              {.on_slow = {}, .on_input_done = {}, .on_end = on_end});
+              {.on_slow = {}, .on_start = {}, .on_end = on_end});
 }
 
 std::expected<std::vector<std::string>, std::string> JoinCommands::addresses_of(

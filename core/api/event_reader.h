@@ -26,7 +26,7 @@ class EventReader {
     std::size_t drained = 0;
     // Each kind of ring gets its share, so that neither can starve the other.
     drained += drain_rings(events_max - events_max / 2, on_event);
-    for (; drained < events_max && !paused_; ++drained) {
+    for (; drained < events_max && !paused_ && !closed_; ++drained) {
       const Event* const event = logs_.next();
       if (event == nullptr) break;
       on_event(*event);
@@ -38,6 +38,15 @@ class EventReader {
   // application's backpressure: senders slow down, and a pause that outlasts the retained logs ends
   // in a Gap. May be called from on_event. Nothing wakes the application when the pause ends.
   void pause_logs(bool paused) { paused_ = paused; }
+  // Pauses the logs for good, so that the places are final.
+  void close_logs() { closed_ = true; }
+
+  // Makes the reader record its place in each log. Call before the first drain().
+  void track_places() { logs_.track_places(); }
+  // Returns the places that have changed since the last call. Each follows the last event or gap
+  // that drain() has passed on. Call it regularly, because the changes take memory. May be called
+  // from on_event.
+  std::vector<LogPlace> take_places() { return logs_.take_places(); }
 
  private:
   // Points the event's payload to its PayloadLoan, if it has one. Returns PayloadLoan::active.
@@ -76,7 +85,7 @@ class EventReader {
   std::vector<RingReader> rings_;
   std::size_t first_ = 0;
   LogReader logs_;
-  bool paused_ = false;
+  bool paused_ = false, closed_ = false;
 };
 
 }  // namespace starling

@@ -160,6 +160,8 @@ std::string_view to_text(TraceKind kind) {
       return "member-refused";
     case TraceKind::transfer_stalled:
       return "transfer-stalled";
+    case TraceKind::run_reverted:
+      return "run-reverted";
     case TraceKind::path_narrow:
       return "path-narrow";
     case TraceKind::payload_dropped:

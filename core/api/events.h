@@ -114,6 +114,7 @@ enum class TraceKind : std::uint8_t {
   payload_dropped,   // message or state of `number` bytes from `endpoint`; `text`: reason
   transfer_stalled,  // a sender log makes no progress towards `endpoint`; `text`: the likely cause
   path_narrow,       // the path to `endpoint` carries fragments, but not whole packets
+  run_reverted,      // `endpoint` knows a later state of this run; `number`: events sent again
 };
 // Returns the static, hyphenated name of `kind`.
 std::string_view to_text(TraceKind kind);
@@ -161,6 +162,8 @@ struct User {
   // hash_name() of the sender's EngineOptions::name. 0 if the event arrived by gossip.
   std::uint64_t sender = 0;
   bool auxiliary = false;  // not a user event; see commands::UserEvent::auxiliary
+  bool log_only = false;   // no copy of it can arrive by gossip or push/pull
+  bool past = false;       // sent before this engine started; see EventOptions::joined_at
   static constexpr auto views = std::tuple(&User::name, &User::payload, &User::stamp);
 };
 

@@ -15,6 +15,16 @@ constexpr std::size_t partial_kept_bytes_max = 16u << 10;
 constexpr std::size_t recent_entries = 4'096;
 constexpr std::uint64_t recent_empty = 0, recent_removed = 1;
 
+LogPlace end_of(const log_records::Packet& packet) {
+  const LogPlace& start = packet.place;
+  return {
+      .log = start.log,
+      .epoch = start.epoch,
+      .position = {start.position.packet + 1, start.position.event + start.taken + packet.starts},
+      .appended_at = start.appended_at,
+      .nonce = packet.nonce};
+}
+
 }  // namespace
 
 LogReader::LogReader(Arena& arena, std::vector<RingReader> rings)
@@ -41,6 +51,7 @@ const Event* LogReader::next() {
       if (const auto* const packet = std::get_if<log_records::Packet>(&message)) {
         event = begin_packet(*packet);
       } else if (const auto* const skipped = std::get_if<log_records::Skipped>(&message)) {
+        if (tracks_) note_place(skipped->place);
         finished_ = find_partial(skipped->log);
         const bool cut_off = finished_ != nullptr && finished_->counted;
         event = gap(skipped->log.sender, skipped->events + cut_off, skipped->name);
@@ -68,10 +79,11 @@ const Event* LogReader::begin_packet(const log_records::Packet& packet) {
   for (std::size_t at = 0; at < packet.bytes.size(); at += cache_line_bytes) {
     __builtin_prefetch(packet.bytes.data() + at);
   }
-  log_ = packet.log;
+  packet_ = packet;
+  if (tracks_) note_place(end_of(packet));
   rest_ = packet.bytes.subspan(packet.first_start);
   starts_ = packet.starts;
-  Partial* const partial = partials_used_ > 0 ? find_partial(log_) : nullptr;
+  Partial* const partial = partials_used_ > 0 ? find_partial(packet_.log) : nullptr;
   if (partial == nullptr) return nullptr;
   extend(*partial, packet.bytes.first(packet.first_start));
   const Decoded<std::size_t> length = log_event_length(partial->bytes);
@@ -80,7 +92,7 @@ const Event* LogReader::begin_packet(const log_records::Packet& packet) {
   if (incomplete && rest_.empty()) return nullptr;
   finished_ = partial;
   const Decoded<LogEvent> event = decode_log_event(partial->bytes);
-  return event ? user(*event) : gap(log_.sender, partial->counted);
+  return event ? user(*event) : gap(packet_.log.sender, partial->counted);
 }
 
 [[gnu::flatten]] const Event* LogReader::take_event() {
@@ -90,18 +102,20 @@ const Event* LogReader::begin_packet(const log_records::Packet& packet) {
     rest_ = rest_.subspan(*length);
     const bool counted = starts_ > 0 && !(event && event->auxiliary);
     starts_ -= counted;
-    return event ? user(*event) : gap(log_.sender, counted);
+    return event ? user(*event) : gap(packet_.log.sender, counted);
   }
+  const LogPlace place = next_place();
   const std::size_t starts = std::exchange(starts_, 0);
   const Bytes start = std::exchange(rest_, {});
   if (starts > 1 || start.empty() || (!length && length.error().fault != WireFault::truncated)) {
-    return gap(log_.sender, starts);  // the packet is malformed
+    return gap(packet_.log.sender, starts);  // the packet is malformed
   }
   auto partial = std::ranges::find(partials_, false, &Partial::used);
   if (partial == partials_.end()) partial = partials_.emplace(partial);
   partial->used = true;
+  partial->start = place;
   partial->counted = starts == 1;
-  partial->log = log_;
+  partial->log = packet_.log;
   ++partials_used_;
   extend(*partial, start);
   return nullptr;
@@ -121,8 +135,36 @@ const Event* LogReader::user(const LogEvent& event) {
   result->stamp = event.stamp;
   result->benchmark = event.benchmark;
   result->auxiliary = event.auxiliary;
-  result->sender = log_.sender;
+  result->log_only = !event.serf_copy;
+  result->past = packet_.past;
+  result->sender = packet_.log.sender;
   return &event_;
+}
+
+// Returns the place at `rest_`.
+LogPlace LogReader::next_place() const {
+  LogPlace place = packet_.place;
+  place.offset = static_cast<std::uint16_t>(packet_.bytes.size() - rest_.size());
+  place.taken = static_cast<std::uint16_t>(place.taken + packet_.starts - starts_);
+  return place;
+}
+
+void LogReader::note_place(const LogPlace& place) {
+  moved_[{place.log.sender, place.log.run}] = place;
+}
+
+std::vector<LogPlace> LogReader::take_places() {
+  const bool in_packet = tracks_ && !rest_.empty();
+  if (in_packet) note_place(next_place());
+  for (const Partial& partial : partials_) {
+    const auto moved = moved_.find({partial.log.sender, partial.log.run});
+    if (partial.used && &partial != finished_ && moved != moved_.end())
+      moved->second = partial.start;
+  }
+  std::vector<LogPlace> places;
+  for (const auto& [log, place] : std::exchange(moved_, {})) places.push_back(place);
+  if (in_packet) note_place(end_of(packet_));
+  return places;
 }
 
 const Event* LogReader::gap(std::uint64_t sender, std::uint64_t count, std::string_view name) {

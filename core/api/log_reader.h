@@ -11,9 +11,11 @@
 // Owned by EventReader.
 #pragma once
 
+#include <map>
 #include <vector>
 
 #include "core/api/events.h"
+#include "core/api/log_place.h"
 #include "wire/log_event.h"
 #include "wire/log_messages.h"
 
@@ -28,6 +30,9 @@ struct Packet {
   std::uint16_t starts = 0;
   std::uint16_t first_start = 0;
   Bytes bytes;
+  LogPlace place = {};  // at `first_start`
+  bool past = false;    // see events::User::past
+  std::uint16_t nonce = 0;
   static constexpr auto views = std::tuple(&Packet::bytes);
 };
 // Packets were skipped. `events` started in them, which may be 0.
@@ -35,6 +40,7 @@ struct Skipped {
   LogId log;
   std::uint64_t events = 0;
   std::string_view name;  // of the sender; empty if unknown
+  LogPlace place = {};    // where the log continues
   static constexpr auto views = std::tuple(&Skipped::name);
 };
 
@@ -56,6 +62,9 @@ class LogReader {
   const Event* next();
   // Returns false if `event`, which arrived by gossip, was already returned by next().
   bool admit_gossiped(const events::User& event);
+  // See EventReader.
+  void track_places() { tracks_ = true; }
+  std::vector<LogPlace> take_places();
 
  private:
   struct Partial {
@@ -63,6 +72,7 @@ class LogReader {
     bool used = false;
     bool counted = false;  // false for an auxiliary event, whose flags may not have arrived yet
     std::uint64_t updated = 0;  // value of records_read_
+    LogPlace start = {};
     std::vector<std::byte> bytes;
   };
   enum class Path : std::uint8_t { gossip, log };
@@ -70,6 +80,8 @@ class LogReader {
   bool take_record();
   const Event* begin_packet(const log_records::Packet& packet);
   const Event* take_event();
+  LogPlace next_place() const;
+  void note_place(const LogPlace& place);
   const Event* user(const LogEvent& event);
   const Event* gap(std::uint64_t sender, std::uint64_t count, std::string_view name = {});
   const Event* evict_partial();
@@ -82,10 +94,13 @@ class LogReader {
   std::size_t ring_ = 0;  // holds the current record, if `holding_`
   bool holding_ = false;
   std::uint64_t records_read_ = 0;
-  LogId log_;               // of the current record
-  Bytes rest_;              // unread part of the current packet; begins with an event
-  std::size_t starts_ = 0;  // events that start in `rest_`, except auxiliary ones
+  log_records::Packet packet_;  // the current one
+  Bytes rest_;                  // unread part of the current packet; begins with an event
+  std::size_t starts_ = 0;      // events that start in `rest_`, except auxiliary ones
   Event event_;
+  bool tracks_ = false;
+  // The places after the records that were begun since take_places(), by sender and run.
+  std::map<std::pair<std::uint64_t, std::uint32_t>, LogPlace> moved_;
 
   std::vector<Partial> partials_;
   Partial* finished_ = nullptr;  // holds the bytes of `event_`

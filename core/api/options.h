@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "core/api/environment.h"
+#include "core/api/log_place.h"
 #include "core/base/keystream.h"
 #include "core/base/time.h"
 #include "core/swim/detect_time.h"
@@ -144,6 +145,14 @@ struct EventOptions {
   // Limit on the bytes that this node appends to its log; at most 10^9. Events wait for it. 0 means
   // no limit.
   std::uint64_t bytes_per_second_max = 0;
+  // Set to resume an earlier run: its Engine::joined_at(). The engine continues each log in
+  // `places`, and delivers the events of other logs from that time on. All count time as if this
+  // engine started at Instant{}, so the times are negative.
+  std::optional<Instant> joined_at = {};
+  std::vector<LogPlace> places = {};
+  // The earlier run has received these logs up to here, so their events are due even if no peer
+  // knows them any more.
+  std::vector<LogPlace> heads = {};
 };
 
 // The protocol of the cluster.

@@ -104,6 +104,11 @@ void Engine::set_consumer_lag(bool lags) {
   impls_.front()->view().logs.consumer_lags.store(lags, std::memory_order_relaxed);
 }
 
+Instant Engine::joined_at() const {
+  // Pairs with the store in SenderLogs::on_join().
+  return Instant(Duration(impls_.front()->view().logs.joined_at.load(std::memory_order_relaxed)));
+}
+
 Engine::~Engine() = default;
 Engine::Engine(Engine&&) noexcept = default;
 Engine& Engine::operator=(Engine&&) noexcept = default;

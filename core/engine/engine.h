@@ -68,6 +68,9 @@ class Engine {
   // most halves their rate. Delivery continues. It is for an application that buffers events for
   // several consumers, of which one is behind. Any thread may call it.
   void set_consumer_lag(bool lags);
+  // Returns the time before which the events of sender logs are not delivered. It is final once the
+  // node has a peer. Any thread may call it.
+  Instant joined_at() const;
 
  private:
   Engine() = default;

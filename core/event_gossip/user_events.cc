@@ -40,11 +40,11 @@ bool is_provisional(EventGossipState& event_gossip, Instant now, const UserEvent
 }
 
 // No log delivers a Serf copy from before this node's first join. Such copies arrive in any
-// order and with holes, so only a node that wants a replay or has a snapshot delivers them.
+// order and with holes, so only a node that wants a replay delivers them. One that resumes has had
+// its replay.
 bool is_replayed(const EventGossipState& event_gossip, Instant now, const UserEvent& copy) {
   const ShardState& shard = event_gossip.shard;
-  const bool restored = shard.options.serf.event_clock > LamportTime{};
-  if (!event_gossip.replay_requested && !restored) return false;
+  if (!event_gossip.replay_requested || shard.options.events.joined_at) return false;
   const auto position = read_message<LogHead>(find_event_part(copy.parts, EventPart::log));
   // Pairs with the store in SenderLogs::on_join().
   const Instant joined{Duration(shard.view->logs.joined_at.load(std::memory_order_relaxed))};

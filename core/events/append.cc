@@ -23,8 +23,6 @@ constexpr Duration byte_rate_burst = std::chrono::milliseconds(10);
 // hold the burst of another sender.
 constexpr std::uint32_t long_queue_burst = 8;
 constexpr Duration long_queue_interval = std::chrono::milliseconds(500);
-// Two live nodes with one name would otherwise raise their epochs in a tight loop.
-constexpr Duration epoch_change_interval = std::chrono::seconds(1);
 
 std::uint32_t flow_window(const LogState& state) {
   // Pairs with the addition in set_busy().
@@ -38,17 +36,6 @@ std::uint32_t flow_window(const LogState& state) {
                   std::clamp(total, 4u, flow_window_min));
 }
 
-SenderLog& own_log(LogState& state, Instant now) {
-  OwnLog& own = state.own;
-  if (own.log == nullptr) {
-    const std::uint64_t epoch = std::max(own.epoch_min, to_number(state.shard.events.time()));
-    own.log = &find_or_add_log(state, now, state.own_id, epoch);
-    own.log->started = true;
-    own.began_alone = event_clock_at_join(state.event_gossip) == LamportTime{};
-  }
-  return *own.log;
-}
-
 void close_packet(LogState& state, Instant now) {
   OwnLog& own = state.own;
   SenderLog& log = *own.log;
@@ -56,6 +43,8 @@ void close_packet(LogState& state, Instant now) {
   header.log = log.key;
   header.position = log.head;
   header.appended_at = now;
+  header.nonce = static_cast<std::uint16_t>(1 + packet_nonce(now, 0) % UINT16_MAX);
+  header.previous_nonce = log.fork.nonce;
   if (!std::exchange(own.open_has_start, false)) header.first_start = header.size;
   if (now >= own.period_end) {
     own.period_end = now + busy_period;
@@ -159,6 +148,22 @@ void count_wait(LogState& state, Instant now) {
 }
 
 }  // namespace
+
+SenderLog& own_log(LogState& state, Instant now) {
+  OwnLog& own = state.own;
+  if (own.log == nullptr) {
+    const std::uint64_t epoch = std::max(own.epoch_min, to_number(state.shard.events.time()));
+    own.log = &find_or_add_log(state, now, state.own_id, epoch);
+    own.log->started = true;
+    own.began_alone = event_clock_at_join(state.event_gossip) == LamportTime{};
+  }
+  return *own.log;
+}
+
+std::uint32_t packet_nonce(Instant now, std::uint64_t salt) {
+  const auto time = static_cast<std::uint64_t>(now.time_since_epoch().count());
+  return static_cast<std::uint32_t>((time + salt) * 0x9e37'79b9'7f4a'7c15 >> 32);
+}
 
 void begin_append(LogState& state, Instant now) {
   OwnLog& own = state.own;

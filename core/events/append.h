@@ -23,6 +23,14 @@ namespace starling {
 inline constexpr std::uint32_t serf_copy_burst = 256;
 inline constexpr Duration serf_copy_interval = std::chrono::milliseconds(20);
 
+// Two live nodes with one name would otherwise raise their epochs in a tight loop.
+inline constexpr Duration epoch_change_interval = std::chrono::seconds(1);
+
+// Returns this node's log, which it creates if necessary.
+SenderLog& own_log(LogState& state, Instant now);
+// Returns a value that a node does not repeat after a revert of its memory.
+std::uint32_t packet_nonce(Instant now, std::uint64_t salt);
+
 // Starts a batch of append_event() calls. end_append() must follow in the same poll.
 void begin_append(LogState& state, Instant now);
 // Appends an event whose size has been checked, or its next part, and completes the command once

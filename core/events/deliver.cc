@@ -26,29 +26,46 @@ std::string_view sender_name(const LogState& state, const SenderLog& log) {
   return slot ? state.shard.members.name(*slot) : std::string_view();
 }
 
-// Reports the events before number `event` as missing. Returns false if the ring is full.
-bool write_gap(LogState& state, Instant now, SenderLog& log, std::uint64_t event) {
-  const std::uint64_t missed = event - std::min(event, log.events_accounted);
+bool write_skipped(LogState& state, Instant now, const SenderLog& log, const LogPosition& position,
+                   Instant appended_at, std::uint64_t missed) {
   const log_records::Skipped record{
-      .log = log.id, .events = missed, .name = sender_name(state, log)};
-  if (!LogRecords::send(state.ring, now, record)) return false;
-  state.ring_written = true;
+      .log = log.id,
+      .events = missed,
+      .name = sender_name(state, log),
+      .place = {
+          .log = log.id, .epoch = log.epoch, .position = position, .appended_at = appended_at}};
+  const bool written = LogRecords::send(state.ring, now, record);
+  state.ring_written |= written;
+  return written;
+}
+
+// Reports the events before `position` as missing. Returns false if the ring is full.
+bool write_gap(LogState& state, Instant now, SenderLog& log, const LogPosition& position) {
+  const std::uint64_t missed = position.event - std::min(position.event, log.events_accounted);
+  if (!write_skipped(state, now, log, position, log.head_at, missed)) return false;
   state.shard.counters.log_events_missed += missed;
-  log.events_accounted = event;
+  log.events_accounted = position.event;
   log.skipped = false;
   log.reporting.quiet_until = now + quiet_after_gap;
   return true;
 }
 
 bool write_packet(LogState& state, Instant now, SenderLog& log, const StoredPacket& stored) {
-  if (log.skipped && !write_gap(state, now, log, stored.position.event)) return false;
+  if (log.skipped && !write_gap(state, now, log, stored.position)) return false;
+  const std::uint16_t offset = std::clamp(log.offset, stored.first_start, stored.size);
+  const std::uint16_t taken = std::min(log.taken, stored.starts);
   const log_records::Packet record{.log = log.id,
-                                   .starts = stored.starts,
-                                   .first_start = stored.first_start,
-                                   .bytes = stored.bytes()};
+                                   .starts = static_cast<std::uint16_t>(stored.starts - taken),
+                                   .first_start = offset,
+                                   .bytes = stored.bytes(),
+                                   .place = {log.id, log.epoch, stored.position, offset, taken,
+                                             stored.appended_at, stored.previous_nonce},
+                                   .past = stored.appended_at < state.shard.created,
+                                   .nonce = stored.nonce};
   if (!LogRecords::send(state.ring, now, record)) return false;
   state.ring_written = true;
-  state.shard.counters.log_events_delivered += stored.starts;
+  state.shard.counters.log_events_delivered += record.starts;
+  log.offset = log.taken = 0;
   log.events_accounted = stored.end().event;
   // An age omits the time in transit, so a delayed packet can appear younger than the head.
   if (log.started_at == Instant::min()) log.started_at = std::min(stored.appended_at, log.head_at);
@@ -101,7 +118,7 @@ Instant handle_late_log(LogState& state, Instant now, SenderLog& log, const Send
   if (now < ordering.next_notice) return ordering.next_notice;
   if (ordering.notices == late_notices_max) {
     state.discard_before(log, log.head.packet);
-    return write_gap(state, now, log, log.head.event) ? Instant::max() : now + delivery_recheck_max;
+    return write_gap(state, now, log, log.head) ? Instant::max() : now + delivery_recheck_max;
   }
   const std::optional<Endpoint> sender = state.sender_endpoint(log);
   if (sender && state.draw_sample(ordering.notices))
@@ -113,6 +130,11 @@ Instant handle_late_log(LogState& state, Instant now, SenderLog& log, const Send
 }  // namespace
 
 Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
+  // A later run that knows this place needs no clock to skip the same packets.
+  if (!log.started && !log.skipped && log.old_reported < log.mark.packet &&
+      write_skipped(state, now, log, log.mark, log.mark_at, 0)) {
+    log.old_reported = log.mark.packet;
+  }
   const bool ends_in_gap = log.skipped && log.delivered == log.head.packet;
   if (log.delivered == log.complete && !ends_in_gap) return Instant::max();
   if (log.ordering.checked_version != state.runs_version && &log != state.own.log) {
@@ -127,7 +149,7 @@ Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
   }
   if (!std::exchange(log.started, true) && ++state.runs_version == 0) ++state.runs_version;
 
-  bool written = !ends_in_gap || write_gap(state, now, log, log.head.event);
+  bool written = !ends_in_gap || write_gap(state, now, log, log.head);
   const std::uint64_t first = log.delivered;
   while (written && log.delivered < log.complete) {
     if (log.delivered - first == delivered_packets_max) return now;
@@ -144,7 +166,7 @@ Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
 }
 
 void abandon_delivery(LogState& state, Instant now, SenderLog& log) {
-  if (log.head.event <= log.events_accounted || write_gap(state, now, log, log.head.event)) return;
+  if (log.head.event <= log.events_accounted || write_gap(state, now, log, log.head)) return;
   state.shard.counters.log_events_missed += log.head.event - log.events_accounted;
 }
 

@@ -3,6 +3,7 @@
 #include "core/events/custody.h"
 #include "core/events/messages.h"
 #include "core/events/receive.h"
+#include "core/events/runs.h"
 
 namespace starling {
 
@@ -73,6 +74,7 @@ void route_log_head(LogState& state, Instant now, const LogHead& head,
                     const Comparison::Peer& from) {
   if (const ShardId owner = state.owner(head.log.sender); owner != state.shard.id)
     return void(post_log_message(state, owner, log_shard_messages::Head{head, from}));
+  if (check_own_log(state, head.log, head.head.packet, from.at)) return;
   SenderLog* const log = apply_log_head(state, now, head);
   if (log == nullptr || from.at.port == 0) return;
   log->repair.source = from.at;
@@ -80,7 +82,6 @@ void route_log_head(LogState& state, Instant now, const LogHead& head,
 }
 
 SenderLog* apply_log_head(LogState& state, Instant now, const LogHead& head) {
-  if (head.log == state.own_id) return nullptr;
   const Instant appended_at = now - std::chrono::milliseconds(head.age_ms);
   // A full table keeps the logs that it has, rather than exchange them for older ones.
   if (state.logs.full() && appended_at <= state.logs.oldest()->head_at &&
@@ -89,6 +90,12 @@ SenderLog* apply_log_head(LogState& state, Instant now, const LogHead& head) {
   }
   SenderLog& log = find_or_add_log(state, now, head.log, head.epoch);
   const bool is_new = state.extend(log, head.head, appended_at);
+  // The age of a resumed log is wrong if the wall clock was.
+  if (head.head == log.head && now - log.head_at >= HeadComparison::lifetime &&
+      now - appended_at < HeadComparison::lifetime / 2) {
+    log.head_at = appended_at;
+    state.mark_ready(log);
+  }
   if (appended_at < state.since()) state.skip_old(log, head.head, appended_at);
   return is_new ? &log : nullptr;
 }

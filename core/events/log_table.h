@@ -5,6 +5,7 @@
 #pragma once
 
 #include <concepts>
+#include <optional>
 
 #include "core/base/hash.h"
 #include "core/events/packet_store.h"
@@ -73,6 +74,15 @@ struct LogOrdering {
   Instant next_notice{};
 };
 
+// The evidence of a sender's revert. Used by runs.
+struct LogFork {
+  std::uint64_t end = 0;    // follows the last packet that was stored, even if it no longer is
+  std::uint16_t nonce = 0;  // of that packet
+  std::uint64_t unverified = UINT64_MAX;  // the first duplicate since then that was not stored
+  // Set once two versions of a packet have arrived. The log then accepts no further packet.
+  std::optional<std::uint64_t> conflict = {};
+};
+
 // Packet numbers satisfy oldest <= delivered <= complete <= received_end <= head.packet.
 struct SenderLog {
   LogId id;
@@ -90,6 +100,9 @@ struct SenderLog {
   std::uint64_t events_accounted = 0;   // delivered, reported as a gap, or older than the join
   bool started = false;                 // a packet or a gap has been delivered
   Instant started_at = Instant::min();  // when the first delivered packet was appended
+  std::uint64_t old_reported = 0;  // the application knows that earlier packets precede the join
+  // The part of packet `delivered` that an earlier run has delivered; see LogPlace.
+  std::uint16_t offset = 0, taken = 0;
   bool skipped = false;  // packets before `delivered` were skipped, and the gap is not yet reported
   Instant blocked_since = Instant::max();  // since when the log ring has been full
   // Packets in this range may have events whose Serf copies are not yet in Serf's buffer.
@@ -97,6 +110,7 @@ struct SenderLog {
   std::uint64_t checksum = 0;  // the term of its head; 0 once it has expired
   std::uint64_t custody = 0;   // this node has given a receipt for the packets before this one
 
+  LogFork fork;
   LogRelay relay;
   LogParent parent;
   LogRepair repair;

@@ -28,7 +28,8 @@ struct StoredPacket {
   Instant appended_at{};  // on this node's clock
   std::uint16_t starts = 0, first_start = 0, size = 0;
   bool serf_copies = false;
-  std::uint8_t hops = 0;    // 0 at the sender and after a repair
+  std::uint8_t hops = 0;  // 0 at the sender and after a repair
+  std::uint16_t nonce = 0, previous_nonce = 0;
   std::uint64_t older = 0;  // position of the next packet in the chain; set by the store
 
   Bytes bytes() const { return {reinterpret_cast<const std::byte*>(this + 1), size}; }

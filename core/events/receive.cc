@@ -5,6 +5,7 @@
 #include "core/events/relay.h"
 #include "core/events/repair.h"
 #include "core/events/reports.h"
+#include "core/events/runs.h"
 
 namespace starling {
 
@@ -61,7 +62,9 @@ bool store_received(LogState& state, Instant now, SenderLog& log, const LogData&
                             .starts = data.starts,
                             .first_start = data.first_start,
                             .serf_copies = data.serf_copies,
-                            .hops = data.hops};
+                            .hops = data.hops,
+                            .nonce = data.nonce,
+                            .previous_nonce = data.previous_nonce};
   if (!log.started && header.appended_at < state.since()) {
     state.skip_old(log, header.end(), header.appended_at);
   } else if (state.shard.pause_guard.input_is_stale(now)) {
@@ -102,11 +105,16 @@ void apply_log_data(LogState& state, Instant now, const Endpoint& from, const Lo
     ++shard.counters.messages_dropped;
     return;
   }
-  if (data.log == state.own_id) {
+  if (check_own_log(state, data.log, data.position.packet + 1, from)) {
     ++shard.counters.log_packets_duplicate;
     return;
   }
   SenderLog& log = find_or_add_log(state, now, data.log, data.epoch);
+  if (has_conflict(state, log, data)) {
+    // Without an ack, the parent repeats the packet, and this member its report.
+    const Endpoint sender = data.hops == 1 ? from : state.sender_endpoint(log).value_or(from);
+    return state.send(sender, LogConflict{log.id, *log.fork.conflict});
+  }
   // For a duplicate, one packet suffices: children request any earlier ones that they lack. An old
   // packet, which an outsider can replay, then does not make the tree resend the log.
   const std::uint64_t first = log.complete - (data.position.packet < log.complete ? 1 : 0);
@@ -130,7 +138,9 @@ void apply_log_data(LogState& state, Instant now, const Endpoint& from, const Lo
 }
 
 void apply_log_probe(LogState& state, const Endpoint& from, const LogProbe& probe) {
-  note_arrival(state, from, state.logs.find(probe.log), probe, true);
+  SenderLog* const log = state.logs.find(probe.log);
+  if (log == nullptr || !log->fork.conflict) return note_arrival(state, from, log, probe, true);
+  state.send(state.sender_endpoint(*log).value_or(from), LogConflict{log->id, *log->fork.conflict});
 }
 
 void notify_parent(LogState& state, SenderLog& log) {

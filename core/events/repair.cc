@@ -153,6 +153,12 @@ LogPosition first_since(const LogState& state, const SenderLog& log, Instant cut
 
 Instant repair_log(LogState& state, Instant now, SenderLog& log) {
   LogRepair& repair = log.repair;
+  // A peer's packets could be from either side of the revert.
+  if (log.fork.conflict && log.complete < log.head.packet) {
+    if (log.delivered < log.complete) return now + repair_tail_delay;
+    state.discard_before(log, log.head.packet);
+    return now;
+  }
   const Instant tail_due = log.parent.pushed_at + 2 * state.round_trip(log.parent.at, {}) +
                            (log.reporting.counted_busy || log.parent.queued ? busy_repair_tail_delay
                                                                             : repair_tail_delay);

@@ -9,6 +9,7 @@
 #include "core/events/relay.h"
 #include "core/events/repair.h"
 #include "core/events/reports.h"
+#include "core/events/runs.h"
 #include "core/events/serf_copies.h"
 #include "core/events/tree_rows.h"
 #include "core/state/route.h"
@@ -30,6 +31,7 @@ struct LogMessageVisitor {
 
   void operator()(const LogData& data) { apply_log_data(state, now, from, data); }
   void operator()(const LogAck& ack) {
+    check_own_log(state, ack.log, ack.complete, from);
     if (SenderLog* const log = state.logs.find(ack.log)) apply_log_ack(state, now, from, *log, ack);
   }
   void operator()(const LogProbe& probe) { apply_log_probe(state, from, probe); }
@@ -46,6 +48,7 @@ struct LogMessageVisitor {
   void operator()(const LogNotice& notice) {
     route_log_head(state, now, notice.end, {from, notice.cookie});
   }
+  void operator()(const LogConflict& conflict) { apply_log_conflict(state, from, conflict); }
   void operator()(const LogOffer& offer) { apply_log_offer(state, now, from, offer); }
   void operator()(const LogReceipt& receipt) { apply_log_receipt(state, from, receipt); }
 };
@@ -62,10 +65,17 @@ std::size_t SenderLogs::footprint(const EngineOptions& options) {
 
 SenderLogs::SenderLogs(Arena& arena, ShardState& shard, EventGossipState& event_gossip,
                        RingWriter log_ring, std::uint32_t first_timer, Instant start)
-    : state_(arena, shard, event_gossip, std::move(log_ring), first_timer, start) {
+    : state_(arena, shard, event_gossip, std::move(log_ring), first_timer, start),
+      resumes_(shard.id == shard_zero && shard.options.events.joined_at) {
   if (!enabled()) return;
   shard.log_listener = this;
-  on_join(start);
+  // These pair with the loads in LogState::since() and apply_ping().
+  const Instant joined =
+      start + shard.options.events.joined_at.value_or(Instant{}).time_since_epoch();
+  state_.shared().joined_at.store(joined.time_since_epoch().count(), std::memory_order_relaxed);
+  if (shard.id == shard_zero)
+    state_.shared().run.store(state_.own_id.run, std::memory_order_relaxed);
+  resume_logs(state_, start);
   set_own_tree_position(state_, as_bytes(shard.options.meta));
   maintain_tree(state_);
 }
@@ -116,7 +126,7 @@ void SenderLogs::offer(Instant now, std::uint64_t request_id) {
 
 void SenderLogs::on_join(Instant now) {
   // A member that has had peers, even if it has reaped them, is rejoining and must miss nothing.
-  if (state_.shard.join_evidence.table_received) return;
+  if (state_.shard.join_evidence.table_received || state_.shard.options.events.joined_at) return;
   if (state_.shard.serf_total() > std::max(state_.shard.hosted.size(), 1u)) return;
   // Pairs with the load in LogState::since().
   state_.shared().joined_at.store(now.time_since_epoch().count(), std::memory_order_relaxed);
@@ -180,11 +190,17 @@ Instant SenderLogs::serve(Instant now, SenderLog& log) {
 SenderLogs::PollEnd SenderLogs::end_poll(Instant now) {
   if (!enabled()) return {};
   ShardState& shard = state_.shard;
-  PollEnd end{.next_due = raise_epoch(state_, now)};
+  PollEnd end{.next_due = replace_reverted_run(state_, now)};
+  end.next_due = std::min(end.next_due, raise_epoch(state_, now));
   if (maintain_tree(state_)) end.next_due = now + std::chrono::milliseconds(1);
   // A peer that has joined or returned may lack events, or have some that this node lacks.
   if (const std::uint32_t peers = shard.log_peers(); peers > std::exchange(known_peers_, peers)) {
     compare_heads_soon(state_, now);
+  }
+  // The next peer to restart may be the last that has the events of the downtime.
+  if (const auto peer = resumes_ ? state_.random_peer() : std::nullopt) {
+    resumes_ = false;
+    state_.comparison.probe(*peer);
   }
   for (std::uint32_t left = std::min(state_.ready_count, served_logs_max);
        left > 0 && shard.out.packets_left() >= served_log_packets_min; --left) {

@@ -7,7 +7,8 @@
 // delivers each sender's events once and in order, or delivers a gap with their number (deliver.h).
 // Flow control holds the sender back for slow members (flow_control.h), and congestion control for
 // slow links (core/transport). Serf members receive copies by gossip (serf_copies.h). A node that
-// ends passes its log to a peer that stays (custody.h).
+// ends passes its log to a peer that stays (custody.h). Restarts and reverts begin a new log
+// (runs.h).
 //
 // A log belongs to the shard that owns its sender's row. The component owns its state (state.h), a
 // range of timers and its messages between shards (messages.h). It sends data only at the end of a
@@ -76,6 +77,7 @@ class SenderLogs final : private LogListener {
   Instant serve(Instant now, SenderLog& log);
 
   LogState state_;
+  bool resumes_;  // an earlier run, and has not yet asked a peer for its heads
   bool in_batch_ = false, finishing_ = false;
   std::uint64_t finish_request_id_ = 0;  // of the waiting command; 0 if none
   Instant finish_until_{}, finish_retry_at_{};

@@ -122,6 +122,7 @@ void LogState::store(SenderLog& log, const StoredPacket& header, Bytes bytes, bo
     discard_before(*loser, keep_from);
   });
   log.received_end = std::max(log.received_end, header.position.packet + 1);
+  if (header.position.packet >= log.fork.end) log.fork = {header.position.packet + 1, header.nonce};
   if (header.serf_copies) log.copies_end = std::max(log.copies_end, header.position.packet + 1);
   if (header.position.packet == log.complete) ++log.complete;
   while (packet(log, log.complete) != nullptr) ++log.complete;
@@ -133,6 +134,7 @@ void LogState::discard_before(SenderLog& log, std::uint64_t number) {
   if (number <= log.oldest) return;
   log.oldest = number;
   log.skipped |= log.delivered < number;
+  if (log.delivered < number) log.offset = log.taken = 0;
   log.delivered = std::max(log.delivered, number);
   if (number <= log.complete) return;
   log.complete = number;
@@ -216,7 +218,9 @@ LogData LogState::data_of(const SenderLog& log, const StoredPacket& stored, Inst
           .serf_copies = stored.serf_copies,
           .window = busy ? log.reporting.window : std::uint16_t{0},
           .slowest = log.reporting.slowest,
-          .bytes = stored.bytes()};
+          .bytes = stored.bytes(),
+          .nonce = stored.nonce,
+          .previous_nonce = stored.previous_nonce};
 }
 
 // Encryption authenticates the message. Without it, the CRC detects what UDP's checksum misses.

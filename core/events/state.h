@@ -70,6 +70,12 @@ struct OwnLog {
   std::uint64_t transferred = 0;  // a peer has custody of all packets before this one
   bool began_alone = false;       // the epoch does not yet reflect the event clock of any peer
   Instant next_epoch_change = Instant::min();
+  // Set from the evidence of a revert until the new run begins; see runs.h.
+  struct Revert {
+    Endpoint witness;
+    std::uint64_t packet = 0;  // the first that peers may have dropped as a duplicate
+  };
+  std::optional<Revert> revert = {};
   FlowControl flow;
   // The open packet. It is empty between polls.
   MutableBytes buffer;
@@ -157,7 +163,7 @@ struct LogState {
   ShardState& shard;
   EventGossipState& event_gossip;
   const std::uint32_t first_timer;
-  const LogId own_id;
+  LogId own_id;                        // only shard 0 has the current run
   const std::size_t packet_bytes_max;  // stream bytes in a packet of this node's log
   Rng rng;  // separate from the shard's, so that events do not change the other protocols' choices
   RingWriter ring;

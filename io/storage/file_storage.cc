@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <mutex>
 
+#include "io/environment.h"
 #include "io/storage/snapshot_file.h"
 #include "io/storage/text_file.h"
 
@@ -97,7 +98,7 @@ SnapshotFile::Result FileStorage::Shared::execute(const std::string& path,
 
 FileStorage::FileStorage(const StatePaths& paths, std::function<void()> wake, File lock)
     : shared_(std::make_shared<Shared>()) {
-  shared_->paths = {paths.snapshot, paths.keyring, paths.tags, paths.kv};
+  shared_->paths = {paths.snapshot, paths.keyring, paths.tags, paths.kv, paths.handlers};
   shared_->lock = std::move(lock);
   shared_->wake = std::move(wake);
 }
@@ -127,7 +128,8 @@ std::expected<node::Recovered, std::string> FileStorage::open_snapshot(const nod
       recover_file(name, {.rejoin_after_leave = options.rejoin_after_leave,
                           .names_max = std::max(std::size_t{1} << 16,
                                                 2 * static_cast<std::size_t>(options.members_max)),
-                          .seed = seed});
+                          .seed = seed,
+                          .wall_us = system_environment().wall_us(nullptr, {})});
   if (!recovered) return std::unexpected("failed to recover snapshot: " + recovered.error());
   if (!recovered->warnings.empty()) {
     // As in Serf, the valid lines are used, because a power cut can damage the end of the file.

@@ -40,6 +40,7 @@ StatePaths in_data_directory(const std::string& directory, StatePaths paths) {
   if (paths.keyring.empty()) paths.keyring = root / "keyring.json";
   if (paths.tags.empty()) paths.tags = root / "runtime-tags.json";
   if (paths.kv.empty()) paths.kv = root / "kv";
+  paths.handlers = root / "handlers";
   return paths;
 }
 

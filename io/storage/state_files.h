@@ -16,7 +16,7 @@ namespace starling::io {
 
 // An empty path means that the node does not keep the file.
 struct StatePaths {
-  std::string snapshot = {}, keyring = {}, tags = {}, kv = {};
+  std::string snapshot = {}, keyring = {}, tags = {}, kv = {}, handlers = {};
 };
 // Places the files without a path in `directory`, unless that is empty.
 StatePaths in_data_directory(const std::string& directory, StatePaths paths = {});

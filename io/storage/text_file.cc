@@ -12,12 +12,6 @@
 #include "io/file.h"
 
 namespace starling::io {
-namespace {
-
-constexpr std::size_t file_bytes_max = 16U << 20;
-
-}  // namespace
-
 std::unexpected<std::string> file_failure(std::string_view call, const std::string& path,
                                           int error) {
   return std::unexpected(std::string(call) + " " + path + ": " + errno_text(error));
@@ -36,7 +30,8 @@ bool write_whole(int descriptor, std::string_view text) {
 
 namespace {
 
-std::expected<std::string, std::string> read_to_end(int descriptor, const std::string& path) {
+std::expected<std::string, std::string> read_to_end(int descriptor, const std::string& path,
+                                                    std::size_t bytes_max) {
   std::string text;
   for (;;) {
     constexpr std::size_t chunk = 64 * 1024;
@@ -47,20 +42,21 @@ std::expected<std::string, std::string> read_to_end(int descriptor, const std::s
     text.resize(before + static_cast<std::size_t>(count > 0 ? count : 0));
     if (count == 0) return text;
     if (count < 0 && error != EINTR) return file_failure("read", path, error);
-    if (text.size() > file_bytes_max) return file_failure("read", path, EFBIG);
+    if (text.size() > bytes_max) return file_failure("read", path, EFBIG);
   }
 }
 
 }  // namespace
 
-std::expected<std::string, std::string> read_text_file(const std::string& path) {
+std::expected<std::string, std::string> read_text_file(const std::string& path,
+                                                       std::size_t bytes_max) {
   const File file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!file.open()) return file_failure("open", path, errno);
-  return read_to_end(file.descriptor(), path);
+  return read_to_end(file.descriptor(), path, bytes_max);
 }
 
 std::expected<std::string, std::string> read_standard_input() {
-  return read_to_end(STDIN_FILENO, "standard input");
+  return read_to_end(STDIN_FILENO, "standard input", text_file_bytes_max);
 }
 
 std::expected<void, std::string> write_text_file(const std::string& path, std::string_view text) {

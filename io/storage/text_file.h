@@ -13,8 +13,10 @@ namespace starling::io {
 std::unexpected<std::string> file_failure(std::string_view call, const std::string& path,
                                           int error);
 
-// Reads a whole file of at most 16 MiB. Errors have the format of file_failure().
-std::expected<std::string, std::string> read_text_file(const std::string& path);
+// Reads a whole file of at most `bytes_max`. Errors have the format of file_failure().
+inline constexpr std::size_t text_file_bytes_max = 16U << 20;
+std::expected<std::string, std::string> read_text_file(const std::string& path,
+                                                       std::size_t bytes_max = text_file_bytes_max);
 // Like read_text_file(), for standard input.
 std::expected<std::string, std::string> read_standard_input();
 

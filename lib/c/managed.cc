@@ -212,7 +212,11 @@ int ManagedNode::leave_within(Duration timeout) {
   std::unique_lock guard(shared_->mutex);
   unread_since_ = held_until_ = {};  // the application reads no more events
   work_.ring();
-  inner().leave({timeout / 2, drain_max}, [this](const Error& error) { leave_result_ = error; });
+  inner().leave({timeout / 2, drain_max}, [this](const Error& error) {
+    leave_result_ = error;
+    // The application can then read its last events, so that the next run repeats none.
+    member().context().timers.after({}, [this] { inner().end_delivery(); });
+  });
   polled_.wait_for(guard, timeout, [this] { return leave_result_ || stopped_; });
   if (stopped_) return STARLING_OK;
   if (leave_result_) return leave_result_->empty() ? STARLING_OK : fail(*leave_result_);

@@ -133,6 +133,10 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
                                   .seed = random()});
   if (!options.plain_memberlist())
     node_->tags.restore(settings_.saved_tags.applied_to(settings_.tags), settings_.saved_tags, {});
+  if (node::Checkpoints* const checkpoints = node_->checkpoints()) {
+    checkpoints->watch(node::Checkpoints::Stage::consumers,
+                       {[this] { return pending.progress(); }});
+  }
   if (config.kv != nullptr) kv = config.kv(*this);
   if (config.ordering != nullptr) ordering = config.ordering(*this);
   return {};

@@ -10,6 +10,11 @@ bool is_exempt(starling_event_kind kind) {
          (kind >= STARLING_ORDERED_EVENT && kind <= STARLING_ORDERED_PROGRESS);
 }
 
+bool is_resumed(starling_event_kind kind) {
+  return kind == STARLING_USER_EVENT || kind == STARLING_USER_EVENT_GAP ||
+         kind == STARLING_OVERFLOW;
+}
+
 }  // namespace
 
 void OwnedEvent::set_signer(std::string_view signer) {
@@ -24,16 +29,21 @@ std::size_t OwnedEvent::bytes() const {
 
 void PendingEvents::push(OwnedEvent event) {
   const starling_event_kind kind = event.fields.kind;
+  progress_.accepted += kind == STARLING_OVERFLOW;
   if (is_exempt(kind)) return events_.push_back(std::move(event));
   const bool full = enforced_ && bytes_ >= bytes_max_;
   if (full && kind != STARLING_KEYS_CHANGED && kind != STARLING_MESSAGE) {
-    if (overflow_ == nullptr) overflow_ = &events_.emplace_back();
+    if (overflow_ == nullptr) {
+      overflow_ = &events_.emplace_back();
+      ++progress_.accepted;
+    }
     overflow_->fields.kind = STARLING_OVERFLOW;
     ++overflow_->fields.count;
     ++dropped_;
     return;
   }
   bytes_ += event.bytes();
+  progress_.accepted += is_resumed(kind);
   if (full && kind == STARLING_KEYS_CHANGED && keyring_ != nullptr) {
     bytes_ -= std::exchange(*keyring_, std::move(event)).bytes();
     return;
@@ -50,6 +60,7 @@ starling_event PendingEvents::pop() {
   std::swap(current_, events_.front());  // an assignment could keep a large buffer
   events_.pop_front();
   if (!is_exempt(current_.fields.kind)) bytes_ -= current_.bytes();
+  progress_.passed += is_resumed(current_.fields.kind);
   if (current_.on_read) current_.on_read();
 
   current_pairs_.clear();

@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "lib/c/base.h"
+#include "node/state/checkpoints.h"
 
 namespace starling::capi {
 
@@ -39,6 +40,8 @@ class PendingEvents {
   // Returns the size of the queued events that count towards the limit.
   std::size_t bytes() const { return bytes_; }
   std::uint64_t dropped() const { return dropped_; }
+  // Counts the user events and their gaps that were queued, and those that were removed.
+  node::Checkpoints::Progress progress() const { return progress_; }
 
  private:
   const std::size_t bytes_max_;
@@ -46,6 +49,7 @@ class PendingEvents {
   std::size_t bytes_ = 0;
   bool enforced_ = false;
   std::uint64_t dropped_ = 0;
+  node::Checkpoints::Progress progress_;
   OwnedEvent* overflow_ = nullptr;  // queued, and followed only by events that are never dropped
   OwnedEvent* keyring_ = nullptr;   // the newest queued STARLING_KEYS_CHANGED
   OwnedEvent current_;

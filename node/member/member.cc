@@ -21,7 +21,7 @@ Member::Member(Engine& engine, const EngineOptions& engine_options, MembersMirro
                Host& host, MemberOptions options)
     : name_(engine_options.name),
       broadcast_timeout_(engine_options.serf.broadcast_timeout),
-      events_(engine.events()),
+      engine_(engine),
       mirror_(mirror),
       context_(host, engine.commands(), engine_options.capacity.command_ring_bytes),
       direct_(context_),
@@ -59,7 +59,7 @@ Instant Member::poll(std::size_t events_max) {
 
 std::size_t Member::drain(std::size_t events_max) {
   const std::size_t drained =
-      events_.drain(events_max, [this](const Event& event) { route(event); });
+      engine_.events().drain(events_max, [this](const Event& event) { route(event); });
   context_.commands.resume();
   return drained;
 }
@@ -70,17 +70,17 @@ Instant Member::run_timers() {
 }
 
 void Member::deliver(const Event& event) {
-  if (const auto* user = event.as<events::User>(); user != nullptr && on_event_time) {
-    if (!user->benchmark && !user->auxiliary && !user->repeated) on_event_time(user->time);
-  } else if (const auto* query = event.as<events::Query>(); query != nullptr && on_query_time) {
+  if (const auto* query = event.as<events::Query>(); query != nullptr && on_query_time)
     on_query_time(query->time);
-  }
   context_.host.on_event(event);
 }
 
 void Member::route(const Event& event) {
   if (const auto* user = event.as<events::User>()) {
+    if (!user->log_only && on_event_time) on_event_time(user->time);
     if (!user->stamp.empty() && !user->benchmark) {
+      // The services load their state from peers, and old messages would only mislead them.
+      if (user->past && stamp_kind(user->stamp) > StampKind::time) return;
       for (Service* service : services_) {
         if (service->take(*user)) return;
       }
@@ -138,9 +138,13 @@ void Member::route_with_policy(Instant at, events::User user) {
   }
   const auto payload =
       context_.gate.admit({CommandKind::event, user.name, {}, as_text(user.payload)});
-  if (!payload) return;
-  user.payload = as_bytes(*payload);
-  deliver({at, user});
+  if (payload) {
+    user.payload = as_bytes(*payload);
+    return deliver({at, user});
+  }
+  // The sender's agent has acknowledged the event, and other members may have accepted it.
+  if (user.sender != 0 && context_.gate.denied_only_here())
+    deliver({at, events::Gap{.count = 1, .sender = user.sender}});
 }
 
 void Member::route_with_policy(Instant at, events::Query query) {

@@ -127,7 +127,7 @@ class Member {
   // services and the first poll().
   void set_policy(Policy policy);
 
-  // If set, they receive the Lamport time of each user event and query just before the Host does.
+  // If set, they receive the Lamport time of each user event and query that gossip could repeat.
   std::function<void(LamportTime)> on_event_time, on_query_time;
 
   // A service calls these from its constructor and destructor, and not during poll().
@@ -136,6 +136,7 @@ class Member {
   const std::vector<Service*>& services() const { return services_; }
 
   const std::string& name() const { return name_; }
+  Engine& engine() { return engine_; }
   Context& context() { return context_; }
   CommandQueue& commands() { return context_.commands; }
   EventQueue& user_events() { return context_.commands.user_events(); }
@@ -162,7 +163,7 @@ class Member {
 
   const std::string name_;
   const Duration broadcast_timeout_;
-  EventReader& events_;
+  Engine& engine_;
   MembersMirror& mirror_;
   Context context_;
   DirectDispatcher direct_;

@@ -153,6 +153,21 @@ class Consumer {
   virtual std::uint64_t lag() const = 0;
 };
 
+// What a member needs to continue its own deliveries in another run.
+struct SavedOrder {
+  // The last delivered FIFO or causal event of one run of a sender.
+  struct Run {
+    std::uint64_t id = 0;
+    std::uint64_t number = 0;  // 0: the member has forgotten the run
+    // Set to the time of its delivery while the member's next causal event depends on it directly.
+    std::optional<Instant> in_frontier = {};
+  };
+  std::vector<Run> runs = {};
+  Cursor cursor = {};  // in the logs of the sequencers
+  // When the earlier run joined, and when it saved this state.
+  Instant joined_at{}, saved_at{};
+};
+
 enum class SequencerState : std::uint8_t {
   none,      // this member is not a sequencer
   starting,  // it is waiting for peers or for its journal

@@ -64,6 +64,27 @@ const StoredBatch* Archive::last_events() const {
   return last == records_.rend() ? nullptr : &last->stored;
 }
 
+bool Archive::has_passed(const BatchEntry& entry) const {
+  const auto run = runs_.find(entry.run);
+  return run != runs_.end() && entry.number < run->second.back().number + run->second.back().count;
+}
+
+bool Archive::has_skipped(const BatchEntry& entry) const {
+  return has_passed(entry) && entry.number > runs_.at(entry.run).front().number &&
+         !position_of(entry);
+}
+
+std::optional<Position> Archive::position_of(const BatchEntry& entry) const {
+  const auto run = runs_.find(entry.run);
+  if (run == runs_.end()) return std::nullopt;
+  const auto next = std::ranges::upper_bound(run->second, entry.number, {}, &Range::number);
+  if (next == run->second.begin()) return std::nullopt;
+  const Range& range = *std::prev(next);
+  const std::uint64_t offset = entry.number - range.number;
+  if (offset >= range.count) return std::nullopt;
+  return Position{range.position.epoch, range.position.counter + offset};
+}
+
 std::optional<Response> Archive::find(const BatchEntry& entry,
                                       std::optional<Position> retry_after) const {
   const auto run = runs_.find(entry.run);
@@ -71,16 +92,9 @@ std::optional<Response> Archive::find(const BatchEntry& entry,
   // attempt may be among the dropped events.
   const bool is_old = run == runs_.end()
                           ? retry_after && *retry_after < start_ && start_.counter > 0
-                          : entry.number < run->second.back().number + run->second.back().count;
-  if (is_old && run != runs_.end()) {
-    const auto next = std::ranges::upper_bound(run->second, entry.number, {}, &Range::number);
-    if (next != run->second.begin()) {
-      const Range& range = *std::prev(next);
-      if (const std::uint64_t offset = entry.number - range.number; offset < range.count) {
-        return Response{.position = {range.position.epoch, range.position.counter + offset}};
-      }
-    }
-  }
+                          : has_passed(entry);
+  if (const auto position = is_old ? position_of(entry) : std::nullopt)
+    return Response{.position = *position};
   if (!entry.client_id.empty()) {
     if (const auto known = client_ids_.find(client_key(entry)); known != client_ids_.end()) {
       return Response{.status = Response::Status::duplicate, .position = known->second};

@@ -38,6 +38,10 @@ class Archive {
 
   // Returns the response to an event that must not be sequenced (again), or nullopt.
   std::optional<Response> find(const BatchEntry& entry, std::optional<Position> retry_after) const;
+  // Returns true if this number of the entry's run, or a later one, is retained.
+  bool has_passed(const BatchEntry& entry) const;
+  // Returns true if earlier and later numbers are retained, but not this one.
+  bool has_skipped(const BatchEntry& entry) const;
   void remember(const BatchEntry& entry, Position position);
 
   struct Committed {
@@ -46,6 +50,11 @@ class Archive {
     bool at_oldest = false;    // `position` follows start() until a record has it
   };
   const std::map<std::string, Committed, std::less<>>& consumers() const { return consumers_; }
+  // Returns true if a durable record has the consumer's name, and no later one is being appended.
+  bool is_durable(std::string_view name) const {
+    const auto known = consumers_.find(name);
+    return known != consumers_.end() && known->second.record < next_number();
+  }
   // Applies a commit that will be in a later record. Returns false at consumers_max.
   bool commit(const Commit& commit);
 
@@ -73,6 +82,7 @@ class Archive {
     std::uint64_t number = 0, count = 0;
     Position position;
   };
+  std::optional<Position> position_of(const BatchEntry& entry) const;
   void drop_oldest();
   Position locate(const Fetch& fetch, TimeWindow window) const;
   bool dropped_only_other_topics(Position after, std::string_view topic) const;

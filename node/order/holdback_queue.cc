@@ -26,6 +26,41 @@ LocalEventPtr gap_event(std::string_view sender, std::uint64_t missed) {
 
 }  // namespace
 
+HoldbackQueue::HoldbackQueue(OrderState& state, LocalLog& log)
+    : state_(state), log_(log), joined_at_(state.now.at) {
+  if (!state.options.resumed) return;
+  joined_at_ = state.options.resumed->joined_at;
+  for (const SavedOrder::Run& run : state.options.resumed->runs) {
+    run_for(run.id).delivered = run.number;
+    if (run.in_frontier) frontier_[run.id] = {run.number, *run.in_frontier};
+    saved_.insert(run.id);
+  }
+}
+
+std::uint64_t HoldbackQueue::passed() const {
+  std::uint64_t first = time_due_.empty() ? accepted_ + 1 : std::get<2>(time_due_.front());
+  for (const auto& [sender, queue] : queues_) first = std::min(first, queue.front().arrival);
+  return first - 1;
+}
+
+void HoldbackQueue::note_change(std::uint64_t run) {
+  if (!state_.options.tracks_changes) return;
+  runs_.contains(run) || saved_.contains(run) ? void(changed_.insert(run))
+                                              : void(changed_.erase(run));
+}
+
+std::vector<SavedOrder::Run> HoldbackQueue::take_changes() {
+  std::vector<SavedOrder::Run> changes;
+  for (const std::uint64_t id : std::exchange(changed_, {})) {
+    SavedOrder::Run& change = changes.emplace_back(id);
+    if (const auto run = runs_.find(id); run != runs_.end()) change.number = run->second.delivered;
+    if (const auto last = frontier_.find(id); last != frontier_.end())
+      change.in_frontier = last->second.second;
+    change.number != 0 ? void(saved_.insert(id)) : void(saved_.erase(id));
+  }
+  return changes;
+}
+
 std::uint64_t HoldbackQueue::next_timestamp() {
   return timestamp_ = std::max(state_.now.wall_us, timestamp_ + 1);
 }
@@ -34,6 +69,7 @@ Buffer HoldbackQueue::take_dependencies() {
   std::vector<Dependency> all;
   for (const auto& [run, newest] : std::exchange(frontier_, {})) {
     const auto age = std::max(state_.now.at - newest.second, Duration::zero()) / milliseconds(1);
+    note_change(run);
     all.push_back({run, newest.first, static_cast<std::uint64_t>(age)});
   }
   if (all.size() > dependencies_max) {
@@ -68,7 +104,7 @@ void HoldbackQueue::add(const Stamp& stamp, const events::User& event) {
     held_bytes_ += local->bytes();
     ++held_count_;
     by_time_.emplace(key, std::move(local));
-    time_due_.emplace_back(state_.now.at + state_.options.time_delay, key);
+    time_due_.emplace_back(state_.now.at + state_.options.time_delay, key, ++accepted_);
     return;
   }
   Held held{.event = std::move(local), .number = stamp.number, .received_at = state_.now.at};
@@ -81,6 +117,7 @@ void HoldbackQueue::add_gap(const events::Gap& gap) {
 }
 
 void HoldbackQueue::hold(std::uint64_t sender, Held held) {
+  held.arrival = ++accepted_;
   if (held.dependencies.empty() && !queues_.contains(sender)) return deliver(held);
   held_bytes_ += held.bytes();
   ++held_count_;
@@ -96,7 +133,12 @@ HoldbackQueue::Run& HoldbackQueue::run_for(std::uint64_t id) {
     for (const auto& [used_at, other] : std::span(by_age).first(runs_max / 2)) {
       runs_.erase(other);
       frontier_.erase(other);
+      note_change(other);
     }
+    state_.host.log(
+        Host::Severity::warning, "limit:order_senders",
+        "Too many senders of FIFO and causal events, forgetting the older half: limit=" +
+            std::to_string(runs_max) + "; causal events may wait for order_gap_time");
   }
   Run& run = runs_[id];
   run.used_at = state_.now.at;
@@ -130,12 +172,15 @@ void HoldbackQueue::deliver(const Held& held) {
     Run& run = run_for(held.event->run);
     held.event->delivery.late = held.number <= run.skipped;
     run.delivered = held.number;
+    note_change(held.event->run);
   }
   // Members that never receive the event must not wait for it as a dependency.
   if (held.number != 0 && state_.host.reaches_all_members(held.event->delivery.sender)) {
     for (const Dependency& covered : held.dependencies) {
       const auto known = frontier_.find(covered.run);
-      if (known != frontier_.end() && known->second.first <= covered.number) frontier_.erase(known);
+      if (known == frontier_.end() || known->second.first > covered.number) continue;
+      frontier_.erase(known);
+      note_change(covered.run);
     }
     if (held.event->run != state_.run) frontier_[held.event->run] = {held.number, state_.now.at};
   }
@@ -157,7 +202,7 @@ Instant HoldbackQueue::drain(std::deque<Held>& queue) {
 
 Instant HoldbackQueue::release_by_time() {
   for (; !time_due_.empty(); time_due_.pop_front()) {
-    const auto& [due, key] = time_due_.front();
+    const auto& [due, key, arrival] = time_due_.front();
     if (!by_time_.contains(key)) continue;
     if (due > state_.now.at && !is_full()) return due;
     while (!by_time_.empty() && by_time_.begin()->first <= key) {

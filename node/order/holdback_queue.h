@@ -10,6 +10,8 @@
 // later and marked as late. Sans-I/O and single-threaded.
 #pragma once
 
+#include <set>
+#include <tuple>
 #include "node/order/local_log.h"
 
 namespace starling::order {
@@ -20,8 +22,7 @@ class HoldbackQueue {
   static constexpr std::size_t dependencies_max = 2'048;  // fit in the engine's limit on stamps
 
   // Both references must outlive this object.
-  HoldbackQueue(OrderState& state, LocalLog& log)
-      : state_(state), log_(log), joined_at_(state.now.at) {}
+  HoldbackQueue(OrderState& state, LocalLog& log);
 
   // Call at the first join. The engine delivers no earlier events, so none is awaited.
   void on_join() { joined_at_ = state_.now.at; }
@@ -31,6 +32,12 @@ class HoldbackQueue {
   // Delivers the events that need not wait any longer. Returns when to call it again.
   Instant poll();
   std::size_t size() const { return held_count_; }
+
+  // See Ordering::accepted(), release_held() and take_changes().
+  std::uint64_t accepted() const { return accepted_; }
+  std::uint64_t passed() const;
+  void release() { released_ = true; }
+  std::vector<SavedOrder::Run> take_changes();
 
   // Returns a new timestamp of the hybrid logical clock (Kulkarni et al. 2014). It exceeds those of
   // all received events, unless the wall clocks differ by more than ten seconds.
@@ -44,6 +51,7 @@ class HoldbackQueue {
     std::uint64_t number = 0;  // 0 for a gap
     Instant received_at{};
     std::vector<Dependency> dependencies = {};
+    std::uint64_t arrival = 0;  // see accepted()
     std::size_t satisfied = 0;  // the leading dependencies that need no further check
     std::size_t bytes() const { return event->bytes() + dependencies.size() * sizeof(Dependency); }
   };
@@ -58,12 +66,17 @@ class HoldbackQueue {
   Instant drain(std::deque<Held>& queue);
   void hold(std::uint64_t sender, Held held);
   Instant release_by_time();
-  bool is_full() const { return held_bytes_ > state_.options.retention_bytes; }
+  bool is_full() const { return released_ || held_bytes_ > state_.options.retention_bytes; }
+  void note_change(std::uint64_t run);
 
   OrderState& state_;
   LocalLog& log_;
   Instant joined_at_;
   std::uint64_t timestamp_ = 0;
+  std::uint64_t accepted_ = 0;
+  bool released_ = false;
+  // The runs that take_changes() reports, and those that it has reported and not as forgotten.
+  std::set<std::uint64_t> changed_, saved_;
   std::size_t held_bytes_ = 0, held_count_ = 0;
 
   std::map<std::uint64_t, std::deque<Held>> queues_;  // by sender; none is empty
@@ -73,7 +86,7 @@ class HoldbackQueue {
 
   using TimeKey = std::pair<std::uint64_t, std::uint64_t>;  // timestamp and run
   std::multimap<TimeKey, LocalEventPtr> by_time_;
-  std::deque<std::pair<Instant, TimeKey>> time_due_;
+  std::deque<std::tuple<Instant, TimeKey, std::uint64_t>> time_due_;  // and the arrival
   TopicMarks released_timestamps_;
 };
 

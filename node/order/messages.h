@@ -108,6 +108,8 @@ struct Response {
     too_many_consumers,
     denied,            // by OrderOptions::authorize
     unknown_consumer,  // see Fetch::Start::stored
+    stale_run,         // a new event has a used number, so its publisher's memory was reverted
+    journal_full,      // and earlier writes fill the sequencer's queue
   };
   std::uint64_t number = 0;  // 0: the client's requests are waiting for their turn
   Status status = Status::ok;
@@ -117,8 +119,7 @@ struct Response {
   static constexpr const char* label = "sequencer_response";
   static void fields(auto& self, auto&& field) {
     field("number", self.number, field::Varint{});
-    field("status", self.status,
-          field::Number{.max = std::to_underlying(Status::unknown_consumer)});
+    field("status", self.status, field::Number{.max = std::to_underlying(Status::journal_full)});
     field("position", self.position);
     field("body", self.body, field::Items{});
   }

@@ -23,6 +23,15 @@ constexpr Duration notice_interval = std::chrono::milliseconds(500);
 // Rounds per poll() in which a sequencer and the clients on the same member exchange messages.
 constexpr int poll_rounds_max = 8;
 
+// Returns true if the member has received other events under the first id of `batch`.
+bool reuses_ids(const Group& group, const Batch& batch) {
+  const auto known = group.recent.upper_bound(batch.previous);
+  if (batch.count == 0 || known == group.recent.end()) return false;
+  const Batch& other = known->second.batch;
+  return other.epoch == batch.epoch && other.previous.counter <= batch.previous.counter &&
+         !std::ranges::equal(other.entries, batch.entries);
+}
+
 }  // namespace
 
 class Ordering::Impl {
@@ -71,7 +80,8 @@ class Ordering::Impl {
 
   enum class Peer : std::uint8_t { none, live, live_serf, failed };
   std::vector<Peer> peers;  // by events::Member::number
-  bool joined = false;
+  bool joined = state.options.resumed.has_value();
+  std::uint64_t passed = 0;
   bool refused_for_space = false;
 
   struct TopicTotals {
@@ -131,6 +141,13 @@ void Ordering::Impl::on_batch(const events::User& event) {
   Group& group = state.groups.at(id);
   if (stamp->repeated) {
     // The batch's epoch is not the leader's.
+  } else if (reuses_ids(group, *batch)) {
+    state.host.log(Host::Severity::warning, "order-reverted",
+                   "Sequencer has reused ids: sequencer=" + in_quotes(stamp->leader) +
+                       "; its memory was restored from a snapshot, so consumers receive a gap");
+    ++group.reverts;
+    ++state.arrivals;
+    return;
   } else if (batch->epoch >= group.head.epoch) {
     group.leader = stamp->leader;
     group.heard_at = state.now.at;
@@ -216,7 +233,9 @@ void Ordering::Impl::deliver_to_member() {
       append_id(delivery->group, delivery->after, line);
       append_id(*delivery, line += " until=");
       state.host.log(Host::Severity::warning, "order-gap",
-                     line + "; the journal was replaced, or journal_retention is too small");
+                     line +
+                         "; the journal or the sequencer was restored or replaced, or "
+                         "journal_retention is too small");
     }
     state.host.deliver(*delivery);
   }
@@ -276,6 +295,12 @@ void Ordering::on_gap(Instant now, const events::Gap& gap) {
   impl_->holdback.add_gap(gap);
 }
 
+void Ordering::on_revert() {
+  impl_->state.request_poll();
+  impl_->publisher.begin_run();
+  if (impl_->sequencer) impl_->sequencer->on_revert();
+}
+
 void Ordering::on_direct_message(Instant now, const ReplyTo& from, Bytes message) {
   if (from.at.port == 0) return;  // reserved for this member's own messages
   impl_->on_input(now);
@@ -301,6 +326,7 @@ Instant Ordering::poll(Now now) {
     due = impl_->poll_parts();
   }
   impl_->state.polling = false;
+  impl_->passed = impl_->holdback.passed();
   impl_->trim();
   return due;
 }
@@ -354,6 +380,24 @@ bool Ordering::skip(std::string_view topic) {
     }
   }
   return skipped;
+}
+
+std::uint64_t Ordering::accepted() const {
+  return impl_->holdback.accepted();
+}
+
+std::uint64_t Ordering::passed() const {
+  return impl_->passed;
+}
+
+void Ordering::release_held() {
+  impl_->holdback.release();
+}
+
+SavedOrder Ordering::take_changes() {
+  Cursor cursor = impl_->own.cursor();
+  cursor.erase(GroupId::local);
+  return {.runs = impl_->holdback.take_changes(), .cursor = std::move(cursor)};
 }
 
 SequencerState Ordering::sequencer_state() const {

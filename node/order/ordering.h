@@ -39,6 +39,11 @@ struct OrderOptions {
   // held events.
   std::size_t retention_bytes = 16u << 20;
 
+  // Enables Ordering::take_changes().
+  bool tracks_changes = false;
+  // Set if the engine resumes an earlier run; see EventOptions::joined_at.
+  std::optional<SavedOrder> resumed = {};
+
   // If `journal` is set, this member is a sequencer of the comma-separated topic prefixes in
   // `sequencer_topics`, or of `all`. The journal must outlive the Ordering.
   Journal* journal = nullptr;
@@ -62,6 +67,8 @@ class Ordering {
   // Pass every event with a stamp whose kind is not StampKind::kv, and do not deliver it otherwise.
   void on_event(Instant now, const events::User& event);
   void on_gap(Instant now, const events::Gap& gap);
+  // Call for TraceKind::run_reverted. The member stops reusing the numbers of its earlier state.
+  void on_revert();
   // Ignores the kinds of other components.
   void on_direct_message(Instant now, const ReplyTo& from, Bytes message);
   void on_broadcast_done(const events::Done& done);
@@ -92,6 +99,15 @@ class Ordering {
   // Makes the local consumers that wait for the journal of the topic's group deliver a gap, and
   // continue with the next event that this member has. Returns false if none waits.
   bool skip(std::string_view topic);
+
+  // The events and gaps that on_event() and on_gap() have taken are numbered from 1. The member
+  // itself has received all of them up to passed().
+  std::uint64_t accepted() const;
+  std::uint64_t passed() const;
+  // Ends all waits, so that the next poll() delivers the held events.
+  void release_held();
+  // Returns the member's cursor, and the runs that have changed since the last call.
+  SavedOrder take_changes();
 
   OrderStatus status(Instant now) const;
   // Cheaper than status().sequencer.

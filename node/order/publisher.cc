@@ -12,6 +12,12 @@ constexpr Duration timeout_max = std::chrono::hours(1);
 // The memory that a call needs beyond its body.
 constexpr std::size_t call_overhead_bytes = 192;
 
+constexpr std::uint64_t number_step_max = 1u << 20;
+
+std::uint64_t nanoseconds_of(Instant time) {
+  return static_cast<std::uint64_t>(time.time_since_epoch().count());
+}
+
 BatchEntry entry_of(const Client::Call& call) {
   Reader in(call.body);
   return read_entry(in);
@@ -100,6 +106,9 @@ std::expected<void, std::string> Publisher::publish(Publication event,
                     .tag = tag,
                     .fallback = event.fallback && !state_.is_verified(event.topic),
                     .optimistic = event.optimistic};
+  // After a revert of this member's memory, a new event must not pass for the retry of an old one.
+  if (std::exchange(numbered_at_, state_.now.at) != state_.now.at)
+    last_number_ += Rng(nanoseconds_of(state_.now.at)).next() % number_step_max;
   const BatchEntry entry{
       .run = state_.run,
       .number = ++last_number_,
@@ -154,7 +163,8 @@ std::expected<void, std::string> Publisher::commit(std::string_view name,
 void Publisher::broadcast(Stamp stamp, std::string_view name, Bytes payload,
                           OrderState::Broadcast pending) {
   stamp.sender = state_.options.self;
-  stamp.run = state_.run;
+  // A tentative event and its withdrawal have the run of their submission.
+  if (stamp.kind <= StampKind::time) stamp.run = state_.run;
   if (stamp.kind <= StampKind::causal) stamp.number = ++last_fifo_number_;
   stamp_.clear();
   append_fields(stamp, stamp_);
@@ -169,6 +179,7 @@ void Publisher::broadcast_copy(StampKind kind, const BatchEntry& entry,
                                OrderState::Broadcast pending) {
   broadcast({.kind = kind,
              .topic = entry.topic,
+             .run = entry.run,
              .timestamp = entry.copy_timestamp,
              .fallback = kind == StampKind::fifo},
             entry.name, kind == StampKind::withdrawn ? Bytes() : entry.payload, std::move(pending));
@@ -198,6 +209,27 @@ void Publisher::add_call(std::optional<GroupId> group, std::uint64_t number, Cli
   state_.publication_bytes += call.body.size() + call_overhead_bytes;
   if (!group || !waiting_.empty()) return waiting_.push_back({group, number, std::move(call)});
   clients_.try_emplace(*group, state_, *group).first->second.add(number, std::move(call));
+}
+
+// The random numbers were reverted too, but the time was not, to the nanosecond.
+void Publisher::begin_run() {
+  state_.run = Rng(state_.rng.next() ^ nanoseconds_of(state_.now.at)).next();
+  last_fifo_number_ = 0;
+}
+
+void Publisher::submit_again(GroupId group, Client::Call call) {
+  BatchEntry entry = entry_of(call);
+  if (entry.run == state_.run) begin_run();
+  if (call.optimistic) broadcast_copy(StampKind::withdrawn, entry, {});
+  entry.run = state_.run;
+  entry.number = ++last_number_;
+  Buffer body;
+  append_encoded(body, entry_bytes_max(entry), [&](Writer& out) { put_entry(entry, out); });
+  call.body = std::move(body);
+  call.sent_after.reset();
+  call.stream_end = UINT64_MAX;
+  call.transferred_in = 0;
+  add_call(group, entry.number, std::move(call));
 }
 
 Instant Publisher::route_waiting() {
@@ -249,7 +281,10 @@ std::string Publisher::error_of(GroupId id, const Client::Call& call,
       return "Command denied by policy: see the log of the sequencer";
     case Response::Status::too_many_consumers:
       return "the sequencer has too many durable consumers; delete unused ones";
+    case Response::Status::journal_full:
+      return "the journal is full; see the log of the sequencer";
     case Response::Status::unknown_consumer:
+    case Response::Status::stale_run:
       return "invalid response from the sequencer";
   }
   std::unreachable();
@@ -259,6 +294,8 @@ std::string Publisher::error_of(GroupId id, const Client::Call& call,
 void Publisher::on_end(GroupId group, Client::Call& call, const Response* response) {
   state_.publication_bytes -= call.body.size() + call_overhead_bytes;
   const bool is_commit = call.kind == Request::Kind::commit;
+  if (!is_commit && response != nullptr && response->status == Response::Status::stale_run)
+    return submit_again(group, std::move(call));
   const std::string error =
       is_commit && group == GroupId::local ? "" : error_of(group, call, response);
   Outcome outcome{.error = error, .order = Order::total, .group = group};
@@ -268,7 +305,9 @@ void Publisher::on_end(GroupId group, Client::Call& call, const Response* respon
     outcome.position = response->position;
     outcome.duplicate = response->status == Response::Status::duplicate;
   } else {
-    outcome.uncertain = response->status == Response::Status::expired;
+    // An earlier attempt may wait in the sequencer's queue.
+    outcome.uncertain = response->status == Response::Status::expired ||
+                        response->status == Response::Status::journal_full;
   }
   if (is_commit) return call.listener->on_outcome(call.tag, outcome);
 

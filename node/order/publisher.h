@@ -25,6 +25,9 @@ class Publisher {
                                           std::uint64_t tag);
   void on_broadcast_done(const events::Done& done);
 
+  // Changes OrderState::run.
+  void begin_run();
+
   void on_frame(const ReplyTo& from, const Frame& frame);
   Instant poll();
   // The number of submissions and commits without an outcome.
@@ -35,13 +38,15 @@ class Publisher {
   void broadcast(Stamp stamp, std::string_view name, Bytes payload, OrderState::Broadcast pending);
   void broadcast_copy(StampKind kind, const BatchEntry& entry, OrderState::Broadcast pending);
   void add_call(std::optional<GroupId> group, std::uint64_t number, Client::Call call);
+  void submit_again(GroupId group, Client::Call call);
   Instant route_waiting();
   void on_end(GroupId group, Client::Call& call, const Response* response);
   std::string error_of(GroupId group, const Client::Call& call, const Response* response) const;
 
   OrderState& state_;
   HoldbackQueue& holdback_;
-  std::uint64_t last_number_ = 0;       // of calls
+  std::uint64_t last_number_ = 0;  // of calls
+  Instant numbered_at_{};
   std::uint64_t last_fifo_number_ = 0;  // Stamp::number
   std::map<GroupId, Client> clients_;
   // Calls that have no client yet. While there are some, later calls also pass through here, so

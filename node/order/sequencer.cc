@@ -113,11 +113,15 @@ void Sequencer::begin_epoch_above(std::uint64_t epoch) {
 }
 
 void Sequencer::witness(Position head) {
-  if (head.epoch <= last_.epoch || head.epoch >= witnessed_epoch_max) return;
+  if (head <= last_ || head.epoch >= witnessed_epoch_max) return;
   state_.host.log(Host::Severity::warning, "sequencer-epoch",
                   "A member has seen a later sequencer: topics=" + topics_text_ +
                       "; if this repeats, check that all sequencers use the same journal");
   begin_epoch_above(head.epoch);
+}
+
+void Sequencer::on_revert() {
+  if (last_.epoch != 0) begin_epoch_above(last_.epoch);
 }
 
 Sequencer::Pending& Sequencer::pending_with_space(std::size_t bytes) {
@@ -263,7 +267,7 @@ bool Sequencer::has_space() const {
 
 // Connections take turns, so that a publisher that pipelines cannot starve the others.
 void Sequencer::read_requests() {
-  for (std::size_t idle = 0; idle < peers_.size() && has_space();) {
+  for (std::size_t idle = 0; idle < peers_.size() && (has_space() || is_full());) {
     auto next = peers_.upper_bound(last_read_);
     if (next == peers_.end()) next = peers_.begin();
     auto& [id, peer] = *next;
@@ -284,14 +288,21 @@ void Sequencer::read_requests() {
 bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
   const Decoded<Request> request = read_message<Request>(message);
   if (!request) return false;
-  witness(request->head);
+  if (has_space()) witness(request->head);
   Reply reply{.connection = connection, .response = {}};
   std::string_view consumer;  // its position must be durable before the reply
+  // Readers must not wait behind the writes that a full journal cannot take.
+  const bool refuses_writes = is_full() && !has_space();
+  const auto refuse_write = [&] {
+    send_reply({connection, {request->number, Response::Status::journal_full}});
+    return true;
+  };
   Reader in(request->body);
+  if (refuses_writes && request->kind != Request::Kind::fetch) return refuse_write();
   if (request->kind == Request::Kind::submit) {
     const BatchEntry entry = read_entry(in);
     if (!in.ok() || in.left() > 0) return false;
-    reply.response = submit(*request, entry);
+    reply.response = submit(peer, *request, entry);
   } else if (request->kind == Request::Kind::commit) {
     const Commit commit = read_fields<Commit>(in);
     if (!in.ok() || commit.name.empty()) return false;
@@ -308,10 +319,15 @@ bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
     reply.subscribed_at = state_.now.at - age - transit_time;
     if (fetch->start == Fetch::Start::stored && !archive_->consumers().contains(fetch->name)) {
       reply.response.status = Response::Status::unknown_consumer;
-      pending_with_space(0).replies.push_back(std::move(reply));  // only the writer can be sure
+      reply.reads_only = true;
+      // Only the writer can be sure.
+      is_full() ? send_reply(reply) : pending_with_space(0).replies.push_back(std::move(reply));
       return true;
     }
     consumer = fetch->name;
+    reply.reads_only =
+        fetch->after <= archive_->head() && (consumer.empty() || archive_->is_durable(consumer));
+    if (refuses_writes && !reply.reads_only) return refuse_write();
     if (!consumer.empty() &&
         !archive_->register_consumer(*fetch, window_since(reply.subscribed_at))) {
       // A refusal appends no record, so that its retries do not displace events.
@@ -324,7 +340,7 @@ bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
     // therefore waits for an append, which only the journal's writer can complete.
     peer.fetching = !fetch->name.empty() || fetch->start == Fetch::Start::age ||
                     fetch->after > archive_->head() || archive_->head().epoch != last_.epoch;
-    if (!peer.fetching) {
+    if (!peer.fetching || (is_full() && reply.reads_only)) {
       send_reply(reply);
       return true;
     }
@@ -336,12 +352,18 @@ bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
   return true;
 }
 
-Response Sequencer::submit(const Request& request, const BatchEntry& entry) {
+Response Sequencer::submit(Peer& peer, const Request& request, const BatchEntry& entry) {
   const std::size_t limit = journal_.record_bytes_max() - record_reserve_bytes;
   if (request.body.size() > limit) {
     return {.status = Response::Status::too_large, .position = {.counter = limit}};
   }
   // A connection ends when the journal closes, and a request on a later one is marked as a retry.
+  // An event that is certainly new cannot keep a number that its run has passed.
+  if (archive_->has_passed(entry) ? !request.retry_after || archive_->has_skipped(entry)
+                                  : peer.stale_run == entry.run) {
+    peer.stale_run = entry.run;
+    return {.status = Response::Status::stale_run};
+  }
   if (const std::optional<Response> known = archive_->find(entry, request.retry_after)) {
     state_.counters.duplicates += known->status != Response::Status::expired;
     return *known;
@@ -410,6 +432,18 @@ void Sequencer::send_reply(const Reply& reply) {
   found->second.connection.write(header.written(), body);
 }
 
+// Sends the replies that had waited for an append when the journal became full.
+void Sequencer::serve_readers() {
+  for (Pending& pending : pending_) {
+    std::erase_if(pending.replies, [this](const Reply& reply) {
+      if (reply.reads_only) send_reply(reply);
+      return reply.reads_only;
+    });
+  }
+  // Members learn of a leader from its first batch, or else from this.
+  if (heartbeat_at_ == Instant::max()) heartbeat_at_ = state_.now.at;
+}
+
 // Keeps a client from timing out while the journal works, and its requests wait for the broadcast,
 // for other clients or for memory. Returns when the next notice is due.
 Instant Sequencer::notify_waiting(Peer& peer) {
@@ -466,6 +500,7 @@ Instant Sequencer::poll() {
     begin_epoch_above(std::max(last_.epoch, seen_higher ? seen->head.epoch : 0));
   }
   if (append_ == Append::durable) finish_append();
+  if (is_full()) serve_readers();
   read_requests();
   const bool may_append = append_ == Append::idle && !pending_.empty();
   if (may_append && now >= append_at_) start_append();

@@ -4,6 +4,8 @@
 // it responds to their publishers and broadcasts them. Events that arrive during an append form the
 // next batch (group commit). It also stores the positions of durable consumers, and serves reads.
 //
+// While the journal is full, no other leader can append either, so reads need no confirmation.
+//
 // Each opening of the journal begins an epoch above the journal's. The leader begins a further one
 // if a member has seen a higher epoch, so positions increase even after the journal was replaced.
 // Election decides when to open and close the journal. Sans-I/O and single-threaded.
@@ -34,6 +36,8 @@ class Sequencer final : private Journal::User {
 
   void on_frame(const ReplyTo& from, const Frame& frame);
   void on_head_notice(const HeadNotice& notice);
+  // Begins a new epoch, because members may know other events under the next ids of this one.
+  void on_revert();
   // Brings the next heartbeat forward, so that a new member learns of the leader.
   void on_peer_joined();
   Instant poll();
@@ -44,13 +48,15 @@ class Sequencer final : private Journal::User {
     Peer(Instant now, channel::Budget& budget, const channel::Connection::Options& options)
         : connection(now, budget, options) {}
     channel::Connection connection;
-    bool fetching = false;               // one of its fetches waits for an append
-    Instant notice_at = Instant::max();  // while its requests wait
+    bool fetching = false;                   // one of its fetches waits for an append
+    std::optional<std::uint64_t> stale_run;  // its further events are refused, to keep their order
+    Instant notice_at = Instant::max();      // while its requests wait
   };
   struct Reply {
     std::uint64_t connection = 0;
     Response response;
     Buffer fetch = {};        // if not empty, the fetch to execute instead
+    bool reads_only = false;  // it waits for its record only to confirm the leader
     Instant subscribed_at{};  // for Fetch::Start::age
   };
   // A record that is not durable yet, and the replies that wait for it.
@@ -75,9 +81,11 @@ class Sequencer final : private Journal::User {
   void witness(Position head);
   Pending& pending_with_space(std::size_t bytes);
   bool has_space() const;
+  bool is_full() const { return is_serving() && !error_.empty(); }
+  void serve_readers();
   void read_requests();
   bool execute(std::uint64_t connection, Peer& peer, Bytes message);
-  Response submit(const Request& request, const BatchEntry& entry);
+  Response submit(Peer& peer, const Request& request, const BatchEntry& entry);
   Archive::TimeWindow window_since(Instant at) const;
   void send_reply(const Reply& reply);
   void start_append();

@@ -27,6 +27,7 @@ struct Group {
   std::map<Position, ReceivedBatch> recent = {};  // by end; may have holes
   std::size_t recent_bytes = 0;
   Instant next_notice{};
+  std::uint64_t reverts = 0;  // batches that were dropped because they reuse ids
 };
 
 struct OrderState {
@@ -66,7 +67,7 @@ struct OrderState {
   Host& host;
   Now now;
   Rng rng;
-  const std::uint64_t run;  // see Stamp::run
+  std::uint64_t run;  // see Stamp::run
   TokenKeys keys;
   OrderCounters counters;
   // For the connections to sequencers, and to clients.

@@ -34,6 +34,13 @@ void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::
     if (place.name == Subscriber::Name::unasked) place.name = Subscriber::Name::absent;
     return;
   }
+  if (response.status == Response::Status::journal_full) {
+    place.fetch_at = state_.now.at + registration_retry_interval;
+    return state_.host.log(Host::Severity::warning, "order-consumers",
+                           "Consumer waits for space in the journal: name=" +
+                               in_quotes(subscriber.subscription_.name) +
+                               "; see the log of the sequencer");
+  }
   if (response.status == Response::Status::too_many_consumers) {
     place.fetch_at = state_.now.at + registration_retry_interval;
     return state_.host.log(Host::Severity::warning, "order-consumers",
@@ -141,7 +148,8 @@ Subscriber::Subscriber(Subscribers& owner, Subscription subscription, Role role)
       subscription_(std::move(subscription)),
       role_(role),
       number_(++owner.last_number_),
-      started_at_(state_.now.at),
+      started_at_(role == Role::member && state_.options.resumed ? state_.options.resumed->saved_at
+                                                                 : state_.now.at),
       local_index_(subscription_.oldest && subscription_.name.empty() ? owner.log_.begin()
                                                                       : owner.log_.end()) {
   owner_.all_.emplace(number_, this);
@@ -175,8 +183,14 @@ void Subscriber::add_places(bool at_start) {
       continue;
     }
     Place& place = places_[id];
-    if (role_ == Role::member) {
+    place.reverts = group.reverts;
+    const std::optional<SavedOrder>& resumed = state_.options.resumed;
+    if (role_ == Role::member && resumed && resumed->cursor.contains(id)) {
+      place.position = resumed->cursor.at(id);
+    } else if (role_ == Role::member) {
       place.position = group.first;
+      // The group may have begun during the downtime.
+      if (resumed && group.first.counter > 0) place.start = Fetch::Start::age;
     } else if (subscription_.oldest) {
       place.start = Fetch::Start::oldest;
     } else if (!subscription_.after) {
@@ -300,7 +314,9 @@ bool Subscriber::prepare(GroupId id, Place& place) {
   while (!place.gap && place.entries.left() == 0) {
     const Group& group = state_.groups.at(id);
     const auto recent = group.recent.upper_bound(place.position);
-    if (!place.fetched.empty()) {
+    if (std::exchange(place.reverts, group.reverts) != group.reverts && place.located) {
+      set_gap(id, place, place.position, place.position, 0);
+    } else if (!place.fetched.empty()) {
       place.current = std::move(place.fetched.front());
       place.fetched.pop_front();
     } else if (place.located && recent != group.recent.end() &&
@@ -312,6 +328,7 @@ bool Subscriber::prepare(GroupId id, Place& place) {
       if (!place.located || place.position != group.head) start_fetch(id, place);
       return false;
     }
+    if (place.gap) break;
     const Batch& batch = place.current.batch;
     place.entries = Reader(batch.entries);
     for (auto counter = batch.previous.counter; counter < place.position.counter; ++counter) {

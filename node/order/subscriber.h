@@ -73,8 +73,9 @@ class Subscriber final : public Consumer {
     ReceivedBatch current = {};
     Reader entries{Bytes()};  // those of `current` that follow `position`
     std::deque<ReceivedBatch> fetched = {};
-    std::uint64_t fetch = 0;  // the number of the fetch in progress, or 0
-    Instant fetch_at{};       // the earliest time of the next fetch
+    std::uint64_t fetch = 0;    // the number of the fetch in progress, or 0
+    std::uint64_t reverts = 0;  // Group::reverts that a gap has reported
+    Instant fetch_at{};         // the earliest time of the next fetch
   };
 
   void add_places(bool at_start);

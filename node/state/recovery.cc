@@ -11,6 +11,7 @@
 #include "core/serf/lamport.h"
 #include "node/member/base/format.h"
 #include "node/member/base/go_text.h"
+#include "node/state/checkpoints.h"
 #include "wire/base/number.h"
 
 namespace starling::node {
@@ -183,6 +184,7 @@ std::expected<Recovered, std::string> Recovery::finish(const ReadAt& read_at) {
   if (has_zeros_) warn(member::format_text("the bytes from {} on are no line", line_at_));
   result_.alive = alive_.size();
   result_.bytes = position_;
+  result_.wall_us = options_.wall_us;
   std::vector<std::uint64_t> offsets;
   offsets.reserve(std::min(alive_.size(), options_.nodes_max));
   Rng rng(options_.seed);
@@ -238,6 +240,7 @@ void restore(const Recovered& earlier, EngineOptions& options) {
   options.serf.query_minimum = LamportTime{earlier.query_clock + 1};
   options.serf.ignore_old_events &= earlier.nodes.empty();  // a rejoin continues that run
   options.earlier_incarnation = Incarnation{earlier.incarnation};
+  resume_events(earlier, options);
 }
 
 std::uint32_t incarnation_bound_above(std::uint32_t incarnation) {
@@ -247,7 +250,10 @@ std::uint32_t incarnation_bound_above(std::uint32_t incarnation) {
 std::string reserve_incarnations(Recovered& earlier, Incarnation first) {
   earlier.incarnation_bound =
       incarnation_bound_above(std::max(earlier.incarnation, to_number(first)));
-  return std::string(incarnation_prefix) + std::to_string(earlier.incarnation_bound) + "\n";
+  std::string lines = member::format_text("{}{}\n", incarnation_prefix, earlier.incarnation_bound);
+  if (earlier.cursors.contains(signed_events_key))
+    lines += member::format_text("{}{} \n", cursor_prefix, signed_events_key);
+  return lines;
 }
 
 }  // namespace starling::node

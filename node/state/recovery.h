@@ -28,12 +28,15 @@ inline constexpr std::string_view incarnation_prefix = "# starling incarnation: 
 inline constexpr std::string_view cursor_prefix = "# starling cursor: ";
 // Records the cell of the listed members; see Snapshot::set_cell().
 inline constexpr std::string_view cell_prefix = "# starling cell: ";
+// The cursor with Gate::unused_from_us(). It is valid for one start.
+inline constexpr const char* signed_events_key = "signed:";
 inline constexpr std::string_view contacts_prefix = "# starling contacts: ";
 // Bounds the memory for a corrupt file. Further cursors are skipped with a warning.
-inline constexpr std::size_t snapshot_cursors_max = 4'096;
+inline constexpr std::size_t snapshot_cursors_max = 65'536;
 
-// The cursor of each ordered handler, by key. Neither contains white space.
-using HandlerCursors = std::map<std::string, std::string>;
+// Where consumers resume, by key. A key has no white space, and a value no newline. The keys of
+// Checkpoints contain a colon, and those of ordered handlers do not.
+using Cursors = std::map<std::string, std::string>;
 
 struct SnapshotNode {
   std::string name;
@@ -45,13 +48,14 @@ struct Recovered {
   std::size_t alive = 0;            // total alive before sampling
   std::uint64_t clock = 0, event_clock = 0, query_clock = 0;  // last seen
   std::uint32_t incarnation = 0;  // upper bound of the incarnations of earlier runs
-  HandlerCursors cursors;         // kept across a leave
+  Cursors cursors;                // kept across a leave
   std::string cell;               // kept across a leave
   std::string contacts;           // see Snapshot::set_contacts()
   bool leave_ignored = false;     // the file records a leave, but rejoin_after_leave is set
   std::vector<std::string> warnings;
   std::size_t further_warnings = 0;
-  std::uint64_t bytes = 0;  // the size of the file
+  std::uint64_t bytes = 0;    // the size of the file
+  std::uint64_t wall_us = 0;  // from RecoveryOptions
   // Set by the host when it opens the file for writing.
   std::uint32_t incarnation_bound = 0;  // of this run
   std::string fault;                    // why the file must be rewritten, or ""
@@ -62,6 +66,7 @@ struct RecoveryOptions {
   std::size_t nodes_max = 1024;      // maximum members returned
   std::size_t names_max = 1u << 20;  // maximum members tracked; further ones are skipped
   std::uint64_t seed = 0;            // for the random sample and the hash of names
+  std::uint64_t wall_us = 0;         // the current time since 1970, which gives the downtime
 };
 
 // Maximum length of a record. Recovery skips longer lines with a warning.
@@ -74,14 +79,15 @@ using ReadAt =
 std::expected<Recovered, std::string> recover(const ReadAt& read_at,
                                               const RecoveryOptions& options);
 
-// Makes an engine continue the clocks and the incarnation of the previous run.
+// Makes an engine continue the clocks, the incarnation and the events of the previous run. Set the
+// name in `options` first.
 void restore(const Recovered& earlier, EngineOptions& options);
 
 // The refutations and tag changes that may follow a save without reaching the saved bound.
 inline constexpr std::uint32_t incarnation_reserve = 64;
 // Returns the bound to save while the member has `incarnation`.
 std::uint32_t incarnation_bound_above(std::uint32_t incarnation);
-// Sets the bound of a run that starts at `first` or above `earlier`. Returns the line that must be
+// Sets the bound of a run that starts at `first` or above `earlier`. Returns the lines that must be
 // durable in the snapshot before the first alive message is sent.
 std::string reserve_incarnations(Recovered& earlier, Incarnation first);
 

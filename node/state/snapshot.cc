@@ -88,6 +88,8 @@ void Snapshot::stop() {
     for (const auto& [key, cursor] : cursors_) add_cursor(pending_, key, cursor);
     if (left_) pending_ += "leave\n";
   }
+  // Cursors may have been appended without a sync, and a write needs a line.
+  if (pending_.empty() && !cursors_.empty()) pending_ = "#\n";
   write_pending(true);
 }
 
@@ -125,13 +127,25 @@ void Snapshot::on_query(std::uint64_t time) {
   if (!left_) write_clock("query-clock: ", time, query_clock_);
 }
 
-void Snapshot::set_cursor(const std::string& key, const std::string& cursor) {
+// Returns true if the cursor had another value.
+bool Snapshot::change_cursor(const std::string& key, const std::string& cursor) {
   const std::string before = std::exchange(cursors_[key], cursor);
   if (cursor.empty()) cursors_.erase(key);
-  if (cursor == before) return;
-  add_cursor(pending_, key, cursor);
+  if (cursor != before) add_cursor(pending_, key, cursor);
+  return cursor != before;
+}
+
+void Snapshot::set_cursor(const std::string& key, const std::string& cursor) {
   // Losing a later cursor only repeats events, but losing the first one would skip them.
-  write_pending(before.empty());
+  const bool is_first = !has_cursor(key);
+  if (change_cursor(key, cursor)) write_pending(is_first);
+}
+
+bool Snapshot::set_cursors(const Cursors& changes) {
+  bool changed = false;
+  for (const auto& [key, cursor] : changes) changed |= change_cursor(key, cursor);
+  if (changed) write_pending();
+  return changed;
 }
 
 void Snapshot::on_numbers(const Numbers& numbers) {

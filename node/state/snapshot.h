@@ -30,6 +30,8 @@ class Snapshot {
     std::uint64_t compaction_bytes_min = 128 * 1024;
     Duration tick_interval = std::chrono::milliseconds(500);
     Duration repair_interval = std::chrono::seconds(5);
+    bool rejoin_after_leave =
+        false;  // the next run keeps the clocks, so they are recorded to the end
   };
   // The engine's clocks and counts.
   struct Numbers {
@@ -59,7 +61,7 @@ class Snapshot {
   // Call after the mirror has applied the event.
   void on_member(const events::Member& event);
   void on_user_event(std::uint64_t time) {
-    if (!left_) event_seen_ = std::max(event_seen_, time);
+    if (!left_ || options_.rejoin_after_leave) event_seen_ = std::max(event_seen_, time);
   }
   // Records a query's Lamport time without waiting for the next clock sample. Otherwise an agent
   // stopped before that sample would answer the query again after a restart.
@@ -67,6 +69,9 @@ class Snapshot {
   // Records a handler's cursor, or removes it if `cursor` is empty. The line is written at once, so
   // that a crash repeats few events.
   void set_cursor(const std::string& key, const std::string& cursor);
+  // The same for several cursors, in one write and without a sync. Returns true if one has changed.
+  bool set_cursors(const Cursors& changes);
+  bool has_cursor(const std::string& key) const { return cursors_.contains(key); }
   void on_numbers(const Numbers& numbers);
   // Cumulative counts and durations. A compaction is timed from begin to finish.
   struct Timings {
@@ -93,6 +98,7 @@ class Snapshot {
 
  private:
   void tick();
+  bool change_cursor(const std::string& key, const std::string& cursor);
   void write_pending(bool sync = false);
   void write_clock(std::string_view prefix, std::uint64_t time, std::uint64_t& written);
   void raise_incarnation_bound(std::uint32_t incarnation);
@@ -116,7 +122,7 @@ class Snapshot {
   std::uint64_t clock_ = 0, event_clock_ = 0, query_clock_ = 0;  // last values written
   std::uint64_t event_seen_ = 0;
   std::uint32_t incarnation_bound_ = 0;
-  HandlerCursors cursors_;
+  Cursors cursors_;
   std::uint32_t members_alive_ = 0;
   bool left_ = false;
   bool incomplete_ = false;  // lines were lost, so a compaction is needed

@@ -9,8 +9,8 @@
 
 namespace starling::node {
 
-enum class StateFile : std::uint8_t { snapshot, keyring, tags, kv };
-inline constexpr std::size_t state_file_count = 4;
+enum class StateFile : std::uint8_t { snapshot, keyring, tags, kv, handlers };
+inline constexpr std::size_t state_file_count = 5;
 
 enum class FileOp : std::uint8_t {
   // For all files but the snapshot.

@@ -6,7 +6,7 @@ namespace starling::sim {
 
 const std::string& Disk::path(node::StateFile file) const {
   static const std::array<std::string, node::state_file_count> paths{"snapshot", "keyring", "tags",
-                                                                     "kv"};
+                                                                     "kv", "handlers"};
   return paths[std::to_underlying(file)];
 }
 

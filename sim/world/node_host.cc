@@ -2,7 +2,7 @@
 
 namespace starling::sim {
 
-void NodeHost::read_files(Start& start) {
+void NodeHost::read_files(Start& start, std::uint64_t wall_us) {
   using enum node::StateFile;
   Disk& disk = *start.disk;
   const auto read_at = [&](std::uint64_t offset, std::span<char> buffer) {
@@ -10,7 +10,8 @@ void NodeHost::read_files(Start& start) {
   };
   node::Recovered& earlier = start.earlier =
       node::recover(read_at, {.rejoin_after_leave = start.options.rejoin_after_leave,
-                              .seed = start.engine.seed})
+                              .seed = start.engine.seed,
+                              .wall_us = wall_us})
           .value();
   // As SnapshotFile::open() does, drop a torn last line.
   const std::string& lines = disk.content(snapshot);
@@ -48,7 +49,8 @@ NodeHost::Start NodeHost::prepare(World& world, NodeId id, NodeSetup setup) {
   engine.services = {.kv = start.kv, .ordering = start.ordering.has_value()};
   if (const Environment& clock = engine.environment; clock.wall_us != nullptr)
     engine.clock_incarnation = incarnation_at(clock.wall_us(clock.context, world.now()));
-  if (start.disk != nullptr) read_files(start);
+  if (start.disk != nullptr)
+    read_files(start, simulated_wall_us(&world.clock_error(id), world.now()));
   start.tags = start.saved_tags.applied_to(options.tags);
   if (start.cell) {
     fleet::FleetOptions& role = *start.cell;

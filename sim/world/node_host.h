@@ -67,7 +67,7 @@ class NodeHost final : public MemberHost {
     std::optional<kv::MapFile> saved_kv = {};
   };
   static Start prepare(World& world, NodeId id, NodeSetup setup);
-  static void read_files(Start& start);
+  static void read_files(Start& start, std::uint64_t wall_us);
   NodeHost(World& world, NodeId id, Start start);
 
   Disk* const disk_;

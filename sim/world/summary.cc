@@ -80,6 +80,9 @@ struct LogText {
   std::string operator()(const LogAck& ack) const {
     return of("log-ack", ack.log) + field("complete", ack.complete);
   }
+  std::string operator()(const LogConflict& conflict) const {
+    return of("log-conflict", conflict.log);
+  }
   std::string operator()(const LogProbe& probe) const { return of("log-probe", probe.log); }
   std::string operator()(const LogRequest& request) const {
     return of("log-request", request.log) + field("first", request.first);

@@ -29,7 +29,7 @@ struct EventRouterFixture : BackendFixture {
                 .member_services = member_services,
                 .bench_tally = service.bench_tally(),
                 .backlogs = service.backlogs(),
-                .snapshot = nullptr,
+                .node = node,
                 .tags = [this]() -> const Tags& { return service.tags(); }}) {
     engine->hooks().on_event = [this](const Event& event, MemberStatus before) {
       router.on_event(event, before);

@@ -69,6 +69,7 @@ core_tests = files(
   'events/relay_test.cc',
   'events/repair_test.cc',
   'events/reports_test.cc',
+  'events/runs_test.cc',
   'events/sender_logs_test.cc',
   'events/serf_copies_test.cc',
   'events/state_test.cc',

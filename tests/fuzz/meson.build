@@ -37,6 +37,7 @@ fuzz_targets = [
   'push_pull',
   'rpc_answers',
   'rpc_session',
+  'saved_runs',
   'saved_state',
   'serf_messages',
   'serf_state',

@@ -50,6 +50,9 @@ void check_snapshot(Bytes input) {
   const std::string_view text = as_text(input);
   const std::string whole = summary(read_text(text, text.size() + 1, rejoin));
   CHECK(whole == summary(read_text(text, 1 + choice / 2, rejoin)));
+  EngineOptions resumed{.name = "n"};
+  node::restore(read_text(text, text.size() + 1, rejoin), resumed);
+  for (const LogPlace& place : resumed.events.places) CHECK(place.appended_at <= Instant{});
   const Recovered again = read_text(whole, whole.size(), false);
   CHECK(summary(again) == whole);
   CHECK(again.warnings.empty());

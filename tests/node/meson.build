@@ -74,6 +74,7 @@ node_tests = files(
   'order/subscriber_test.cc',
   'order/token_test.cc',
   'ordered_events_test.cc',
+  'state/checkpoints_test.cc',
   'table_limit_test.cc',
 )
 test_programs += {

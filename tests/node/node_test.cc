@@ -170,7 +170,7 @@ TEST(NodeStorage, StoreSurvivesACrashOfAllNodesASecondAfterTheWrite) {
   for (const int each : {0, 1, 2}) EXPECT_EQ(keys_of(*cluster.host(each)), 1U);
 }
 
-TEST(KnownDefects, SavedEventClockStillDropsAGossipedEvent) {
+TEST(NodeLifecycle, EventWithoutASerfCopyDoesNotHideAGossipedOneAfterARestart) {
   NodeCluster cluster;
   ASSERT_TRUE(cluster.start_all());
   member::CommandQueue& commands = cluster.host(0)->member().commands();
@@ -184,9 +184,7 @@ TEST(KnownDefects, SavedEventClockStillDropsAGossipedEvent) {
   cluster.run_for(2s);
   commands.send(commands::UserEvent{.name = "gossiped", .bypass_log = true}, {});
   cluster.world.links().heal_all();
-  ASSERT_FALSE(cluster.within(2min, [&] { return delivered; }))
-      << "remove it from docs/known-issues.md";
-  GTEST_SKIP() << "expected failure saved-clock-drops-gossip (Resume)";
+  EXPECT_TRUE(cluster.within(2min, [&] { return delivered; }));
 }
 
 TEST(NodeLifecycle, NewMemberReceivesAQueryFromALaggingClock) {

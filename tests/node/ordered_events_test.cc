@@ -170,5 +170,36 @@ TEST_F(OrderedNodes, CutOffMemberReceivesTheLastEventOfEachOrderAmongThousandsOf
   for (const Order order : orders) EXPECT_EQ(count(to_text(order)), 1) << to_text(order);
 }
 
+TEST_F(OrderedNodes, RestartedMemberDeliversTheEventsOfItsDowntimeOnce) {
+  start_sequencer(1);
+  start(2);
+  ASSERT_TRUE(all_ready());
+  EXPECT_TRUE(publish(0, "total") && publish(0, "cause", Order::causal));
+  submit(0, {.order = Order::time, .name = "e", .payload = as_bytes("held")},
+         std::make_shared<Outcomes>());
+  run_for(100ms);
+  exit(2, Exit::stop);
+  EXPECT_TRUE(publish(1, "effect", Order::causal) && publish(0, "total-later"));
+  start(2);
+  run_for(5s);
+  std::ranges::sort(delivered[2]);
+  EXPECT_EQ(delivered[2], (Payloads{"cause", "effect", "held", "total", "total-later"}));
+}
+
+TEST_F(OrderedNodes, EffectFollowsItsCauseAcrossARestartOfItsSender) {
+  for (const std::size_t machine : {1, 2}) start(machine);
+  ASSERT_TRUE(all_ready());
+  run_for(5s);
+  isolate(2);
+  EXPECT_TRUE(publish(0, "cause", Order::causal));
+  exit(1, Exit::stop);
+  start(1);
+  ASSERT_TRUE(within(1min, [this] { return host(1)->ready(); }));
+  world.links().heal_all();
+  EXPECT_TRUE(publish(1, "effect", Order::causal));
+  run_for(20s);
+  EXPECT_EQ(delivered[2], (Payloads{"cause", "effect"}));
+}
+
 }  // namespace
 }  // namespace starling::node

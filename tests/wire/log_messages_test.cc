@@ -50,7 +50,8 @@ std::vector<LogMessage> sample_log_messages() {
           LogNotice{{sample_log, 1, {2, 3}, 4}, SyncCookie{5}},
           LogOffer{{sample_log, 1, {2, 3}, 4}, SyncCookie{5}},
           LogReceipt{sample_log, SyncCookie{1}, 2, u48_max},
-          LogProbe{sample_log, 1, u48_max}};
+          LogProbe{sample_log, 1, u48_max},
+          LogConflict{sample_log, u48_max}};
 }
 
 TEST(LogMessages, EveryKindRoundTripsAndRejectsTruncation) {

@@ -29,7 +29,7 @@ std::optional<std::string> run_command(const std::string& command, Duration time
   ScriptRunner runner(loop, limits);
   ScriptResult result;
   runner.run({.command = command, .environment = own_environment(), .input = {}},
-             {.on_slow = {}, .on_input_done = {}, .on_end = [&](ScriptResult ended) {
+             {.on_slow = {}, .on_start = {}, .on_end = [&](ScriptResult ended) {
                 result = std::move(ended);
                 loop.stop();
               }});

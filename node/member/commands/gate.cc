@@ -1,18 +1,36 @@
 #include "node/member/commands/gate.h"
 
+#include <algorithm>
 #include "node/member/base/go_text.h"
 
 namespace starling::member {
 
 void Gate::set_policy(Policy policy) {
   if (verifier_) return verifier_->set_policy(std::move(policy));
-  verifier_ = std::make_unique<Verifier>(std::move(policy),
-                                         Verifier::Options{.started_us = host_.wall_us()});
+  verifier_ = std::make_unique<Verifier>(std::move(policy), Verifier::Options{});
+  started_ = host_.now();
+  verifier();
+}
+
+Verifier& Gate::verifier() {
+  const std::uint64_t now_us = host_.wall_us();
+  const auto uptime_us =
+      static_cast<std::uint64_t>((host_.now() - started_) / std::chrono::microseconds(1));
+  verifier_->raise_start(now_us - std::min(now_us, uptime_us));
+  if (resumed_us_) verifier_->resume_events_from(*std::exchange(resumed_us_, std::nullopt));
+  return *verifier_;
+}
+
+bool Gate::denied_only_here() const {
+  using enum Denial;
+  return std::ranges::count(
+             std::array{issued_in_future, issued_before_start, expired, too_many_ids},
+             last_denial_) > 0;
 }
 
 std::expected<std::string_view, std::string> Gate::admit(const CommandParts& command) {
   if (!verifier_) return command.payload;
-  const Verifier::Result result = verifier_->admit(host_.wall_us(), command);
+  const Verifier::Result result = verifier().admit(host_.wall_us(), command);
   if (!result) return std::unexpected(deny(command, result.error()));
   signer_ = name_of(result->signer);
   return result->payload;
@@ -24,7 +42,7 @@ std::string_view Gate::name_of(const Policy::Signer* signer) {
 
 std::string Gate::check(const CommandParts& command) {
   if (!verifier_) return {};
-  const Verifier::Result result = verifier_->check(host_.wall_us(), command);
+  const Verifier::Result result = verifier().check(host_.wall_us(), command);
   return result ? "" : deny(command, result.error());
 }
 
@@ -46,6 +64,7 @@ std::string Gate::deny(const CommandParts& command, Denial denial) {
   constexpr std::array<std::string_view, 8> kinds{"",   "event", "query", "topic",
                                                   "kv", "kv",    "keys",  "sequencer"};
   ++denied_;
+  last_denial_ = denial;
   std::string error =
       format_text("Command denied by policy: kind={} name={} reason={}",
                   kinds[static_cast<std::size_t>(command.kind)],

@@ -20,9 +20,16 @@ class Gate {
   // The signer of the last command that admit() accepted; empty if it was unsigned.
   std::string_view signer() const { return signer_; }
   std::uint64_t denied() const { return denied_; }
+  // Returns true if the last denial depended on this member's clock or history.
+  bool denied_only_here() const;
+
+  // Ids are not saved, so the gate denies the commands that were issued before its start. A run
+  // that has ended gracefully can pass on this time, from which the next one accepts events.
+  std::uint64_t unused_from_us() { return verifier().unused_from_us(); }
+  void resume_from(std::uint64_t unused_us) { resumed_us_ = unused_us; }
 
   // For services with their own rules on times and replays. verifier() requires enabled().
-  Verifier& verifier() { return *verifier_; }
+  Verifier& verifier();
   // Counts and logs a denial, and returns its error.
   std::string deny(const CommandParts& command, Denial denial);
   // Returns the signer's name, or "" for nullptr. The view stays valid across set_policy().
@@ -34,6 +41,9 @@ class Gate {
   std::set<std::string> names_;  // only names from the local policies
   std::string_view signer_;
   std::uint64_t denied_ = 0;
+  Denial last_denial_{};
+  Instant started_{};  // not a wall time, because that clock may still be wrong
+  std::optional<std::uint64_t> resumed_us_;
 };
 
 }  // namespace starling::member

@@ -215,6 +215,11 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
     case TraceKind::transfer_stalled:
     case TraceKind::path_narrow:
       return {warn, "memberlist: " + transfer_warning("events", trace.endpoint, trace.text)};
+    case TraceKind::run_reverted:
+      return {warn, format_text("memberlist: Starting a new run, because a peer is ahead of this "
+                                "member: peer={} events_resent={}; its memory was restored from a "
+                                "snapshot, or a clone of it runs",
+                                trace.endpoint.port == 0 ? "unknown" : remote, trace.number)};
     case TraceKind::payload_dropped:
       return {warn, format_text("memberlist: Dropped an application message: from={} reason=\"{}\"",
                                 remote, trace.text)};

@@ -66,7 +66,8 @@ Verifier::Result Verifier::check(std::uint64_t now_us, const CommandParts& comma
   // A clock that was ahead at startup would otherwise deny all commands after its correction.
   if (now_us + skew_us_max < options_.started_us)
     options_.started_us = now_us - std::min(now_us, skew_us_max);
-  if (issued_us < options_.started_us) return std::unexpected(Denial::issued_before_start);
+  if (events_from_us_ > now_us + skew_us_max) events_from_us_.reset();
+  if (issued_us < start_of(command.kind)) return std::unexpected(Denial::issued_before_start);
   SeenIds& seen = seen_[result->signer->key.public_key()];
   while (!seen.ids.empty() && seen.ids.begin()->first <= now_us) {
     seen.erased_us = seen.ids.begin()->first;
@@ -81,6 +82,7 @@ Verifier::Result Verifier::check(std::uint64_t now_us, const CommandParts& comma
 Verifier::Result Verifier::admit(std::uint64_t now_us, const CommandParts& command) {
   const Result result = check(now_us, command);
   if (result && result->signer != nullptr) {
+    admitted_us_ = std::max(admitted_us_, result->validity.issued_us);
     seen_[result->signer->key.public_key()].ids.emplace(result->validity.expires_us,
                                                         result->validity.id);
   }

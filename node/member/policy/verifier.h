@@ -49,6 +49,14 @@ class Verifier {
   // Keeps the ids, also those of removed keys, which a later policy may restore.
   void set_policy(Policy policy) { policy_ = std::move(policy); }
   const Policy& policy() const { return policy_; }
+  // Raises Options::started_us, for a clock that was behind at the start.
+  void raise_start(std::uint64_t us) { options_.started_us = std::max(options_.started_us, us); }
+  // Also accepts the events, but no other commands, that were issued from `us` on.
+  void resume_events_from(std::uint64_t us) { events_from_us_ = us; }
+  // Returns a value for that function from which no earlier verifier has admitted an event.
+  std::uint64_t unused_from_us() const {
+    return std::max(start_of(CommandKind::event), admitted_us_ + 1);
+  }
 
   // Checks the lifetime, the expiry, and that the issue time is at most `skew_us` ahead.
   static std::optional<Denial> check_times(std::uint64_t now_us, const CommandValidity& validity,
@@ -66,8 +74,15 @@ class Verifier {
     // The latest expiry of an erased id. It prevents replays after the clock is set back.
     std::uint64_t erased_us = 0;
   };
+  std::uint64_t start_of(CommandKind kind) const {
+    const bool is_event = kind == CommandKind::event || kind == CommandKind::topic;
+    return is_event ? events_from_us_.value_or(options_.started_us) : options_.started_us;
+  }
+
   Policy policy_;
   Options options_;
+  std::optional<std::uint64_t> events_from_us_;
+  std::uint64_t admitted_us_ = 0;  // the latest issue time
   std::map<Ed25519Key::Raw, SeenIds> seen_;
 };
 

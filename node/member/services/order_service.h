@@ -38,6 +38,8 @@ class OrderService final : private Service, private order::Host {
   }
   // Schedules a poll of the Ordering, for example because its journal has a result.
   void request_poll() override;
+  // Polls the Ordering now.
+  void poll();
 
  private:
   // The last event of a member whose tags may claim topics. Its views are not valid.
@@ -58,6 +60,9 @@ class OrderService final : private Service, private order::Host {
   void pass_member(events::Member event, bool is_peer);
   bool take(const events::User& event) override;
   void on_gap(const events::Gap& gap) override { ordering_->on_gap(context_.host.now(), gap); }
+  void on_trace(const events::Trace& trace) override {
+    if (trace.kind == TraceKind::run_reverted) ordering_->on_revert();
+  }
   void on_keyring(const Keyring& keyring) override { ordering_->rekey(keyring); }
 
   void send(std::string_view member, Bytes message) override {
@@ -79,7 +84,6 @@ class OrderService final : private Service, private order::Host {
   void warn(std::string_view leader, const channel::Connection::Warning& warning) override;
   void on_space() override;
   void log(Severity severity, const char* key, std::string_view text) override;
-  void poll();
 
   Member& member_;
   Context& context_;

@@ -70,7 +70,7 @@ class ScriptTest : public testing::Test {
   }
   ScriptResult run_on(EventLoop& loop, ScriptRunner& runner, const std::string& command,
                       std::string input = "") {
-    slow_calls_ = fed_calls_ = 0;
+    slow_calls_ = start_calls_ = 0;
     std::optional<ScriptResult> result;
     runner.run({command, environment_, std::move(input)},
                {.on_slow =
@@ -78,11 +78,11 @@ class ScriptTest : public testing::Test {
                       ++slow_calls_;
                       directory_.write("slow", "");
                     },
-                .on_input_done = [this] { ++fed_calls_; },
+                .on_start = [this] { ++start_calls_; },
                 .on_end = [&](ScriptResult ended) { result = std::move(ended); }});
     EXPECT_FALSE(result);
     while (!result) loop.run_once(seconds(1));
-    EXPECT_EQ(fed_calls_, 1);
+    EXPECT_EQ(start_calls_, 1);
     return std::move(*result);
   }
   static void poll_for(EventLoop& loop, Duration duration) {
@@ -114,7 +114,7 @@ class ScriptTest : public testing::Test {
   const test::TemporaryDirectory directory_;
   const std::string marker_ = directory_.path("mark"), go_ = directory_.path("go");
   std::vector<std::string> environment_ = {"PATH=/usr/bin:/bin"};
-  int slow_calls_ = 0, fed_calls_ = 0;
+  int slow_calls_ = 0, start_calls_ = 0;
 
  private:
   int before_ = 0;

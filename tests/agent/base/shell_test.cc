@@ -24,10 +24,9 @@ std::string read_to_end(const io::File& file) {
 }
 
 TEST(Shell, ConnectsInputAndOutput) {
-  auto process = start_shell("cat; echo $A >&2; exit 3", {"PATH=/usr/bin:/bin", "A=1", "A=2"});
+  auto process =
+      start_shell("cat; echo $A >&2; exit 3", {"PATH=/usr/bin:/bin", "A=1", "A=2"}, "in\n");
   ASSERT_TRUE(process);
-  ASSERT_EQ(::write(process->input.descriptor(), "in\n", 3), 3);
-  process->input.close();
   EXPECT_EQ(read_to_end(process->output), "in\n2\n");
   int status = 0;
   EXPECT_EQ(::waitpid(process->pid, &status, 0), process->pid);

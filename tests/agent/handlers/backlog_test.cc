@@ -71,8 +71,16 @@ TEST_F(BacklogTest, FullPoolEvictsOnlyAMuchLargerBacklog) {
   EXPECT_LE(pool.bytes(), 4 * limit);
 }
 
+TEST_F(BacklogTest, LargeEventEvictsSeveralBacklogsButNotOneThatCannotShrink) {
+  Backlog running(pool, "running", [] {});
+  running.resize(limit);
+  for (int i = 0; i < 6; ++i) fill(add(), 8);
+  EXPECT_TRUE(add().admits(limit));
+  EXPECT_EQ(evictions, 2);
+}
+
 TEST_F(BacklogTest, EmptyBacklogRecoversAtOnceFromAnEventThatDoesNotFit) {
-  for (int i = 0; i < 8; ++i) fill(add(), 8);
+  while (!pool.full()) add().resize(Backlog::lag_bytes / 2);
   Backlog& backlog = add();
   EXPECT_FALSE(backlog.admits(limit));
   EXPECT_TRUE(backlog.recovers());

@@ -299,5 +299,79 @@ TEST_F(EventHandlersTest, SlowAndEndlessScriptsAreReported) {
   EXPECT_EQ(slow_, std::vector<std::string>{"sleep 300"});
 }
 
+TEST_F(EventHandlersTest, QueuedScriptsRunOnceInTheNextRun) {
+  const std::string command = blocked + "; echo $SERF_USER_EVENT $SERF_USER_LTIME; cat";
+  std::string saved;
+  {
+    EventHandlers handlers(loop_, backlogs_, options_);
+    handlers.set_scripts(scripts({"user=" + command, "user:c=removed"}));
+    for (const char* name : {"a", "b", "c"}) handlers.submit(user(name, std::string("x\0y", 3)));
+    EXPECT_EQ(handlers.running().at(0).command, command);
+    handlers.suspend();
+    release();
+    wait_for_reports(1);
+    EXPECT_EQ(handlers.progress().passed, 1U);
+    saved = handlers.save();
+    handlers.on_saved();
+    EXPECT_EQ(handlers.progress().passed, handlers.progress().accepted);
+  }
+  EventHandlers handlers(loop_, backlogs_, options_);
+  handlers.set_scripts(scripts({"user=" + command, "gap=echo $STARLING_MISSED $STARLING_HANDLER"}));
+  EXPECT_EQ(handlers.restore(read_message<SavedRuns>(as_bytes(saved)).value()), 1U);
+  const auto reports = wait_for_reports(4);
+  ASSERT_EQ(reports.size(), 4U);
+  EXPECT_EQ(reports[3].result.output, "1 removed\n");
+  EXPECT_EQ(reports[1].result.output, std::string("b 7\nx\0y\n", 8));
+  EXPECT_EQ(reports[2].result.output, std::string("c 7\nx\0y\n", 8));
+}
+
+TEST_F(EventHandlersTest, RefusedEventHasNotPassedUntilItsGapHasStarted) {
+  options_.wait_max = {};
+  EventHandlers handlers(loop_, backlogs_, options_);
+  handlers.set_scripts(scripts({"user=true", "gap=" + blocked}));
+  handlers.submit({.kind = HandlerEvent::Kind::gap, .missed = 1});
+  for (int i = 0; i < 3; ++i) handlers.submit(user("a", std::string(600'000, 'x')));
+  const std::uint64_t refused = handlers.progress().accepted;
+  wait_for_reports(2);
+  EXPECT_EQ(handlers.dropped(), 1U);
+  EXPECT_LT(handlers.progress().passed, refused);
+  release();
+  wait_for_reports(4);
+  EXPECT_GE(handlers.progress().passed, refused);
+}
+
+TEST_F(EventHandlersTest, HandlerStopsWaitingForASlowOneBeforeItsBacklogIsFull) {
+  EventHandlers handlers(loop_, backlogs_, options_);
+  handlers.set_scripts(scripts({"user:first=" + blocked, "user:a=true"}));
+  handlers.submit(user("first"));
+  handlers.submit(user("a", std::string(300'000, 'x')));
+  EXPECT_EQ(wait_for_reports(1).at(0).command, "true");
+  release();
+  wait_for_reports(2);
+}
+
+TEST_F(EventHandlersTest, ReloadDoesNotRunACommandTwiceAtOnce) {
+  options_.wait_max = {};
+  EventHandlers handlers(loop_, backlogs_, options_);
+  handlers.set_scripts(scripts({"member-join=" + blocked}));
+  handlers.submit({.change = MemberEventKind::join});
+  handlers.set_scripts(scripts({"member-join,user=" + blocked}));
+  handlers.submit(user("a"));
+  EXPECT_EQ(handlers.progress().passed, 1U);
+  release();
+  wait_for_reports(2);
+}
+
+TEST_F(EventHandlersTest, GapsOfCommandsThatShareAQueueNameTheirCommand) {
+  EventHandlers handlers(loop_, backlogs_, options_);
+  handlers.set_scripts(
+      scripts({"member-join=: a", "member-join=: b", "gap=echo $STARLING_HANDLER"}));
+  handlers.submit({.payload = std::string(600'000, 'x')});
+  handlers.submit({});
+  std::string gaps;
+  for (const HandlerReport& report : wait_for_reports(4)) gaps += report.result.output;
+  EXPECT_EQ(gaps, ": a\n: b\n");
+}
+
 }  // namespace
 }  // namespace starling::agent

@@ -53,7 +53,7 @@ class OrderedHandlersTest : public testing::Test {
   }
   // Ends the scripts that contain `blocked`.
   void release() { directory_.write("released", ""); }
-  node::HandlerCursors stored_cursors() { return cursors_; }
+  node::Cursors stored_cursors() { return cursors_; }
 
   const std::string blocked = "until [ -e released ]; do sleep 0.01; done";
   test::TemporaryDirectory directory_;
@@ -62,7 +62,7 @@ class OrderedHandlersTest : public testing::Test {
   LoneMember member_;
   BacklogPool backlogs_{log_, 0, {}};
   EventHandlers runner_{loop_, backlogs_, {}};
-  node::HandlerCursors cursors_;
+  node::Cursors cursors_;
   OrderedHandlers handlers_{{.loop = loop_,
                              .log = log_,
                              .ordering = member_.ordering,
@@ -110,7 +110,7 @@ TEST_F(OrderedHandlersTest, CursorAdvancesOnlyPastFinishedScripts) {
   publish("t", "1");
   EXPECT_TRUE(run_until([&] { return handlers_.lags().at("ordered") == 0; }));
   handlers_.stop(0s);
-  const node::HandlerCursors cursors = stored_cursors();
+  const node::Cursors cursors = stored_cursors();
   EXPECT_EQ(cursors.size(), 2U);
   const auto has_advanced = [](const auto& entry) { return entry.second.contains("@local"); };
   EXPECT_EQ(std::ranges::count_if(cursors, has_advanced), 1);

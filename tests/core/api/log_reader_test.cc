@@ -123,5 +123,28 @@ TEST_F(LogReaderTest, AuxiliaryEventIsReassembledOrLostWithoutAGapAtEverySplit) 
   }
 }
 
+TEST_F(LogReaderTest, PlaceFollowsTheLastEventAndPrecedesAnIncompleteOne) {
+  using Numbers = std::vector<std::array<std::uint64_t, 4>>;
+  const auto places = [this] {
+    Numbers all;
+    for (const LogPlace& place : reader_.take_places())
+      all.push_back({place.position.packet, place.position.event, place.offset, place.taken});
+    return all;
+  };
+  reader_.track_places();
+  const std::string one = event_record("one"), bytes = one + one + one.substr(0, 3);
+  write(log_records::Packet{{1}, 3, 0, as_bytes(bytes), {.log = {1}, .position = {7, 20}}});
+  ASSERT_NE(reader_.next(), nullptr);
+  EXPECT_EQ(places(), (Numbers{{7, 20, one.size(), 1}}));
+  EXPECT_EQ(read(), Texts{"one"});
+  EXPECT_EQ(places(), (Numbers{{7, 20, 2 * one.size(), 2}}));
+  EXPECT_EQ(places(), Numbers{});
+  const std::string rest = one.substr(3);
+  const auto size = static_cast<std::uint16_t>(rest.size());
+  write(log_records::Packet{{1}, 0, size, as_bytes(rest), {.log = {1}, .position = {8, 23}}});
+  ASSERT_NE(reader_.next(), nullptr);
+  EXPECT_EQ(places(), (Numbers{{9, 23, 0, 0}}));
+}
+
 }  // namespace
 }  // namespace starling

@@ -169,7 +169,7 @@ TEST(Snapshot, CursorsSurviveCompactionAndLeave) {
   f.close();
   f.open();
   EXPECT_EQ(f.snapshot->recovered().cursors,
-            (node::HandlerCursors{{"busy", "1-99"}, {"idle", "0-0"}, {"late", "2-7,3-1@local"}}));
+            (node::Cursors{{"busy", "1-99"}, {"idle", "0-0"}, {"late", "2-7,3-1@local"}}));
   EXPECT_TRUE(f.snapshot->recovered().warnings.empty());
 }
 

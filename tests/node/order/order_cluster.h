@@ -139,6 +139,7 @@ class OrderCluster : public testing::Test {
     std::set<std::uint16_t> holds;         // senders whose broadcasts wait
     std::function<void(Bytes)> intercept;  // if set, receives the direct messages instead
     // Results.
+    std::uint64_t seed = 0;
     Received got;
     std::string logged, meta;
     int space_reports = 0;
@@ -152,12 +153,13 @@ class OrderCluster : public testing::Test {
   };
 
   // Adds a member, which is a sequencer if it has a store.
-  Node& add(MemoryStore* store = nullptr, OrderOptions options = {}, Duration clock_error = {}) {
+  Node& add(MemoryStore* store = nullptr, OrderOptions options = {}, Duration clock_error = {},
+            std::optional<std::uint64_t> seed = {}) {
     Node& node = nodes.emplace_back(*this, static_cast<std::uint16_t>(nodes.size()));
     node.clock_error = clock_error;
     if (store != nullptr) node.journal = std::make_unique<MemoryJournal>(*store, node.name);
     options.self = node.name;
-    options.seed = rng.next();
+    node.seed = options.seed = seed.value_or(rng.next());
     options.journal = node.journal.get();
     node.ordering = std::make_unique<Ordering>(std::move(options), Keyring(), node, node.now());
     for (Node& other : nodes) {

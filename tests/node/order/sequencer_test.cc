@@ -22,6 +22,27 @@ TEST_F(Sequencing, EventIsNeitherAckedNorDeliveredBeforeItIsDurable) {
   EXPECT_EQ(leader.state(), SequencerState::serving);
 }
 
+TEST_F(Sequencing, FullJournalServesItsReadersEvenBehindWaitingWrites) {
+  Node& a = add();
+  add_sequencer();
+  a.subscribe({.topic = "t", .name = "named"});
+  run(1s);
+  a.total("stored");
+  run(1s);
+  shared.full = true;
+  const Buffer large(1u << 20);
+  for (int i = 0; i < 3; ++i) a.publish({.order = Order::total, .name = "large", .payload = large});
+  run(1s);
+  Node& late = add();
+  const TestReader& oldest = late.subscribe({.topic = "t", .oldest = true});
+  const TestReader& named = late.subscribe({.topic = "t", .name = "named"});
+  const auto refused = late.total("refused");
+  run(3s);
+  EXPECT_EQ(oldest.names, Texts{"stored"});
+  EXPECT_EQ(named.names, Texts{"stored"});
+  EXPECT_TRUE(refused->error.contains("the journal is full")) << refused->error;
+}
+
 TEST_F(Sequencing, AppendThatFailsAfterItsWriteIsDeliveredOnce) {
   Node &a = add(), &leader = add_sequencer();
   leader.journal->fails_after_write = true;
@@ -219,6 +240,30 @@ TEST_F(Sequencing, PublisherBeyondTheConnectionLimitWaitsUntilIdleOnesExpire) {
   EXPECT_TRUE(leader.logged.contains("too many connections")) << leader.logged;
   run(15s);
   EXPECT_TRUE(outcome->ok());
+}
+
+TEST_F(Sequencing, PublisherThatReusesItsNumbersHasItsNewEventsSequenced) {
+  Node &a = add(), &leader = add_sequencer();
+  const auto old = a.total("old");
+  run(1s);
+  // The same seed gives the same run, as after a revert to the start.
+  Node& reverted = add(nullptr, {}, {}, a.seed);
+  run(2s);
+  const auto first = reverted.total("first"), second = reverted.total("second");
+  run(15s);
+  EXPECT_TRUE(first->ok() && second->ok());
+  EXPECT_EQ(leader.got.names, (Texts{"old", "first", "second"}));
+}
+
+TEST_F(Sequencing, RevertedLeaderBeginsANewEpoch) {
+  Node &a = add(), &leader = add_sequencer();
+  const auto before = a.total("before");
+  run(1s);
+  leader.ordering->on_revert();
+  const auto after = a.total("after");
+  run(1s);
+  EXPECT_GT(after->position.epoch, before->position.epoch);
+  EXPECT_EQ(a.got.names, (Texts{"before", "after"}));
 }
 
 }  // namespace

@@ -154,10 +154,10 @@ TEST_F(Subscribing, NamedConsumerGetsNoProgressUntilEveryGroupHasStoredItsStart)
   const auto consumer = a.ordering->subscribe(a.now(), {.topic = "bill", .name = "me"}).value();
   EXPECT_EQ(consumer->next(), nullptr);
   run(2s);
+  EXPECT_EQ(consumer->next(), nullptr) << "no group has the name, so it registers now";
+  run(2s);
   EXPECT_EQ(consumer->next(), nullptr);
   separate.full = false;
-  run(2s);
-  EXPECT_EQ(consumer->next(), nullptr) << "no group has the name, so it registers now";
   run(1s);
   const Delivery* const delivery = consumer->next();
   ASSERT_NE(delivery, nullptr);

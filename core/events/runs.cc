@@ -1,0 +1,126 @@
+#include "core/events/runs.h"
+
+#include <algorithm>
+#include <cstring>
+
+#include "core/events/append.h"
+#include "core/events/receive.h"
+#include "core/events/relay.h"
+
+namespace starling {
+
+namespace {
+
+void note_revert(OwnLog& own, const Endpoint& witness, std::uint64_t packet) {
+  if (own.revert) packet = std::min(packet, own.revert->packet);
+  own.revert = {witness, std::min(packet, own.acked)};
+}
+
+// Copies the packets from `first` on to the empty log, and returns the number of their events.
+std::uint64_t move_packets(LogState& state, Instant now, SenderLog& old, SenderLog& log,
+                           std::uint64_t first) {
+  const std::uint64_t delivered = old.delivered;
+  std::uint64_t undelivered = 0;  // events that the new log delivers instead
+  for (std::uint64_t number = std::max(first, old.oldest); number < old.head.packet; ++number) {
+    const StoredPacket* const stored = state.packet(old, number);
+    if (stored == nullptr) continue;
+    StoredPacket header = *stored;
+    header.log = log.key;
+    header.position = log.head;
+    const MutableBytes bytes = state.own.buffer.first(header.size);
+    std::ranges::copy(stored->bytes(), bytes.begin());
+    state.store(log, header, bytes, old.head.packet - first > flow_window_min);
+    number < delivered ? void(log.delivered = log.complete) : void(undelivered += header.starts);
+  }
+  log.events_accounted = log.head.event - undelivered;
+  log.copied = log.complete;
+  if (log.complete > 0) begin_relay(state, now, log, 0, log.oldest);
+  // The rest of an event that the application has begun to read has another log id.
+  const bool cut_off = delivered < old.head.packet || state.own.event_written > 0;
+  state.discard_before(old, old.head.packet);
+  old.skipped = cut_off;
+  old.events_accounted = std::min(old.events_accounted + undelivered, old.head.event);
+  state.mark_ready(old);
+  return log.head.event;
+}
+
+}  // namespace
+
+void resume_logs(LogState& state, Instant start) {
+  for (const LogPlace& place : state.shard.options.events.places) {
+    if (state.owner(place.log.sender) != state.shard.id) continue;
+    if (check_own_log(state, place.log, UINT64_MAX, {})) replace_reverted_run(state, start);
+    const Instant appended_at = start + place.appended_at.time_since_epoch();
+    SenderLog& log = find_or_add_log(state, start, place.log, place.epoch);
+    state.skip_old(log, place.position, appended_at);
+    log.head_at = appended_at;
+    log.fork = {place.position.packet, place.nonce};
+    log.started = true;
+    log.offset = place.offset;
+    log.taken = place.taken;
+    log.events_accounted += place.taken;
+  }
+  for (const LogPlace& head : state.shard.options.events.heads) {
+    if (state.owner(head.log.sender) != state.shard.id || head.log == state.own_id) continue;
+    state.extend(find_or_add_log(state, start, head.log, head.epoch), head.position,
+                 start + head.appended_at.time_since_epoch());
+  }
+}
+
+bool check_own_log(LogState& state, const LogId& log, std::uint64_t end, const Endpoint& from) {
+  if (log != state.own_id) return false;
+  OwnLog& own = state.own;
+  if (end > (own.log == nullptr ? 0 : own.log->head.packet)) note_revert(own, from, end);
+  return true;
+}
+
+bool has_conflict(LogState& state, SenderLog& log, const LogData& data) {
+  LogFork& fork = log.fork;
+  const std::uint64_t number = data.position.packet;
+  const auto differ = [](std::uint16_t one, std::uint16_t other) {
+    return one != other && one != 0 && other != 0;
+  };
+  const StoredPacket* const known = state.packet(log, number);
+  if (known == nullptr && number < fork.end && number < log.complete)
+    fork.unverified = std::min(fork.unverified, number);
+  if ((known != nullptr && differ(known->nonce, data.nonce)) ||
+      (number + 1 == fork.end && differ(fork.nonce, data.nonce)) ||
+      (number == fork.end && differ(fork.nonce, data.previous_nonce))) {
+    fork.conflict = std::min({number, fork.unverified, fork.conflict.value_or(number)});
+    state.mark_ready(log);
+  }
+  return fork.conflict.has_value();
+}
+
+void apply_log_conflict(LogState& state, const Endpoint& from, const LogConflict& conflict) {
+  if (conflict.log == state.own_id) note_revert(state.own, from, conflict.packet);
+}
+
+Instant replace_reverted_run(LogState& state, Instant now) {
+  OwnLog& own = state.own;
+  if (!own.revert) return Instant::max();
+  if (now < own.next_epoch_change) return own.next_epoch_change;
+  own.next_epoch_change = now + epoch_change_interval;
+  const OwnLog::Revert revert = *std::exchange(own.revert, std::nullopt);
+
+  // Two reverts to one snapshot have the same random numbers, but not the same nanosecond.
+  state.own_id.run += 1 + packet_nonce(now, state.own_id.run) % (UINT32_MAX - 1);
+  // Pairs with the load in apply_ping().
+  state.shared().run.store(state.own_id.run, std::memory_order_relaxed);
+  own.acked = own.transferred = own.period_first = own.quiet_head = 0;
+  own.flow = {};
+  std::uint64_t resent = 0;
+  if (SenderLog* const old = std::exchange(own.log, nullptr)) {
+    end_relay(state, *old);
+    state.logs.touch(*old);  // a full table must evict another log
+    own.epoch_min = std::max({own.epoch_min, old->epoch, old->epoch + 1});  // saturates
+    resent = move_packets(state, now, *old, own_log(state, now), revert.packet);
+  }
+  ShardState& shard = state.shard;
+  ++shard.counters.runs_reverted;
+  shard.report.trace(now, TraceKind::run_reverted, {.endpoint = revert.witness, .number = resent},
+                     shard.counters);
+  return Instant::max();
+}
+
+}  // namespace starling

@@ -1,0 +1,31 @@
+// Runs: the identity of one life of a node, across restarts and reverts.
+//
+// A restarted node has a new run. It may resume the logs that its earlier run has read
+// (EventOptions::places), and then behaves like a member that was paused and has evicted their
+// packets.
+//
+// A node whose memory was restored from a snapshot, or cloned, still has its old run, and would
+// number new packets like those that its peers already have. It learns of that from a peer that is
+// ahead of its log, or that has another packet with the same number (LogConflict). It then begins a
+// new run, whose log starts with the packets that no peer had acked.
+#pragma once
+
+#include "core/events/state.h"
+
+namespace starling {
+
+// Adds this shard's share of EventOptions::places to the empty table.
+void resume_logs(LogState& state, Instant start);
+
+// Checks a peer's claim to have the packets of `log` before `end`. Returns true if `log` is this
+// node's current one.
+bool check_own_log(LogState& state, const LogId& log, std::uint64_t end, const Endpoint& from);
+// Compares a received packet with those of its log. Returns true if the log has two versions.
+bool has_conflict(LogState& state, SenderLog& log, const LogData& data);
+void apply_log_conflict(LogState& state, const Endpoint& from, const LogConflict& conflict);
+
+// Begins a new run if a peer has shown a revert. Returns when to call it again. Call between
+// batches of appends.
+Instant replace_reverted_run(LogState& state, Instant now);
+
+}  // namespace starling

@@ -1,0 +1,212 @@
+#include "node/state/checkpoints.h"
+
+#include <algorithm>
+
+#include "core/base/hash.h"
+#include "node/member/base/format.h"
+#include "node/member/base/go_text.h"
+#include "wire/base/number.h"
+
+namespace starling::node {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+// "time:" has the member's name hash, the wall clock and the timeline at the last checkpoint, and
+// the join. "log:SENDER:RUN" has the other fields of a LogPlace. "head:SENDER:RUN" has those of
+// the reader's place while the checkpoint trails it.
+constexpr const char* timeline_key = "time:";
+constexpr std::string_view place_prefix = "log:", head_prefix = "head:";
+// The timeline's first value, and the longest time that it represents: 35 years.
+constexpr std::uint64_t timeline_span_ms = std::uint64_t{1} << 40;
+// A second copy of a packet can appear younger by its time in transit.
+constexpr std::uint64_t transit_ms_max = 1'000;
+
+// Returns no number if one is invalid.
+std::vector<std::uint64_t> numbers_in(std::string_view text, char separator) {
+  std::vector<std::uint64_t> numbers;
+  for (const std::string& part : member::split(text, separator)) {
+    const auto number = number_from<std::uint64_t>(part);
+    if (!number) return {};
+    numbers.push_back(*number);
+  }
+  return numbers;
+}
+
+// Returns how long ago `then_ms` was.
+Duration timeline_age(std::uint64_t now_ms, std::uint64_t then_ms) {
+  return milliseconds(std::min(now_ms - std::min(now_ms, then_ms), timeline_span_ms));
+}
+
+std::string head_key_of(const std::string& place_key) {
+  return std::string(head_prefix) + place_key.substr(place_prefix.size());
+}
+
+struct SavedTimeline {
+  std::uint64_t now_ms = 0, saved_ms = 0, joined_ms = 0;
+};
+
+std::optional<SavedTimeline> saved_timeline(const Recovered& earlier, std::string_view name) {
+  const auto line = earlier.cursors.find(timeline_key);
+  if (line == earlier.cursors.end() || !earlier.cell.empty()) return std::nullopt;
+  const std::vector<std::uint64_t> numbers = numbers_in(line->second, ' ');
+  // A disk image may have been copied to another member.
+  if (numbers.size() != 4 || numbers[0] != to_number(hash_name(name)) ||
+      numbers[2] > timeline_span_ms << 16)
+    return std::nullopt;
+  const std::uint64_t wall_ms = earlier.wall_us / 1'000;
+  // With a clock that was set back, the downtime is unknown, and may cover any unknown log.
+  if (wall_ms < numbers[1]) return SavedTimeline{numbers[2], numbers[2], 0};
+  return SavedTimeline{numbers[2] + (wall_ms - numbers[1]), numbers[2], numbers[3]};
+}
+
+}  // namespace
+
+void resume_events(const Recovered& earlier, EngineOptions& options) {
+  const std::optional<SavedTimeline> timeline = saved_timeline(earlier, options.name);
+  if (!timeline) return;
+  const auto before_start = [&](std::uint64_t ms) {
+    return Instant{} - timeline_age(timeline->now_ms, ms);
+  };
+  options.events.joined_at = before_start(timeline->joined_ms);
+  for (const auto& [key, value] : earlier.cursors) {
+    const bool is_head = key.starts_with(head_prefix);
+    if (!is_head && !key.starts_with(place_prefix)) continue;
+    std::vector<LogPlace>& places = is_head ? options.events.heads : options.events.places;
+    const std::vector<std::uint64_t> id = numbers_in(key.substr(key.find(':') + 1), ':');
+    const std::vector<std::uint64_t> at = numbers_in(value, ' ');
+    if (id.size() != 2 || at.size() != 7 || (at[1] | at[2]) >> 48 != 0) continue;
+    places.push_back({.log = {id[0], static_cast<std::uint32_t>(id[1])},
+                      .epoch = at[0],
+                      .position = {at[1], at[2]},
+                      .offset = static_cast<std::uint16_t>(at[3]),
+                      .taken = static_cast<std::uint16_t>(at[4]),
+                      .appended_at = before_start(at[6]),
+                      .nonce = static_cast<std::uint16_t>(at[5])});
+  }
+  // A smaller table then keeps the most recent logs.
+  std::ranges::stable_sort(options.events.places, {}, &LogPlace::appended_at);
+}
+
+Checkpoints::Checkpoints(member::Member& member, Snapshot& snapshot)
+    : member_(member), snapshot_(snapshot), start_(member.context().host.now()) {
+  member_.engine().events().track_places();
+  const Recovered& earlier = snapshot_.recovered();
+  const std::optional<SavedTimeline> timeline = saved_timeline(earlier, member_.name());
+  start_ms_ = timeline ? timeline->now_ms : timeline_span_ms;
+  if (timeline) {
+    resumed_ = {member_.engine().joined_at(), from_timeline(timeline->saved_ms)};
+    has_had_peers_ = true;
+    for (const auto& [id, at] : saved(place_prefix))
+      note_activity(std::string(place_prefix) + id, at.empty() ? 0 : at.back());
+    return;
+  }
+  Cursors obsolete;
+  for (const auto& [key, value] : earlier.cursors) {
+    if (key.contains(':')) obsolete[key];
+  }
+  snapshot_.set_cursors(obsolete);
+}
+
+std::map<std::string, std::vector<std::uint64_t>> Checkpoints::saved(
+    std::string_view prefix) const {
+  std::map<std::string, std::vector<std::uint64_t>> values;
+  for (const auto& [key, value] : snapshot_.recovered().cursors) {
+    if (resumed_ && key.starts_with(prefix))
+      values.emplace(key.substr(prefix.size()), numbers_in(value, ' '));
+  }
+  return values;
+}
+
+std::uint64_t Checkpoints::to_timeline(Instant time) const {
+  const std::int64_t ms = std::chrono::floor<milliseconds>(time - start_).count();
+  return static_cast<std::uint64_t>(
+      std::max<std::int64_t>(static_cast<std::int64_t>(start_ms_) + ms, 0));
+}
+
+Instant Checkpoints::from_timeline(std::uint64_t ms) const {
+  return start_ - timeline_age(start_ms_, ms);
+}
+
+void Checkpoints::note_activity(const std::string& key, std::uint64_t ms) {
+  by_activity_.erase({std::exchange(active_at_[key], ms), key});
+  by_activity_.emplace(ms, key);
+  if (active_at_.size() <= places_max) return;
+  const auto [active_ms, oldest] = std::move(by_activity_.extract(by_activity_.begin()).value());
+  active_at_.erase(oldest);
+  snapshot_.set_cursors({{head_key_of(oldest), ""}});
+  dropped_until_ms_ = std::max(dropped_until_ms_, active_ms + transit_ms_max);
+  if (snapshot_.has_cursor(oldest) || (pending_ && pending_->changes.contains(oldest))) {
+    moved_[oldest].clear();
+  } else {
+    moved_.erase(oldest);
+  }
+}
+
+// Returns the changes as heads.
+Cursors Checkpoints::take_places() {
+  Cursors heads;
+  for (const LogPlace& place : member_.engine().events().take_places()) {
+    const std::string key =
+        member::format_text("{}{}:{}", place_prefix, place.log.sender, place.log.run);
+    const std::uint64_t ms = to_timeline(place.appended_at);
+    moved_[key] =
+        member::format_text("{} {} {} {} {} {} {}", place.epoch, place.position.packet,
+                            place.position.event, place.offset, place.taken, place.nonce, ms);
+    heads[head_key_of(key)] = moved_[key];
+    note_activity(key, ms);
+  }
+  return heads;
+}
+
+bool Checkpoints::passes(Pending& pending) {
+  for (; pending.stage < buffers_.size(); ++pending.stage, pending.marker.reset()) {
+    const Buffer& buffer = buffers_[pending.stage];
+    if (!buffer.progress) continue;
+    const Progress progress = buffer.progress();
+    if (!pending.marker) pending.marker = progress.accepted;
+    if (progress.passed < *pending.marker) return false;
+    if (buffer.save) buffer.save(pending.changes);
+  }
+  return true;
+}
+
+void Checkpoints::write(const Cursors& changes) {
+  if (!snapshot_.set_cursors(changes) && snapshot_.has_cursor(timeline_key)) return;
+  member::Host& host = member_.context().host;
+  // This line is the last, so a torn write of the first checkpoint leaves none.
+  const std::string times =
+      member::format_text("{} {} {} {}", to_number(hash_name(member_.name())),
+                          host.wall_us() / 1'000, to_timeline(host.now()),
+                          std::max(to_timeline(member_.engine().joined_at()), dropped_until_ms_));
+  snapshot_.set_cursors({{timeline_key, times}});
+}
+
+void Checkpoints::advance() {
+  const Cursors heads = take_places();
+  // A member that has always been alone may yet join a cluster, whose past is not its own. In a
+  // fleet, the bridges repeat events under other places.
+  has_had_peers_ |= member_.mirror().size() > 1 + member_.context().host.hosted_count();
+  if (!has_had_peers_ || member_.context().fleet != nullptr) return;
+  if (pending_) complete();
+  if (!pending_) {
+    pending_ = Pending{std::exchange(moved_, {})};
+    complete();
+  }
+  // If all members crash, the heads turn the events that were still queued into a gap.
+  if (pending_) write(heads);
+}
+
+void Checkpoints::complete() {
+  if (!passes(*pending_)) return;
+  const Cursors changes = std::exchange(pending_, std::nullopt)->changes;
+  Cursors heads;
+  for (const auto& [key, value] : changes) {
+    if (key.starts_with(place_prefix) && !moved_.contains(key)) heads[head_key_of(key)];
+  }
+  write(changes);
+  snapshot_.set_cursors(heads);
+}
+
+}  // namespace starling::node

@@ -1,0 +1,88 @@
+#include "core/events/runs.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/support/log_cluster.h"
+
+namespace starling {
+namespace {
+
+using namespace std::chrono_literals;
+using test::LogCluster;
+
+// Gives nodes 1 and 2 the packets that node 0 sent between its snapshot and its revert.
+LogId forget_packets(LogCluster& cluster, std::uint64_t count) {
+  LogData first;
+  cluster.on_log_message = [&](int, int, const LogMessage& message) {
+    if (const auto* const data = std::get_if<LogData>(&message)) first = *data;
+    return true;
+  };
+  cluster.send(0, "saved");
+  cluster.run(100ms);
+  cluster.on_log_message = {};
+  std::string record;
+  for (std::uint64_t number = 1; number <= count; ++number) {
+    LogData packet = test::one_event_packet(first.log, first.epoch, number, "old", record);
+    packet.nonce = 1;
+    for (const int node : {1, 2}) cluster.receive(node, packet, 9);
+  }
+  cluster.run(1ms);
+  return first.log;
+}
+
+TEST(Runs, RevertedSenderLosesNoEventWhetherItSendsFewerPacketsOrMore) {
+  for (const std::size_t events : {1, 3, 20}) {
+    LogCluster cluster;
+    forget_packets(cluster, 3);
+    cluster.burst(0, events, 1'100);
+    cluster.run(20s);
+    EXPECT_EQ(cluster.counters(0).runs_reverted, 1u);
+    for (const int node : {0, 1, 2}) {
+      std::vector<std::string> expected, payloads;
+      for (std::size_t i = 0; i < events; ++i) expected.push_back(LogCluster::numbered(i, 1'100));
+      for (const test::Delivered& each : cluster.delivered(node)) {
+        if (each.payload.size() == 1'100) payloads.push_back(each.payload);
+      }
+      EXPECT_TRUE(payloads == expected) << payloads.size() << " of " << events << " at " << node;
+    }
+  }
+}
+
+TEST(Runs, MemberThatHasOnlyItsPlaceReportsTheFirstPacketThatItCouldNotVerify) {
+  LogCluster cluster({.nodes = 1, .configure = [](int, EngineOptions& options) {
+                        options.events.joined_at = Instant{};
+                        options.events.places = {{.log = {7, 1}, .position = {5, 5}, .nonce = 10}};
+                      }});
+  std::optional<std::uint64_t> conflict;
+  cluster.on_log_message = [&](int, int, const LogMessage& message) {
+    if (const auto* const each = std::get_if<LogConflict>(&message)) conflict = each->packet;
+    return true;
+  };
+  std::string record;
+  for (const std::uint64_t number : {2u, 5u}) {
+    LogData packet = test::one_event_packet({7, 1}, 0, number, "new", record);
+    packet.previous_nonce = 11;
+    cluster.receive(0, packet, 9);
+    cluster.run(1ms);
+  }
+  EXPECT_EQ(conflict, 2u);
+  EXPECT_EQ(cluster.accounted(0), 0u);
+}
+
+TEST(Runs, IdleSenderLearnsOfItsRevertFromTheHeads) {
+  LogCluster cluster;
+  const LogId reverted = forget_packets(cluster, 3);
+  cluster.run(10s);
+  EXPECT_EQ(cluster.counters(0).runs_reverted, 1u);
+  cluster.on_log_message = [&](int, int, const LogMessage& message) {
+    const auto* const data = std::get_if<LogData>(&message);
+    EXPECT_TRUE(data == nullptr || data->log != reverted);
+    return true;
+  };
+  cluster.send(0, "new");
+  cluster.run(1s);
+  EXPECT_EQ(cluster.delivered(1).back().payload, "new");
+}
+
+}  // namespace
+}  // namespace starling

@@ -1,0 +1,117 @@
+"""Handlers across restarts of their agent, with a data directory."""
+import collections
+import os
+import signal
+import threading
+
+from harness import check, expect, expect_equal, new_key
+from rpc import Rpc
+
+SIZES = (10, 600, 10, 20_000, 10, 600, 10, 1 << 20)
+RESTARTS = int(os.environ.get("STARLING_RESTARTS", 6))
+
+
+def durable_agent(stage, name, handlers, join=(), **options):
+    """Starts an agent with the package's settings. Its handlers find its directory in $HOME."""
+    home = stage.directory / name
+    args = [f"-data-dir={home}/data", "-detect=1s", "-rejoin", *(f"-event-handler={each}" for each in handlers)]
+    return stage.started(
+        "starling", name, join=join, handle=None, args=args, environment={"HOME": str(home)}, **options
+    )
+
+
+def lines(agent, name):
+    path = agent.directory / name
+    return path.read_text().splitlines() if path.exists() else []
+
+
+def restart(agent):
+    agent.signal(signal.SIGINT)
+    agent.expect_exit(0, 20)
+    agent.stage.wait(f"the address of {agent.name} is free", agent.address_free, 10)
+    agent.start()
+
+
+@check(60 + 10 * RESTARTS)
+def rolling_restarts_run_each_handler_once(stage):
+    """Every agent is restarted in turn while the others send events of 10 bytes to 1 MiB."""
+    handlers = ["user=echo $SERF_USER_EVENT $(wc -c) >>$HOME/got", "gap=echo $STARLING_MISSED >>$HOME/gaps"]
+    agents, key, sent = [], new_key(), []
+    for name in ("one", "two", "three"):
+        agents.append(durable_agent(stage, name, handlers, agents[:1], key=key))
+    stage.expect_all_alive(agents)
+
+    def send(client, done):
+        while not done.wait(0.1):
+            name, size = str(len(sent)), SIZES[len(sent) % len(SIZES)]
+            client.ask("event", {"Name": name, "Payload": "x" * size, "Coalesce": False})
+            sent.append(f"{name} {size + 1}")
+
+    for number in range(RESTARTS):
+        client, done = Rpc(agents[(number + 1) % 3].rpc), threading.Event()
+        thread = threading.Thread(target=send, args=(client, done), daemon=True)
+        thread.start()
+        restart(agents[number % 3])
+        stage.expect_all_alive(agents)
+        done.set()
+        thread.join()
+        expect_equal(client.errors, [], "errors of the sender")
+        client.close()
+    for agent in agents:
+        stage.wait(
+            f"{agent.name} has handled each event",
+            lambda: (not (rest := set(sent) - set(lines(agent, "got"))), (sorted(rest)[:9], lines(agent, "gaps"))),
+            30,
+        )
+        expect_equal(list(collections.Counter(lines(agent, "got")) - collections.Counter(sent)), [], "repeated events")
+        expect_equal(lines(agent, "gaps"), [], f"gaps at {agent.name}")
+    return f"{RESTARTS} restarts, {len(sent)} events"
+
+
+@check(60, cases={"graceful": (True,), "crash": (False,)})
+def queued_events_survive_a_restart(stage, graceful):
+    """The handler hangs at its first event. That event does not run again, and the queued ones follow the restart."""
+    hangs = "user=echo $SERF_USER_EVENT >>$HOME/got; while kill -0 $PPID && ! test -e $HOME/go; do sleep 0.1; done"
+    sender = durable_agent(stage, "sender", [])
+    agent = durable_agent(stage, "receiver", [hangs], [sender])
+    stage.expect_all_alive([sender, agent])
+    names = [f"e{number}" for number in range(5)]
+    for name in names:
+        sender.do("event", "-coalesce=false", name)
+        agent.expect_logged(f"user-event: {name}")
+        stage.wait("a checkpoint is saved", lambda: ("cursor: time:" in "".join(lines(agent, "data/snapshot")), ""), 10)
+    if graceful:
+        agent.signal(signal.SIGINT)
+        agent.expect_exit(0, 20)
+        sender.kill()  # only the data directory has the events
+    else:
+        agent.kill()
+    (agent.directory / "go").touch()
+    stage.wait("the address is free", agent.address_free, 10)
+    agent.start()
+    stage.wait("the queued events have run", lambda: (lines(agent, "got") == names, lines(agent, "got")), 20)
+    expect("A handler was running when the agent ended" in agent.log(), "the interrupted handler was not reported")
+
+
+@check(60)
+def handler_that_kills_its_agent_does_not_loop(stage):
+    """The events are queued together, so the crash repeats them. A slow handler keeps its large input meanwhile."""
+    handlers = [
+        "user:large=while kill -0 $PPID 2>/dev/null; do sleep 0.1; done; wc -c >>$HOME/bytes",
+        "user=echo $SERF_USER_EVENT >>$HOME/got; sleep 0.2; test $SERF_USER_EVENT != fatal || kill -9 $PPID",
+    ]
+    sender = durable_agent(stage, "sender", [])
+    agent = durable_agent(stage, "receiver", handlers, [sender])
+    stage.expect_all_alive([sender, agent])
+    client = Rpc(sender.rpc)
+    for name, size in (("large", 1 << 20), ("fatal", 1), ("last", 1)):
+        client.event(name, "x" * size)
+    agent.expect_exit(-signal.SIGKILL, 20)
+    stage.wait("the address is free", agent.address_free, 10)
+    agent.start()
+    stage.wait("the last event has run", lambda: ("last" in lines(agent, "got"), lines(agent, "got")), 20)
+    expect_equal(lines(agent, "got").count("fatal"), 1, "runs of the fatal handler")
+    stage.wait(
+        "the input was whole", lambda: (lines(agent, "bytes") == [str((1 << 20) + 1)], lines(agent, "bytes")), 10
+    )
+    client.close()

@@ -1,0 +1,138 @@
+// Whole nodes that restart. Machine 2 is the consumer, and its events are kept across its runs.
+#include "node/state/checkpoints.h"
+
+#include "tests/node/node_cluster.h"
+
+namespace starling::node {
+namespace {
+
+struct RestartedConsumer : NodeCluster, private sim::Client {
+  using Names = std::vector<std::string>;
+
+  explicit RestartedConsumer(std::uint32_t shards = 1) : NodeCluster(1, shards), Client(world) {}
+  void send(std::size_t machine, const std::string& name, std::size_t bytes = 10) {
+    const std::string payload(bytes, 'x');
+    host(machine)->member().commands().send(
+        commands::UserEvent{.name = name, .payload = as_bytes(payload)}, {});
+    run_for(100ms);
+  }
+  void on_event(sim::NodeId node, const Event& event) override {
+    if (index_of(node) != 2) return;
+    if (const auto* const user = event.as<events::User>()) seen.emplace_back(user->name);
+    if (const auto* const gap = event.as<events::Gap>())
+      seen.push_back("gap " + std::to_string(gap->count));
+  }
+
+  Names seen;
+};
+using EventNames = RestartedConsumer::Names;
+
+TEST(Checkpoints, GracefulRestartDeliversEachEventOnce) {
+  for (const std::uint32_t shards : {1u, 2u}) {
+    for (const Exit how : {Exit::leave, Exit::stop}) {
+      RestartedConsumer cluster(shards);
+      ASSERT_TRUE(cluster.start_all());
+      cluster.send(0, "small");
+      cluster.send(0, "large", 5'000);
+      cluster.send(2, "own");
+      cluster.exit(2, how);
+      cluster.send(0, "small-later");
+      cluster.send(0, "large-later", 5'000);
+      cluster.start(2);
+      cluster.run_for(1min);
+      EXPECT_EQ(cluster.seen, (EventNames{"small", "large", "own", "small-later", "large-later"}));
+    }
+  }
+}
+
+TEST(Checkpoints, CrashRepeatsTheEventsThatAConsumerHadNotTaken) {
+  RestartedConsumer cluster;
+  ASSERT_TRUE(cluster.start_all());
+  cluster.host(2)->node.checkpoints()->watch(
+      Checkpoints::Stage::consumers, {[&cluster] {
+        return Checkpoints::Progress{cluster.seen.size(), std::min(cluster.seen.size(), 1uz)};
+      }});
+  for (const char* name : {"taken", "queued"}) {
+    cluster.send(0, name);
+    cluster.run_for(2s);
+  }
+  cluster.start(2);
+  cluster.run_for(1min);
+  EXPECT_EQ(cluster.seen, (EventNames{"taken", "queued", "queued"}));
+}
+
+TEST(Checkpoints, EventsThatNoPeerRetainsAreAGap) {
+  RestartedConsumer cluster;
+  ASSERT_TRUE(cluster.start_all());
+  cluster.exit(2);
+  cluster.send(0, "first");
+  cluster.send(0, "second");
+  for (const std::size_t machine : {0, 1}) cluster.exit(machine);
+  ASSERT_TRUE(cluster.start_all());
+  cluster.run_for(2min);
+  EXPECT_EQ(cluster.seen, EventNames{"gap 2"});
+}
+
+TEST(Checkpoints, QueuedEventsAreAGapAfterACrashOfAllMembers) {
+  RestartedConsumer cluster;
+  ASSERT_TRUE(cluster.start_all());
+  for (const std::size_t machine : {0, 1, 2}) {
+    cluster.host(machine)->node.checkpoints()->watch(Checkpoints::Stage::consumers, {[] {
+                                                       return Checkpoints::Progress{1, 0};
+                                                     }});
+  }
+  cluster.send(0, "queued");
+  cluster.run_for(2s);
+  for (const std::size_t machine : {0, 1, 2}) cluster.crash(machine);
+  ASSERT_TRUE(cluster.start_all());
+  cluster.run_for(2min);
+  EXPECT_EQ(cluster.seen, (EventNames{"queued", "gap 1"}));
+}
+
+TEST(Checkpoints, WrongClockNeitherSkipsTheDowntimeNorReplaysWhatPrecedesTheJoin) {
+  for (const Duration error : {-sim::simulated_epoch, Duration(1'000h)}) {
+    RestartedConsumer cluster;
+    for (const std::size_t machine : {0, 1}) cluster.start(machine);
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.send(0, "old");
+    cluster.run_for(5s);
+    cluster.start(2);
+    cluster.run_for(5s);
+    cluster.exit(2);
+    cluster.run_for(1min);
+    cluster.send(1, "new");
+    cluster.run_for(1min);
+    cluster.world.clock_error(sim::node_id(2)) = error;
+    cluster.start(2);
+    cluster.run_for(1min);
+    EXPECT_EQ(cluster.seen, EventNames{"new"});
+  }
+}
+
+TEST(Checkpoints, CopyOfAnotherMembersDiskDoesNotResume) {
+  RestartedConsumer cluster;
+  for (const std::size_t machine : {0, 1}) cluster.start(machine);
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.exit(1);
+  cluster.send(0, "old");
+  cluster.run_for(5s);
+  cluster.disk(2).restore(cluster.disk(1).backup());
+  cluster.start(2);
+  cluster.run_for(1min);
+  EXPECT_EQ(cluster.seen, EventNames{});
+}
+
+TEST(Checkpoints, MemberThatWasAlwaysAloneDoesNotReceiveThePastOfItsFirstCluster) {
+  RestartedConsumer cluster;
+  cluster.start(0);
+  cluster.start(2, {});
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.send(0, "old");
+  cluster.exit(2);
+  cluster.start(2);
+  cluster.run_for(1min);
+  EXPECT_EQ(cluster.seen, EventNames{});
+}
+
+}  // namespace
+}  // namespace starling::node
