@@ -116,7 +116,7 @@ void Detector::on_progress(Instant now, const ProgressReport& report) {
 
 void Detector::on_ack(Instant now, const Ack& ack, const Endpoint& from) {
   if (is_quorum_ack(ack.sequence)) return apply_quorum_ack(state_, now, ack.sequence, from);
-  if (HeartbeatTable::is_ack(ack.sequence)) return apply_heartbeat_ack(state_, now, ack.sequence);
+  if (HeartbeatTable::is_ack(ack.sequence)) return apply_heartbeat_ack(state_, now, ack);
   apply_ack(state_, now, ack);
 }
 
@@ -157,6 +157,7 @@ void Detector::on_member_alive(Instant now, Slot slot, const AliveChange& change
   queue_successor_check(state_, slot);
   const Endpoint& at = state_.shard.members.endpoint(slot);
   if (change.returned) cancel_host_failure(state_, now, at);
+  if (change.joined) observe_at_once(state_, now, slot);
   HeartbeatTarget* const row = change.joined ? observed_row(state_, slot) : nullptr;
   if (row == nullptr) return;
   if (row->measured_at != at) forget_path(*row);

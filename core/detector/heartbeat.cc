@@ -319,9 +319,9 @@ void heartbeat_due(DetectorState& detector, Instant now, std::uint32_t index) {
                      std::max(row.due, now - wheel_step) + retry_interval(row, step));
 }
 
-void apply_heartbeat_ack(DetectorState& detector, Instant now, SequenceNumber sequence) {
+void apply_heartbeat_ack(DetectorState& detector, Instant now, const Ack& ack) {
   ShardState& shard = detector.shard;
-  HeartbeatTarget* const row = detector.heartbeats.row_for_ack(sequence);
+  HeartbeatTarget* const row = detector.heartbeats.row_for_ack(ack.sequence);
   if (row == nullptr || !row->time || !is_current(shard.members, *row)) {
     ++shard.counters.acks_unmatched;
     return;
@@ -333,7 +333,8 @@ void apply_heartbeat_ack(DetectorState& detector, Instant now, SequenceNumber se
     // Wait briefly, because the refutation may follow the ack.
     if (++row->acks_while_dead == 1) schedule_heartbeat(detector, *row, now + row->time.within / 4);
   }
-  on_direct_ack(detector, now, *row, !HeartbeatTable::is_retry(sequence));
+  if (ack.payload.size() == sizeof row->run) note_run(*row, Reader(ack.payload).u32());
+  on_direct_ack(detector, now, *row, !HeartbeatTable::is_retry(ack.sequence));
 }
 
 void apply_liveness_closed(DetectorState& detector, Instant now,
@@ -342,6 +343,7 @@ void apply_liveness_closed(DetectorState& detector, Instant now,
   HeartbeatTarget* const row = detector.heartbeats.find(shard.members, closed.member);
   if (row == nullptr || !row->time.is_enforced()) return;
   row->restarts |= closed.process_exited;
+  row->has_exited |= closed.process_exited && !closed.inferred;
   if (!is_exposed(shard.members.state(row->slot))) return;
   if (closed.process_exited) {
     if (row->probing() && row->probe.reason == QuorumReason::process_exit) return;

@@ -38,7 +38,7 @@ void resume_heartbeats(DetectorState& detector, Instant now, HeartbeatTarget& ro
 // Timer handler for the heartbeat table row at `index`.
 void heartbeat_due(DetectorState& detector, Instant now, std::uint32_t index);
 // Handles an ack to a heartbeat.
-void apply_heartbeat_ack(DetectorState& detector, Instant now, SequenceNumber sequence);
+void apply_heartbeat_ack(DetectorState& detector, Instant now, const Ack& ack);
 // Handles the end of a liveness connection (liveness_dial.h) that this shard requested.
 void apply_liveness_closed(DetectorState& detector, Instant now,
                            const detector_messages::LivenessClosed& closed);

@@ -40,10 +40,12 @@ struct HeartbeatTarget {
   std::uint8_t beside = 0;
   bool lost = false;  // counted as a lost observer since its last ack; see successors.h
   Slot slot{};
-  NameHash hash{};        // detects that the slot was reused for another name
-  DetectTime time{};      // if empty, the member gets urgent updates but no heartbeats
-  Instant returned_at{};  // when the member last returned from a failure, or zero
-  bool restarts = false;  // its current silence is due to a restart, and is not measured
+  NameHash hash{};          // detects that the slot was reused for another name
+  DetectTime time{};        // if empty, the member gets urgent updates but no heartbeats
+  Instant returned_at{};    // when the member last returned from a failure, or zero
+  bool restarts = false;    // its current silence is due to a restart, and is not measured
+  bool has_exited = false;  // a liveness connection has shown an exit of the member's process
+  std::uint32_t run = 0;    // from its last ack; 0 if unknown
 
   // The heartbeat; see heartbeat.h.
   Instant due{};             // when the timer was scheduled to fire

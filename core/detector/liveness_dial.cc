@@ -32,6 +32,8 @@ constexpr Duration after_silence = minutes(1);
 constexpr Duration after_refusal = minutes(10);
 // Process exits that are further apart than this are unrelated.
 constexpr Duration exit_lifetime = seconds(1);
+// For this long after a join, the member's process may have exited before the first connection.
+constexpr Duration join_lifetime = seconds(1);
 
 // ---- Observing shard ----
 
@@ -86,9 +88,11 @@ bool after_mass_exit(const LivenessConnections& connections, Instant now) {
 
 void refused(DetectorState& detector, Instant now, OutboundLiveness& liveness) {
   LivenessConnections& connections = detector.liveness;
-  const bool inferred = !liveness.held && after_mass_exit(connections, now);
+  const bool among_exits = !liveness.held && after_mass_exit(connections, now);
+  const bool inferred =
+      among_exits || (!liveness.held && liveness.dialed < liveness.joined_at + join_lifetime);
   const bool exited = inferred || liveness.closed_by_peer;
-  if (exited) {
+  if (among_exits || liveness.closed_by_peer) {
     connections.exits = now - connections.last_exit < exit_lifetime ? connections.exits + 1 : 1;
     connections.last_exit = now;
   }
@@ -179,7 +183,16 @@ void choose_liveness_targets(DetectorState& detector, Instant now) {
          index = detector.heartbeats.next_representative(index + 1)) {
       const HeartbeatTarget& row = detector.heartbeats.at(index);
       if (row.observer != observer || !needs_liveness(shard, row)) continue;
-      targets[count++] = {.member = row.hash, .at = shard.members.endpoint(row.slot)};
+      // To a node that is starting, all members are new.
+      const Instant joined_at = shard.members.state_changed(row.slot);
+      const bool is_new =
+          row.observer && now < joined_at + join_lifetime &&
+          joined_at > shard.created + 2 * join_lifetime &&
+          (row.last_ack == Instant{} || now < row.returned_at + join_lifetime || row.restarts);
+      targets[count++] = {.member = row.hash,
+                          .at = shard.members.endpoint(row.slot),
+                          .joined_at = is_new ? joined_at : Instant{},
+                          .has_exited = row.has_exited};
     }
   }
   if (count == 0 && !detector.liveness.has_targets) return;
@@ -207,6 +220,11 @@ void request_liveness(DetectorState& detector, Instant now, ShardId observer, By
                    .at = target.at,
                    .due = now + Duration(static_cast<Duration::rep>(shard.rng.below(spread)))};
     }
+    if (target.joined_at > liveness->joined_at && liveness->stage == Stage::waiting) {
+      pause_liveness(*liveness, now);
+      liveness->held = liveness->closed_by_peer = target.has_exited;
+    }
+    liveness->joined_at = std::max(liveness->joined_at, target.joined_at);
     liveness->requested = true;
   }
   for (OutboundLiveness& each : detector.liveness.outbound) {

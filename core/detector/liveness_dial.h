@@ -20,6 +20,10 @@
 // once, and a refusal counts as another exit. Serf peers get no connection, because they close idle
 // streams. Members in dry-run mode get none either.
 //
+// A member that has just joined or returned is also dialed at once, and a refusal counts in the
+// same way. If its earlier process was seen to exit, no firewall is in the way, and the short
+// rounds apply.
+//
 // Shard 0 holds the connections. Once a second, each shard sends shard 0 the members that it needs
 // connections to. Shard 0 notifies that shard when one closes.
 #pragma once

@@ -25,6 +25,8 @@ namespace starling {
 struct LivenessTarget {
   NameHash member{};
   Endpoint at;
+  Instant joined_at{};      // if the member has just joined or returned; otherwise zero
+  bool has_exited = false;  // see HeartbeatTarget
 };
 
 // A connection from this node to a member that it observes. All zeros means unused.
@@ -46,6 +48,7 @@ struct OutboundLiveness {
   StreamId stream{};
   Instant due{};
   Instant dialed{}, held_since{};
+  Instant joined_at{};  // of the last LivenessTarget that had one
 };
 
 // A connection from an observer of a hosted member. All zeros means unused.

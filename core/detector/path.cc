@@ -23,6 +23,13 @@ void measure_path(HeartbeatTarget& row, Instant now, bool first_ping) {
   row.lossy = is_lossy(row.lossy, row.retried);
 }
 
+void note_run(HeartbeatTarget& row, std::uint32_t run) {
+  if (std::exchange(row.run, run) == run || row.last_ack == Instant{}) return;
+  row.restarts = true;
+  row.doublings = {};
+  row.longest = {};
+}
+
 void forget_path(HeartbeatTarget& row) {
   row.last_ack = row.silent_since = {};
   row.round_trip = row.longest = {};
@@ -44,7 +51,8 @@ PathState path_state(const HeartbeatTarget& row) {
   // A single slow ack, which may be the first, raises the estimate only until the next one.
   const bool raised =
       effective_detect_time(row.time.within, row.doublings, row.round_trip) != row.time.within;
-  return raised && row.acks > 1 ? PathState::slow : PathState::healthy;
+  // After a failure, the next ack shows whether the silence was a pause.
+  return raised && row.acks > 1 && !row.disarmed ? PathState::slow : PathState::healthy;
 }
 
 void report_path(DetectorState& detector, Instant now, HeartbeatTarget& row) {

@@ -11,6 +11,9 @@ namespace starling {
 // Updates the row's round trip, loss and doublings for an ack to its open heartbeat, and closes the
 // heartbeat. `first_ping` is true if the ack is for the first ping, not for a retry.
 void measure_path(HeartbeatTarget& row, Instant now, bool first_ping);
+// Call before measure_path() for an ack that names the member's run. The silence before a new run
+// was downtime, so the pauses that this observer has learned are discarded.
+void note_run(HeartbeatTarget& row, std::uint32_t run);
 // Discards the measurements, because the member has a new address.
 void forget_path(HeartbeatTarget& row);
 

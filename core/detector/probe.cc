@@ -342,7 +342,13 @@ void apply_ping(DetectorState& detector, Instant now, const Ping& ping, const Pi
     if (!shard.members.find(hash_name(ping.source.node))) shard.unknown_prober = {to, now};
   }
   if (ping.digest_summary.size() == digest_summary_brief.size()) {
-    return send_message(shard, to, Ack{.sequence = ping.sequence, .payload = {}}, 0);
+    std::array<std::byte, sizeof(std::uint32_t)> run;
+    // Pairs with the stores in core/events.
+    Writer(run).u32(shard.view->logs.run.load(std::memory_order_relaxed));
+    // Only a new run needs to announce itself, so heartbeats usually cost nothing more.
+    constexpr Duration new_run_time = std::chrono::seconds(10);
+    const Bytes payload = now < shard.created + new_run_time ? Bytes(run) : Bytes();
+    return send_message(shard, to, Ack{.sequence = ping.sequence, .payload = payload}, 0);
   }
   // The ack carries a digest summary only if the ping did. A ping without a source address is not a
   // probe but may start an exchange, so its ack also carries the cookie for that.

@@ -133,6 +133,7 @@ struct Successors {
   std::optional<RingIndex> index;  // empty if the heartbeat table can hold all members
   Duration min_detect_time{};      // shorter detection times are raised to this minimum
   Instant rebuilt_at{};
+  std::uint64_t reach = 0;  // the distance on the ring to which that rebuild has looked
   // Observers among the successors that have failed: recently on any shard, and on this shard since
   // the other shards were last notified.
   std::uint32_t lost = 0, lost_unreported = 0;

@@ -287,6 +287,7 @@ void rebuild_successors(DetectorState& detector, Instant now) {
       [&](const HeartbeatTarget& row) { return is_exposed(shard.members.state(row.slot)); },
       [&](Slot slot) -> const Endpoint& { return shard.members.endpoint(slot); });
   detector.successors.rebuilt_at = now;
+  detector.successors.reach = nearest.back().distance;
   // The other shards read this shard's nearest observers, so they rebuild afterward.
   if (const std::uint32_t lost = std::exchange(detector.successors.lost_unreported, 0))
     send_to_other_shards(detector, detector_messages::ObserversLost{lost});
@@ -307,6 +308,18 @@ bool refresh_successors(DetectorState& detector, Instant now) {
 
 void queue_successor_check(DetectorState& detector, Slot slot) {
   if (detector.successors.index) detector.successors.index->mark(slot);
+}
+
+void observe_at_once(DetectorState& detector, Instant now, Slot slot) {
+  ShardState& shard = detector.shard;
+  const Successors& successors = detector.successors;
+  const TimerId timer = detector.timer(DetectorTimer::successors);
+  if (ring_distance(shard.hosted.at(0).hash, shard.members.hash(slot)) > successors.reach ||
+      (shard.members.versions(slot).abilities & ability_heartbeats) == 0 ||
+      !shard.wheel.armed(timer) || !detect_time(shard, slot).is_enforced())
+    return;
+  const Instant due = std::max(now, successors.rebuilt_at + rebuild_interval_min);
+  if (due < shard.wheel.due(timer)) shard.wheel.arm(timer, due);
 }
 
 void lose_successor(DetectorState& detector, Instant now, HeartbeatTarget& row) {

@@ -35,4 +35,8 @@ void replace_lost_observers(DetectorState& detector, Instant now, std::uint32_t 
 // other observer.
 bool replaces_observers(const DetectorState& detector, Instant now);
 
+// Call when a member has joined or returned. If this node may have to observe it, the rebuild does
+// not wait for its interval, because a process that crashes often does so soon after its start.
+void observe_at_once(DetectorState& detector, Instant now, Slot slot);
+
 }  // namespace starling
