@@ -113,8 +113,17 @@ class EventStreams::Stream : public HttpBody {
   Stream(std::shared_ptr<std::map<const void*, StreamOutput*>> open, BacklogPool& backlogs)
       : out(backlogs), open_(std::move(open)) {
     open_->emplace(this, &out);
+    share_memory();
   }
-  ~Stream() override { open_->erase(this); }
+  ~Stream() override {
+    open_->erase(this);
+    share_memory();
+  }
+  // Readers may need no token, so together they get much less than the pool.
+  void share_memory() {
+    for (const auto& [key, each] : *open_)
+      each->backlog_.set_limit(event_bytes_max / open_->size());
+  }
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 
