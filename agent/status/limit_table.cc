@@ -152,7 +152,7 @@ std::span<const LimitRow> limit_table() {
        .bound = "256 at once",
        .policy = "The question is answered as if no directory responded"},
       {.name = "consumer_backlog",
-       .bound = "64 MiB per handler or RPC client; 32 MiB for all HTTP streams; 1 MiB for a "
+       .bound = "64 MiB per handler or RPC client; 16 MiB for all HTTP streams; 1 MiB for a "
                 "handler's queries",
        .policy = "That consumer misses events, and receives a gap",
        .option = "consumer_memory"},

@@ -82,7 +82,7 @@ class EventStreams {
   // The browser's reconnect delay in milliseconds. It gives a restarting agent time to come up.
   static constexpr std::string_view preamble = "retry: 2000\n\n";
 
-  static constexpr std::size_t event_bytes_max = 32U << 20;  // in equal shares
+  static constexpr std::size_t event_bytes_max = 16U << 20;  // in equal shares
 
   EventStreams(EventLoop& loop, BacklogPool& backlogs) : loop_(loop), backlogs_(backlogs) {}
   ~EventStreams() { loop_.cancel(comment_timer_); }

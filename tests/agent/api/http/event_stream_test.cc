@@ -49,7 +49,8 @@ TEST(EventStreams, UnreadStreamsStayWithinThePoolAndTheLargestMakesSpace) {
   EventStreamFixture f;
   std::vector<RecordedResponse> clients;
   const HandlerEvent event{.kind = HandlerEvent::Kind::user, .payload = std::string(100'000, 'x')};
-  for (int events : {80, 80, 80, 80, 30}) {
+  // Each stream fills its share, which shrinks with the number of streams.
+  for (int events : {80, 80, 52, 40, 32, 26, 22, 20}) {
     clients.push_back(call_route(f.routes, "/s?topics=three"));
     while (events-- > 0) f.out->send_event(event);
     EXPECT_FALSE(f.backlogs.full());
