@@ -29,15 +29,15 @@ TABLE_SECONDS = 30 + GATEWAY_MEMBERS / 5000
 DETECT = {"detect": f"{WITHIN:g}s"}
 
 # Sends datagrams that look encrypted, so the agent tries every key on them. The kernel splits each send into 60
-# datagrams (UDP_SEGMENT), which is faster than a shard reads. Pauses between bursts leave CPU time for other checks.
+# datagrams (UDP_SEGMENT). Pauses between bursts leave CPU time for other checks.
 FLOOD = """
 import socket, sys, time
 sender = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
 sender.setsockopt(socket.SOL_UDP, 103, 1000)
-for wave in range(400):
+for wave in range(200):
     for _ in range(500):
         sender.sendto(bytes([1]) * 60_000, (sys.argv[1], 7946))
-    time.sleep(0.25)
+    time.sleep(0.5 - time.time() % 0.5)  # all senders start their bursts together
 """
 
 
@@ -50,12 +50,14 @@ def flooded(stage, agent):
         return sum(int(row.split()[-1]) for row in rows)
 
     before = lost()
-    flood = stage.spawn([*agent.prefix, sys.executable, "-c", FLOOD, agent.address], "flood.log")
+    # On a busy machine, the shard keeps up with one sender that has the same share of a core.
+    floods = [stage.spawn([*agent.prefix, sys.executable, "-c", FLOOD, agent.address], "flood.log") for _ in range(4)]
     try:
         stage.wait(f"the socket of {agent.name} overflows", lambda: (lost() > before, "no drops"), 10)
         yield
     finally:
-        flood.kill()
+        for flood in floods:
+            flood.kill()
 
 
 @check(120)
