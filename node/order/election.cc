@@ -21,6 +21,9 @@ constexpr Duration return_time = Directory::tag_grace_time;
 constexpr Duration takeover_interval = milliseconds(200);
 // A deposed leader waits this long before a takeover, while the members' views converge.
 constexpr Duration deposed_wait = milliseconds(2'000);
+// A leader asks one peer per interval, and a full sample after a missing response.
+constexpr Duration sample_interval = milliseconds(2'000);
+constexpr int full_sample = 16, good_sample = 13, poor_samples_max = 2;
 
 }  // namespace
 
@@ -45,14 +48,15 @@ void Election::on_sequencer_change(std::string_view name, const Directory::Chang
   }
 }
 
-void Election::query_peers() {
+void Election::query_peers(int count) {
   queried_at_ = state_.now.at;
   const std::string request = encode_fields(FailedRequest{sequencer_.topics_text()});
-  for (int i = 0; i < query_fanout; ++i) state_.host.send_to_random_peer(as_bytes(request));
+  for (int i = 0; i < count; ++i) state_.host.send_to_random_peer(as_bytes(request));
 }
 
 void Election::on_failed(const std::vector<Directory::Failed>& failed) {
   if (state_.now.at >= queried_at_ + query_validity) return;
+  ++sample_.responses;
   responded_at_ = state_.now.at;
   if (journal_.shared()) return;
   for (const Directory::Failed& other : failed) {
@@ -66,20 +70,52 @@ Instant Election::poll() {
   return due;
 }
 
+// Counts the responses to the last sample, and starts the next. Returns when that one ends.
+Instant Election::sample_peers(bool suspicious) {
+  const Instant now = state_.now.at;
+  if (now < sample_.ends) return sample_.ends;
+  if (now >= sample_.ends + sample_interval) sample_ = {};  // the process was paused, or idle
+  const bool poor = 2 * sample_.responses < sample_.asked;
+  const bool full = sample_.asked == full_sample;
+  const int count = state_.live_peers == state_.live_serf_peers ? 0
+                    : suspicious || poor || sample_.poor > 0    ? full_sample
+                                                                : 1;
+  sample_ = {.asked = count,
+             .ends = now + sample_interval,
+             .poor = full && poor ? sample_.poor + 1 : 0,
+             .good = full && sample_.responses >= good_sample};
+  query_peers(count);
+  return sample_.ends;
+}
+
 Instant Election::poll_shared() {
   const Instant now = state_.now.at;
-  if (std::exchange(reach_, state_.live_peers + 1) != state_.live_peers + 1) {
-    journal_.set_reach(reach_);
-  }
+  const bool serving = sequencer_.is_serving();
+  const Instant sample_due = serving ? sample_peers(false) : Instant::max();
+  const std::uint32_t seen = state_.live_peers + 1;
+  const std::uint32_t reach = serving && sample_.poor >= poor_samples_max ? 0 : seen;
+  if (std::exchange(reach_, reach) != reach) journal_.set_reach(reach);
   if (std::exchange(phase_, Phase::open) != Phase::open) {
     state_.host.advertise(sequencer_.topics_text(), 0);
     sequencer_.open();
   }
-  if (sequencer_.is_serving()) due_ = now + deposed_wait;
+  if (serving) due_ = now + deposed_wait;
   const Journal::Holder& holder = sequencer_.holder();
-  if (holder.name.empty() || state_.directory.is_alive(holder.name)) return Instant::max();
-  const bool has_majority = reach_ > state_.failed_peers;
-  if (reach_ <= holder.reach && !(has_majority && state_.directory.has_failed(holder.name))) {
+  if (holder.name.empty()) return sample_due;
+  if (state_.directory.is_alive(holder.name)) {
+    if (holder.reach > 0) return Instant::max();
+    const Instant due = sample_peers(true);
+    if (std::exchange(sample_.good, false)) {
+      state_.host.log(Host::Severity::warning, "sequencer",
+                      "Replacing a leader that most members do not answer: leader=" + holder.name +
+                          "; check its network");
+      journal_.take_over(holder);
+    }
+    return due;
+  }
+  const bool has_majority = seen > state_.failed_peers;
+  const bool sees_more = holder.reach > 0 ? seen > holder.reach : has_majority;
+  if (!sees_more && !(has_majority && state_.directory.has_failed(holder.name))) {
     return Instant::max();
   }
   if (now < due_) return due_;
@@ -88,7 +124,7 @@ Instant Election::poll_shared() {
     journal_.take_over(holder);
     return due_ = now + takeover_interval;
   }
-  if (now >= queried_at_ + takeover_interval) query_peers();
+  if (now >= queried_at_ + takeover_interval) query_peers(query_fanout);
   return queried_at_ + takeover_interval;
 }
 
@@ -107,7 +143,7 @@ Instant Election::poll_separate() {
 void Election::advance() {
   const Instant now = state_.now.at;
   if (phase_ == Phase::open) {
-    query_peers();
+    query_peers(query_fanout);
     due_ = --queries_left_ > 0 ? now + return_time : Instant::max();
     return;
   }
@@ -116,7 +152,7 @@ void Election::advance() {
     if (const auto other = competitor(); other && !other->reported) return step_down(*other);
     phase_ = Phase::querying;
     due_ = now + query_timeout;
-    if (had_peers_) return query_peers();
+    if (had_peers_) return query_peers(query_fanout);
   }
   if (const auto other = competitor()) return step_down(*other);
   if (phase_ == Phase::querying) {

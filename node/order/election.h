@@ -5,6 +5,10 @@
 // and the standby either sees more members than the writer or has seen it fail and sees a majority.
 // A peer must also respond first, because an isolated member's own view is out of date.
 //
+// Indirect probes keep a writer alive that most members cannot reach. The writer therefore samples
+// its peers, and records in the journal if most of them do not respond. A standby then replaces it,
+// if nearly all of its own sample do.
+//
 // With separate journals nothing fences a second leader, and each would have its own order. A
 // candidate therefore claims its topics in a tag, and steps down for any older claim, even of a
 // failed member, which may only be partitioned. Gossip does not introduce failed members to a
@@ -36,10 +40,11 @@ class Election {
 
   Instant poll_shared();
   Instant poll_separate();
+  Instant sample_peers(bool suspicious);
   void advance();
   std::optional<Directory::Competitor> competitor() const;
   void step_down(const Directory::Competitor& other);
-  void query_peers();
+  void query_peers(int count);
   void log_state();
 
   OrderState& state_;
@@ -48,7 +53,13 @@ class Election {
   Phase phase_ = Phase::waiting;
   Instant due_;  // of the next phase, query or takeover
   Instant queried_at_ = Instant::min(), responded_at_ = Instant::min();
-  std::uint32_t reach_ = 0;
+  std::uint32_t reach_ = UINT32_MAX;  // in the journal
+  struct Sample {
+    int asked = 0, responses = 0;
+    Instant ends = Instant::min();
+    int poor = 0;       // consecutive full samples to which most peers have not responded
+    bool good = false;  // nearly all of the last full sample have
+  } sample_;
   bool had_peers_ = false;
   int queries_left_ = 0;  // after a start without peers
 

@@ -45,6 +45,21 @@ TEST_F(Elections, PartitionMovesTheLeaderToTheLargerSideOnce) {
   EXPECT_EQ(old.status().counters.elections, 1u);
 }
 
+TEST_F(Elections, LiveLeaderIsReplacedOnlyIfMostMembersCannotReachIt) {
+  Node &old = add_sequencer(), &standby = add_sequencer();
+  for (int i = 0; i < 18; ++i) add();
+  old.unreachable = {2, 3};
+  run(1min);
+  EXPECT_EQ(standby.status().counters.elections, 0u);
+  for (std::uint16_t number = 2; number < 18; ++number) old.unreachable.insert(number);
+  run(15s);
+  EXPECT_EQ(standby.state(), SequencerState::serving);
+  const auto outcome = nodes[2].total("a");
+  run(1min);
+  EXPECT_TRUE(outcome->ok());
+  EXPECT_EQ(old.status().counters.elections, 1u);
+}
+
 TEST_F(Elections, OneOfTwoSimultaneousFileSequencersStepsDown) {
   Node &one = add(&separate), &other = add(&other_separate);
   run(5s);

@@ -136,6 +136,7 @@ class OrderCluster : public testing::Test {
     int side = 0;  // of a partition
     bool drops_broadcasts = false, drops_messages = false, is_serf = false;
     bool is_held_back = false;             // its broadcasts do not complete
+    std::set<std::uint16_t> unreachable;   // members with which it exchanges no direct message
     std::set<std::uint16_t> holds;         // senders whose broadcasts wait
     std::function<void(Bytes)> intercept;  // if set, receives the direct messages instead
     // Results.
@@ -217,6 +218,7 @@ class OrderCluster : public testing::Test {
     EXPECT_LE(message.size(), direct_message_bytes_max);
     const auto chance = [this] { return rng.next() % 100 < loss_percent; };
     if (!connected(from, to) || to.drops_messages || chance()) return;
+    if (from.unreachable.contains(to.number) || to.unreachable.contains(from.number)) return;
     ReplyTo address{.proven = is_reply};
     address.at.port = static_cast<std::uint16_t>(from.number + 1);
     for (int copies = 1 + chance(); copies > 0; --copies) {
