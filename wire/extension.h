@@ -283,11 +283,50 @@ struct QueryFetch {
     field("query", self.query, field::Items{});
   }
 };
+// Proves that a response is current. Only its issuer interprets it.
+struct TimeNonce {
+  std::uint64_t sent_ns = 0;
+  std::uint8_t ballot = 0;
+  std::uint32_t tag = 0;  // 0: no nonce
+
+  static constexpr const char* label = "time_nonce";
+  static void fields(auto& self, auto&& field) {
+    field("sent_ns", self.sent_ns);
+    field("ballot", self.ballot);
+    field("tag", self.tag);
+  }
+};
+
+// The sender's clocks. A nonce requests the same from the recipient. The message is accepted
+// whatever the time of its envelope.
+struct TimeMessage {
+  TimeNonce nonce = {}, echo = {};
+  std::uint64_t wall_us = 0, cluster_us = 0;  // since 1970
+  std::uint32_t uptime_s = 0;
+  bool has_peers = false;
+  bool settled = false;   // the sender has just voted, so its cluster time will stay
+  bool disputed = false;  // that vote had no majority
+  bool fleet = false;     // the datagram has the fleet's label
+
+  static constexpr const char* label = "time";
+  static void fields(auto& self, auto&& field) {
+    field("nonce", self.nonce);
+    field("echo", self.echo);
+    field("wall_us", self.wall_us);
+    field("cluster_us", self.cluster_us);
+    field("uptime_s", self.uptime_s);
+    field("has_peers", self.has_peers);
+    field("settled", self.settled);
+    field("disputed", self.disputed);
+    field("fleet", self.fleet);
+  }
+};
+
 // Append only: the variant index is the kind on the wire.
 using ExtensionBody =
     std::variant<EventIHave, EventIWant, ComparisonMessage, TraceRequest, TraceResponse,
                  DirectMessageFrame, MemberIHave, MemberIWant, ClockSync, Fragment, ProgressReport,
-                 QueryReplies, ReplyReceipt, QueryFetch>;
+                 QueryReplies, ReplyReceipt, QueryFetch, TimeMessage>;
 struct ExtensionMessage {
   SyncCookie cookie{};
   ExtensionBody body;

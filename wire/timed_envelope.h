@@ -3,6 +3,7 @@
 // Values and pure functions. Nothing allocates.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <optional>
 
@@ -14,7 +15,7 @@ namespace starling {
 inline constexpr std::size_t nonce_bytes = 12;
 using Nonce = std::array<std::byte, nonce_bytes>;
 
-// Seconds since 1970 on the sender's cluster clock (core/state/cluster_clock.h).
+// Seconds since 1970 in the sender's cluster time (core/state/cluster_clock.h).
 enum class EnvelopeTime : std::uint32_t {};
 constexpr std::uint32_t to_number(EnvelopeTime time) {
   return static_cast<std::uint32_t>(time);
@@ -38,9 +39,19 @@ struct EnvelopeInfo {
 struct EnvelopeFilter {
   bool serf = true;
   bool timed = true;
-  EnvelopeTime oldest{};
+  // A time must be at most `behind_s` before one of `times`, or `ahead_s` after it.
+  static constexpr std::size_t times_max = 9;
+  std::array<EnvelopeTime, times_max> times{};
+  std::uint32_t behind_s = UINT32_MAX, ahead_s = UINT32_MAX;
 
-  bool is_stale(const EnvelopeInfo& info) const { return info.has_time() && info.time < oldest; }
+  bool is_near(EnvelopeTime time, EnvelopeTime current) const {
+    return time < current ? to_number(current) - to_number(time) <= behind_s
+                          : to_number(time) - to_number(current) <= ahead_s;
+  }
+  bool is_stale(const EnvelopeInfo& info) const {
+    return info.has_time() &&
+           std::ranges::none_of(times, [&](EnvelopeTime each) { return is_near(info.time, each); });
+  }
   // Returns the reason for a rejection, or nullopt.
   std::optional<WireError> check(const EnvelopeInfo& info) const {
     if (is_stale(info)) return WireError{"encryption", "time", WireFault::out_of_range, 0};
@@ -54,7 +65,7 @@ struct EnvelopeFilter {
 
 // The error response to a stale stream. The dialing side compares it, so it must not change.
 inline constexpr std::string_view stale_envelope_text =
-    "Message is older than replay_window: it is a replay, or the sender's clock is behind";
+    "Message's time is outside replay_window: it is a replay, or the clocks differ";
 
 // The first byte of a timed envelope is timed_version plus the subkey's group.
 inline constexpr std::uint8_t timed_version = 32, subkey_groups = 8;

@@ -78,7 +78,7 @@ void Client::read_view(const Endpoint& peer, std::function<void(View)> done) {
   schedule();
 }
 
-// TCP is first because its response carries the cluster clock. A starling peer would record the
+// TCP is first because its response carries the cluster time. A starling peer would record the
 // source of a datagram without a time as a Serf endpoint.
 void Client::ping(const Endpoint& peer, std::function<void(const Reachability&)> done) {
   const auto then_udp = [this, peer, done](Exchange&, const PingResult& tcp) {

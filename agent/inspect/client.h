@@ -72,8 +72,8 @@ class Client {
   std::vector<std::byte> buffer_, workspace_;
   EnvelopeEncoder encoder_;
   EnvelopeDecoder decoder_;
-  // The instant at which the cluster clock of starling peers was zero. Requests never carry the
-  // local wall clock, because a time in the future would advance the cluster clock permanently.
+  // The instant at which the cluster time of starling peers was zero. Requests never carry the
+  // local wall clock, which may be wrong.
   std::optional<Instant> cluster_epoch_;
   std::deque<Request> queue_;
   std::list<Exchange> in_flight_;

@@ -1,8 +1,8 @@
 // Environment: the wall clock and the entropy source that the driver supplies to an engine.
 //
-// io::system_environment() returns those of the operating system. An engine calls the functions
-// only if it has a keyring. They run on any shard's thread, at most once per Shard::poll() or
-// Shard::on_stream(), and must not block or call the engine.
+// io::system_environment() returns those of the operating system. An engine reads the wall clock
+// at its creation and then on shard 0, at most ten times a second. With a keyring, any shard reads
+// entropy, at most once per call into it. The functions must not block or call the engine.
 #pragma once
 
 #include "core/base/keystream.h"
@@ -11,8 +11,8 @@
 namespace starling {
 
 struct Environment {
-  // Returns microseconds since 1970. `now` is the instant of the poll. With nullptr, the node uses
-  // only Serf's envelope, which has no replay protection.
+  // Returns microseconds since 1970. `now` is the instant of the poll. With nullptr, the node has
+  // no cluster time, and uses only Serf's envelope, which has no replay protection.
   std::uint64_t (*wall_us)(void* context, Instant now) = nullptr;
   void* context = nullptr;  // must outlive the engine
   // Fills `out` with secret random bytes, and returns false on failure. With nullptr, nonces derive

@@ -106,10 +106,10 @@ std::string_view to_text(TraceKind kind) {
       return "stream-failed";
     case TraceKind::stale_envelope:
       return "stale-envelope";
-    case TraceKind::clock_stepped:
-      return "clock-stepped";
-    case TraceKind::clock_behind:
-      return "clock-behind";
+    case TraceKind::clock_disputed:
+      return "clock-disputed";
+    case TraceKind::clock_wrong:
+      return "clock-wrong";
     case TraceKind::push_pull_sent:
       return "push-pull-sent";
     case TraceKind::push_pull_served:

@@ -81,9 +81,9 @@ enum class TraceKind : std::uint8_t {
   packet_dropped,      // `error` in a packet from `endpoint`; `name`: the packet's label
   message_dropped,     // `error` from `endpoint`, or a ping to `name`, which is not hosted here
   stream_failed,       // `error` or errno `number` with `endpoint`; `name`: wrong label
-  stale_envelope,      // input from `endpoint` was dropped; `number`: its age in seconds
-  clock_stepped,       // `endpoint`, or the wall clock if empty, was `number` seconds ahead
-  clock_behind,        // the wall clock is `number` seconds behind the cluster clock
+  stale_envelope,      // input from `endpoint` was dropped; `number`: its age in seconds, signed
+  clock_disputed,      // `endpoint` is `number` seconds ahead, signed; `text`: the consequence
+  clock_wrong,         // the wall clock is `number` seconds ahead of the cluster time, signed
   push_pull_sent,      // push/pull to `endpoint` finished; `number`: nodes received
   push_pull_served,    // `endpoint` requested a push/pull; `number`: nodes received
   push_pull_refused,   // the remote state was not merged; `text`: reason

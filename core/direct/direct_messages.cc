@@ -91,14 +91,11 @@ void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_i
 }
 
 Bytes apply_fleet_packet(ShardState& shard, Instant now, const RxPacket& packet) {
-  const EnvelopeFilter& filter = shard.freshness.filter;
-  const auto result = shard.envelope_decoder.decode_envelope(packet.bytes, fleet_policy(shard),
-                                                             shard.cipher, shard.parts, filter);
-  if (!witness_envelope(shard, now, packet.from, result.envelope, filter)) {
-    // Only the envelope of this empty message matters.
-    if (admit_time_notice(shard, now)) send_direct_frame(shard, packet.from, {.fleet = true});
+  const auto result = shard.envelope_decoder.decode_envelope(
+      packet.bytes, fleet_policy(shard), shard.cipher, shard.parts, shard.freshness.kinds);
+  if (!witness_datagram(shard, now, {packet.from, true}, result.envelope,
+                        shard.parts.first(result.parts)))
     return {};
-  }
   if (result.parts == 1 && shard.parts[0].front() == std::byte{extension_message_type} &&
       shard.parts[0].size() <= packet.bytes.size()) {
     const Decoded<ExtensionMessage> message = decode_extension(shard.parts[0].subspan(1));
@@ -108,7 +105,9 @@ Bytes apply_fleet_packet(ShardState& shard, Instant now, const RxPacket& packet)
       return {};
     }
     const auto* fragment = message ? std::get_if<Fragment>(&message->body) : nullptr;
-    if (fragment != nullptr && fragment->fleet) return shard.parts[0];
+    const auto* time = message ? std::get_if<TimeMessage>(&message->body) : nullptr;
+    if ((fragment != nullptr && fragment->fleet) || (time != nullptr && time->fleet))
+      return shard.parts[0];
   }
   ++shard.counters.packets_dropped;
   if (!result.faulty) return {};

@@ -58,6 +58,7 @@ std::expected<Engine, std::string> Engine::create(const EngineOptions& options, 
   Arena arena(memory);
   const EngineOptions shard_option = shard_options(options);
   Engine engine;
+  engine.has_wall_clock_ = options.environment.wall_us != nullptr;
   engine.member_index_limit_ = member_index_limit(options);
   std::vector<ShardQueues> shard_queues(1);
   if (options.shards > 1) {
@@ -102,6 +103,10 @@ std::expected<Engine, std::string> Engine::create(const EngineOptions& options, 
 void Engine::set_consumer_lag(bool lags) {
   // Pairs with the load in note_consumed().
   impls_.front()->view().logs.consumer_lags.store(lags, std::memory_order_relaxed);
+}
+
+ClusterTime Engine::cluster_time(Instant now, std::uint64_t wall_us) const {
+  return has_wall_clock_ ? impls_.front()->view().clock.read(now, wall_us) : ClusterTime{wall_us};
 }
 
 Instant Engine::joined_at() const {

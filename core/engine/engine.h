@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "core/api/cluster_time.h"
 #include "core/api/commands.h"
 #include "core/api/event_reader.h"
 #include "core/api/options.h"
@@ -71,6 +72,9 @@ class Engine {
   // Returns the time before which the events of sender logs are not delivered. It is final once the
   // node has a peer. Any thread may call it.
   Instant joined_at() const;
+  // Returns the cluster time at `now`, when the wall clock of Environment::wall_us shows `wall_us`.
+  // That is the result unless the clock is wrong, or if the engine has none. Any thread.
+  ClusterTime cluster_time(Instant now, std::uint64_t wall_us) const;
 
  private:
   Engine() = default;
@@ -79,6 +83,7 @@ class Engine {
   std::vector<std::unique_ptr<ShardImpl>> impls_;
   std::vector<Shard> shards_;
   std::uint32_t member_index_limit_ = 0;
+  bool has_wall_clock_ = false;
   std::unique_ptr<CommandWriter> commands_;
   std::unique_ptr<EventReader> events_;
 };

@@ -85,15 +85,19 @@ bool store_received(LogState& state, Instant now, SenderLog& log, const LogData&
 }  // namespace
 
 SenderLog& find_or_add_log(LogState& state, Instant now, const LogId& id, std::uint64_t epoch) {
+  // The limit rises with time, so that the real sender can exceed a forged epoch.
+  constexpr std::uint64_t epoch_limit_base = std::uint64_t{1} << 63;
+  if (epoch > epoch_limit_base) {
+    epoch = std::min(epoch, epoch_limit_base + time_us_at(now, state.shard.view->clock.lead()));
+  }
   SenderLog* const known = state.logs.find(id);
   SenderLog& log = known != nullptr ? *known : add_log(state, now, id);
   if (known != nullptr && epoch <= log.epoch) return log;
   log.epoch = epoch;
   if (++state.runs_version == 0) ++state.runs_version;
   if (known == nullptr) log.head_at = now;
-  if (id.sender == state.own_id.sender && id != state.own_id) {
-    state.own.epoch_min = std::max({state.own.epoch_min, epoch, epoch + 1});  // saturates
-  }
+  if (id.sender == state.own_id.sender && id != state.own_id)
+    state.own.epoch_min = std::max(state.own.epoch_min, epoch + 1);
   state.mark_ready(log);
   return log;
 }

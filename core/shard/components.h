@@ -1,6 +1,7 @@
 // The protocol components of one shard, to which its input is dispatched. Owned by ShardImpl.
 #pragma once
 
+#include "core/cluster_time/time_keeper.h"
 #include "core/coordinates/coordinates.h"
 #include "core/detector/detector.h"
 #include "core/event_gossip/event_gossip.h"
@@ -49,6 +50,7 @@ struct Components {
   const Component<StatsState> stats;
   Detector detector;
   SenderLogs logs;
+  TimeKeeper time;
   const Component<MessagingState> messaging;
   Reassembly fragments;  // shard 0 only
 };

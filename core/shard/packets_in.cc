@@ -111,6 +111,7 @@ struct ExtensionVisitor {
   void operator()(const Fragment& message) {
     apply_fragment(shard, components, now, from, message);
   }
+  void operator()(const TimeMessage& message) { components.time.on_message(now, from, message); }
   void operator()(const ProgressReport& message) { components.detector.on_progress(now, message); }
   void operator()(const QueryReplies& message) {
     apply_query_replies(*components.query, now, from, message);
@@ -143,7 +144,7 @@ struct ExtensionVisitor {
 void apply_extension(ShardState& shard, Components& components, Instant now, Bytes message,
                      const Endpoint& from) {
   const Decoded<ExtensionMessage> decoded = decode_extension(message.subspan(1));
-  if (!decoded || !shard.digests) {
+  if (!decoded || !(shard.digests || is_extension<TimeMessage>(message))) {
     ++shard.counters.messages_dropped;
     if (decoded) return;
     shard.report.trace(now, TraceKind::message_dropped,
@@ -385,15 +386,15 @@ bool apply_packet(ShardState& shard, Components& components, Instant now, const 
   shard.envelope_decoder.reset();
   if (const std::string& fleet = shard.options.fleet_label;
       !fleet.empty() && label_of(packet.bytes) == fleet) {
-    RoutedMessage fragment{.message = apply_fleet_packet(shard, now, packet)};
-    if (!fragment.message.empty())
-      dispatch_messages(shard, components, now, std::span(&fragment, 1), packet.from);
+    RoutedMessage routed{.message = apply_fleet_packet(shard, now, packet)};
+    if (!routed.message.empty())
+      dispatch_messages(shard, components, now, std::span(&routed, 1), packet.from);
     return false;
   }
   const EnvelopeDecoder::Result result = shard.envelope_decoder.decode_envelope(
-      packet.bytes, shard.policy, shard.cipher, shard.parts, shard.freshness.filter);
+      packet.bytes, shard.policy, shard.cipher, shard.parts, shard.freshness.kinds);
   if (result.envelope.kind != EnvelopeKind::plain &&
-      !witness_datagram(shard, now, packet.from, result.envelope,
+      !witness_datagram(shard, now, {packet.from}, result.envelope,
                         shard.parts.first(result.parts))) {
     return false;
   }

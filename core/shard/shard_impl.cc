@@ -110,6 +110,7 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   event_gossip_tick(*components_.event_gossip, now);
   components_.detector.end_poll(now);
   const SenderLogs::PollEnd logs = components_.logs.end_poll(now);
+  const Instant time_due = components_.time.end_poll(now);
   deliver_user_events(*components_.event_gossip, now);
   finish_broadcasts(*components_.membership, now);
   report_join_progress(*components_.sync, now, more_shard_messages ? 0 : loads);
@@ -133,7 +134,7 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   result.next_due = more          ? now
                     : timers_wait ? now + backlog_recheck_interval
                                   : shard_.wheel.next_due();
-  result.next_due = std::min({result.next_due, user_events.next_due, logs.next_due});
+  result.next_due = std::min({result.next_due, user_events.next_due, logs.next_due, time_due});
   // Nothing wakes the shard when the application drains its events, so poll again soon.
   if (commands.waiting || shard_.report.waits()) {
     result.next_due = std::min(result.next_due, now + backlog_recheck_interval);

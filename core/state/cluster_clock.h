@@ -1,51 +1,79 @@
-// ClusterClock: the time in envelopes. It follows the fastest clock in the cluster and never goes
-// back (Lamport 1978, "Physical clocks"). A replay carries a past time, so it cannot move a clock
-// that is current. Each shard owns one, and the shards of a node share the latest time.
+// ClusterClock: the node's cluster time, and the other times that it accepts in envelopes.
+//
+// A time is stored as its lead over the monotonic clock, so a step of the wall clock does not move
+// it. Shard 0 writes (core/cluster_time/time_keeper.h), and any thread reads. The values guard no
+// other data, so all accesses are relaxed.
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 
+#include "core/api/cluster_time.h"
 #include "core/base/time.h"
 #include "wire/timed_envelope.h"
 
 namespace starling {
 
+// A time since 1970, minus the monotonic time of the same instant.
+using TimeLead = std::chrono::microseconds;
+
+// Times saturate in the year 2106, where those of envelopes end.
+inline constexpr std::uint64_t time_us_max = std::uint64_t{UINT32_MAX} * 1'000'000;
+
+constexpr TimeLead lead_of(std::uint64_t time_us, Instant at) {
+  return TimeLead(static_cast<std::int64_t>(std::min(time_us, time_us_max))) -
+         std::chrono::floor<TimeLead>(at.time_since_epoch());
+}
+constexpr std::uint64_t time_us_at(Instant at, TimeLead lead) {
+  const TimeLead time = lead + std::chrono::floor<TimeLead>(at.time_since_epoch());
+  return std::min(static_cast<std::uint64_t>(std::max(time, TimeLead{}).count()), time_us_max);
+}
+
 class ClusterClock {
  public:
-  // `latest` must outlive the clock.
-  ClusterClock(std::atomic<EnvelopeTime>& latest, Instant start) : latest_(latest), now_(start) {}
+  // The cluster time follows the wall clock while they differ by at most this much.
+  static constexpr TimeLead following_max = clock_tolerance / 2;
 
-  // Pairs with the exchange in witness(). The time guards no other data.
-  EnvelopeTime time() const { return latest_.load(std::memory_order_relaxed); }
+  // The time of peers that have voted, and still disagree with this node.
+  struct Foreign {
+    TimeLead lead{};
+    Instant until = Instant::min();
+  };
+  static constexpr std::size_t foreign_max = EnvelopeFilter::times_max - 1;
+  // A foreign time is accepted for this long after a peer has proven it.
+  static constexpr Duration foreign_lease = std::chrono::seconds(10);
 
-  // Advances the clock by the monotonic time that has passed. It stops in the year 2106.
-  void tick(Instant now) {
-    if (now <= now_) return;
-    // A witnessed time counts from the next instant. The process may have been paused between
-    // reading `now_` and witnessing, and adding that pause would move the cluster into the future.
-    running_ = std::max<Duration>(running_ + (now - now_), std::chrono::seconds(to_number(seen_)));
-    now_ = now;
-    witness(EnvelopeTime{static_cast<std::uint32_t>(
-        std::min<std::int64_t>(running_ / std::chrono::seconds(1), UINT32_MAX))});
+  TimeLead lead() const { return lead_.load(std::memory_order_relaxed); }
+  void set_lead(TimeLead lead) { lead_.store(lead, std::memory_order_relaxed); }
+  void set_confirmed(bool confirmed) { confirmed_.store(confirmed, std::memory_order_relaxed); }
+
+  // `wall_us` is the wall clock at about `now`.
+  ClusterTime read(Instant now, std::uint64_t wall_us) const {
+    const TimeLead own = lead();
+    const bool follows = std::chrono::abs(lead_of(wall_us, now) - own) <= following_max;
+    return {follows ? wall_us : time_us_at(now, own), confirmed_.load(std::memory_order_relaxed)};
   }
 
-  // Advances the clock to `other` if that is later. Returns the size of the step.
-  std::chrono::seconds witness(EnvelopeTime other) {
-    EnvelopeTime before = time();
-    // Pairs with the load in time().
-    while (before < other &&
-           !latest_.compare_exchange_weak(before, other, std::memory_order_relaxed)) {
-    }
-    seen_ = std::max(before, other);
-    return std::chrono::seconds(to_number(seen_) - to_number(before));
+  Foreign foreign(std::size_t index) const {
+    // Pairs with the release store below, so that a new lease never has the old time.
+    const Instant until = foreign_[index].until.load(std::memory_order_acquire);
+    return {foreign_[index].lead.load(std::memory_order_relaxed), until};
+  }
+  void set_foreign(std::size_t index, Foreign time) {
+    foreign_[index].lead.store(time.lead, std::memory_order_relaxed);
+    foreign_[index].until.store(time.until, std::memory_order_release);
   }
 
  private:
-  std::atomic<EnvelopeTime>& latest_;
-  Instant now_;
-  Duration running_{};  // since 1970, at `now_`
-  EnvelopeTime seen_{};
+  struct SharedForeign {
+    std::atomic<TimeLead> lead{};
+    std::atomic<Instant> until{Instant::min()};
+  };
+
+  std::atomic<TimeLead> lead_{};
+  std::atomic<bool> confirmed_{false};
+  std::array<SharedForeign, foreign_max> foreign_;
 };
 
 }  // namespace starling

@@ -8,71 +8,51 @@ namespace starling {
 
 namespace {
 
-// Limits reflection. A peer also learns the time from every other packet of this node.
-constexpr std::uint32_t time_notices_per_second = 64;
-// A later wall clock (the year 2097) is ignored, because the cluster clock would soon stop.
-constexpr std::uint64_t wall_seconds_max = 0xf000'0000;
+// Limits reflection.
+constexpr std::uint32_t time_requests_per_second = 64;
 
-void report_offset(ShardState& shard, Instant now, TraceKind kind, const Endpoint& peer,
-                   std::chrono::seconds offset) {
-  shard.report.trace(now, kind,
-                     {.endpoint = peer, .number = static_cast<std::uint64_t>(offset.count())},
-                     shard.counters);
+EnvelopeTime envelope_time(Instant now, TimeLead lead) {
+  return EnvelopeTime{static_cast<std::uint32_t>(time_us_at(now, lead) / 1'000'000)};
 }
 
-std::chrono::seconds age_of(const ShardState& shard, EnvelopeTime time) {
-  return std::chrono::seconds(std::int64_t{to_number(shard.cluster_clock.time())} -
-                              to_number(time));
+std::uint32_t whole_seconds(Duration duration) {
+  return static_cast<std::uint32_t>(std::chrono::ceil<std::chrono::seconds>(duration).count());
 }
 
-// `source` is empty for the local wall clock.
-void advance_cluster_clock(ShardState& shard, Instant now, EnvelopeTime time,
-                           const Endpoint& source, bool expected = false) {
-  const std::chrono::seconds step = shard.cluster_clock.witness(time);
-  const auto window = std::chrono::ceil<std::chrono::seconds>(shard.options.replay_window);
-  const std::chrono::seconds oldest = std::max(age_of(shard, {}), window) - window;
-  shard.freshness.filter.oldest = EnvelopeTime{static_cast<std::uint32_t>(oldest.count())};
-  if (step <= window || expected) return;
-  ++shard.counters.clock_steps;
-  report_offset(shard, now, TraceKind::clock_stepped, source, step);
+bool is_in_window(const ShardState& shard, EnvelopeTime time, EnvelopeTime current) {
+  return std::abs(std::int64_t{to_number(time)} - to_number(current)) <=
+         whole_seconds(shard.options.replay_window);
 }
 
-void read_wall_clock(ShardState& shard, Instant now) {
-  const Environment& environment = shard.options.environment;
+void request_time(ShardState& shard, Instant now, const TimePeer& from) {
   Freshness& state = shard.freshness;
-  const std::uint64_t seconds = environment.wall_us(environment.context, now) / 1'000'000;
-  const EnvelopeTime wall{seconds > wall_seconds_max ? 0 : static_cast<std::uint32_t>(seconds)};
-  // The cluster clock lags after an idle period, so a step is measured against the last reading.
-  const Duration lead = std::chrono::seconds(to_number(wall)) - now.time_since_epoch();
-  const bool steady = lead - state.wall_lead.value_or(lead) <= shard.options.replay_window;
-  state.wall_lead = lead;
-  advance_cluster_clock(shard, now, wall, {}, steady);
+  if (now >= state.requests_renewed_at) {
+    state.requests_renewed_at = now + std::chrono::seconds(1);
+    state.requests_left = time_requests_per_second;
+  }
+  if (state.requests_left == 0) return;
+  --state.requests_left;
+  send_time(shard, now, from, {.nonce = time_nonce(shard, now)});
+}
 
-  if (shard.id != ShardId{} || now < state.next_clock_warning) return;
-  if (age_of(shard, wall) <= shard.options.replay_window) return;
-  state.next_clock_warning = now + std::chrono::minutes(10);
-  ++shard.counters.clock_warnings;
-  report_offset(shard, now, TraceKind::clock_behind, {}, age_of(shard, wall));
+// Returns true if a peer has lately proven a time near `time`. Renews the proof in good time.
+bool is_foreign_time(ShardState& shard, Instant now, const TimePeer& from, EnvelopeTime time) {
+  Instant until = Instant::min();
+  for (std::size_t index = 0; index < ClusterClock::foreign_max; ++index) {
+    const ClusterClock::Foreign foreign = shard.view->clock.foreign(index);
+    if (is_in_window(shard, time, envelope_time(now, foreign.lead)))
+      until = std::max(until, foreign.until);
+  }
+  if (now + ClusterClock::foreign_lease / 2 >= until) request_time(shard, now, from);
+  return now < until;
 }
 
 }  // namespace
 
-bool admit_time_notice(ShardState& shard, Instant now) {
-  Freshness& state = shard.freshness;
-  if (now >= state.notices_renewed_at) {
-    state.notices_renewed_at = now + std::chrono::seconds(1);
-    state.notices_left = time_notices_per_second;
-  }
-  if (state.notices_left == 0) return false;
-  --state.notices_left;
-  return true;
-}
-
 void begin_freshness(ShardState& shard, Instant now) {
   shard.freshness.reseed = shard.options.environment.entropy != nullptr;
-  if (!has_freshness(shard)) return;
-  shard.cluster_clock.tick(now);
-  read_wall_clock(shard, now);
+  if (has_freshness(shard))
+    shard.freshness.subkey.time = envelope_time(now, shard.view->clock.lead());
 }
 
 EnvelopeKind datagram_envelope(const ShardState& shard, const Endpoint& to) {
@@ -99,10 +79,10 @@ Sealing next_sealing(ShardState& shard, EnvelopeKind kind) {
     if (!shard.options.environment.entropy(entropy)) ++shard.counters.entropy_failures;
     shard.nonces.reseed(entropy);
   }
-  if (const EnvelopeTime time = shard.cluster_clock.time(); time != state.subkey.time) {
+  if (std::exchange(state.grouped, state.subkey.time) != state.subkey.time) {
     std::array<std::byte, 1> random;
     shard.nonces.fill(random);
-    state.subkey = {time, std::to_integer<std::uint8_t>(random[0] & std::byte{subkey_groups - 1})};
+    state.subkey.group = std::to_integer<std::uint8_t>(random[0] & std::byte{subkey_groups - 1});
   }
   sealing.subkey = state.subkey;
   shard.nonces.fill(sealing.nonce);
@@ -116,31 +96,44 @@ void learn_envelope(ShardState& shard, const Endpoint& at, std::uint8_t abilitie
   (abilities & ability_timed_envelope) != 0 ? endpoints.remove(at) : endpoints.add(at);
 }
 
+EnvelopeFilter stream_filter(const ShardState& shard, Instant now, Duration open) {
+  EnvelopeFilter filter = shard.freshness.kinds;
+  if (!has_freshness(shard)) return filter;
+  filter.ahead_s = whole_seconds(shard.options.replay_window);
+  filter.behind_s = filter.ahead_s + whole_seconds(open);
+  filter.times.fill(shard.freshness.subkey.time);
+  for (std::size_t index = 0; index < ClusterClock::foreign_max; ++index) {
+    const ClusterClock::Foreign foreign = shard.view->clock.foreign(index);
+    if (now < foreign.until) filter.times[index + 1] = envelope_time(now, foreign.lead);
+  }
+  return filter;
+}
+
 bool witness_envelope(ShardState& shard, Instant now, const Endpoint& from,
-                      const EnvelopeInfo& envelope, const EnvelopeFilter& filter) {
+                      const EnvelopeInfo& envelope, bool stale) {
   shard.counters.serf_envelopes_in += envelope.kind == EnvelopeKind::serf;
-  if (!envelope.has_time() || !filter.timed) return true;
-  if (envelope.time > shard.cluster_clock.time())
-    advance_cluster_clock(shard, now, envelope.time, from);
-  if (!filter.is_stale(envelope)) return true;
+  if (!stale) return true;
   ++shard.counters.stale_envelopes;
-  report_offset(shard, now, TraceKind::stale_envelope, from, age_of(shard, envelope.time));
+  const std::int64_t age_s =
+      std::int64_t{to_number(shard.freshness.subkey.time)} - to_number(envelope.time);
+  shard.report.trace(now, TraceKind::stale_envelope,
+                     {.endpoint = from, .number = static_cast<std::uint64_t>(age_s)},
+                     shard.counters);
   return false;
 }
 
-bool witness_datagram(ShardState& shard, Instant now, const Endpoint& from,
+bool witness_datagram(ShardState& shard, Instant now, const TimePeer& from,
                       const EnvelopeInfo& envelope, std::span<const Bytes> messages) {
-  if (!witness_envelope(shard, now, from, envelope, shard.freshness.filter)) {
-    // The notice is a nack for sequence number 0, which no probe uses. Only its envelope matters.
-    if (admit_time_notice(shard, now)) send_in_envelope(shard, from, Nack{}, EnvelopeKind::timed);
-    return false;
-  }
-  if (envelope.kind == EnvelopeKind::serf) learn_envelope(shard, from, 0);
-  // An outsider can obtain a time notice and resend it from the address of a Serf peer.
-  if (envelope.has_time() && !shard.view->serf_endpoints->empty() && !messages.empty() &&
-      static_cast<MessageType>(messages.front().front()) != MessageType::nack) {
-    learn_envelope(shard, from, ability_timed_envelope);
-  }
+  // An outsider can obtain one, and resend it from the address of a Serf peer.
+  if (messages.size() == 1 && is_extension<TimeMessage>(messages.front())) return true;
+  const bool stale = envelope.has_time() && has_freshness(shard) &&
+                     !is_in_window(shard, envelope.time, shard.freshness.subkey.time) &&
+                     !is_foreign_time(shard, now, from, envelope.time);
+  if (!witness_envelope(shard, now, from.at, envelope, stale)) return false;
+  if (from.fleet) return true;
+  if (envelope.kind == EnvelopeKind::serf) learn_envelope(shard, from.at, 0);
+  if (envelope.has_time() && !shard.view->serf_endpoints->empty() && !messages.empty())
+    learn_envelope(shard, from.at, ability_timed_envelope);
   return true;
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "core/state/shard_state.h"
+#include "core/state/time_messages.h"
 
 namespace starling {
 
@@ -11,7 +12,7 @@ inline bool has_freshness(const ShardState& shard) {
   return shard.options.environment.wall_us != nullptr && shard.cipher.enabled();
 }
 
-// Advances the cluster clock and discards unused nonces. Call at each entry into the shard.
+// Reads the cluster time and discards unused nonces. Call at each entry into the shard.
 void begin_freshness(ShardState& shard, Instant now);
 
 // Returns the envelope for a datagram.
@@ -27,17 +28,16 @@ Sealing next_sealing(ShardState& shard, EnvelopeKind kind);
 // Records which envelope the member at `at` needs, given its Versions::abilities.
 void learn_envelope(ShardState& shard, const Endpoint& at, std::uint8_t abilities);
 
-// Advances the cluster clock to the time of an authenticated envelope. Reports the envelope and
-// returns false if `filter` finds it stale.
+// Returns the envelopes to accept from a stream that has been open for `open`.
+EnvelopeFilter stream_filter(const ShardState& shard, Instant now, Duration open);
+
+// Counts an authenticated envelope. Reports it and returns false if it is `stale`.
 bool witness_envelope(ShardState& shard, Instant now, const Endpoint& from,
-                      const EnvelopeInfo& envelope, const EnvelopeFilter& filter);
+                      const EnvelopeInfo& envelope, bool stale);
 
-// Returns whether the rate limit allows one more response to a stale datagram.
-bool admit_time_notice(ShardState& shard, Instant now);
-
-// Like witness_envelope(), for a datagram with the accepted `messages`. Also learns which envelope
-// the sender needs, and sends the cluster time to the source of a stale datagram.
-bool witness_datagram(ShardState& shard, Instant now, const Endpoint& from,
+// Like witness_envelope(), for a datagram with `messages`. Asks the source for its time if that
+// differs. A TimeMessage is never stale.
+bool witness_datagram(ShardState& shard, Instant now, const TimePeer& from,
                       const EnvelopeInfo& envelope, std::span<const Bytes> messages);
 
 }  // namespace starling

@@ -19,6 +19,7 @@
 #include "core/base/time.h"
 #include "core/digest/digest_table.h"
 #include "core/state/bucket_map.h"
+#include "core/state/cluster_clock.h"
 #include "core/state/serf_endpoints.h"
 #include "core/state/transfer_progress.h"
 #include "core/state/ungrouped_peers.h"
@@ -97,9 +98,9 @@ class NodeView {
   UngroupedPeers ungrouped;
   TransferProgress transfers;
   std::optional<SerfEndpoints> serf_endpoints;  // set before the shards run
-  std::atomic<EnvelopeTime> cluster_time{};     // see ClusterClock
-  std::atomic<bool> table_loading{false};       // JoinEvidence::table_loading of shard 0
-  std::atomic<std::uint32_t> table_loads{0};    // JoinEvidence::loads of shard 0
+  ClusterClock clock;
+  std::atomic<bool> table_loading{false};     // JoinEvidence::table_loading of shard 0
+  std::atomic<std::uint32_t> table_loads{0};  // JoinEvidence::loads of shard 0
 
   ShardView& shard(ShardId id) { return shards_[static_cast<std::size_t>(id)]; }
   std::uint32_t nodes() const { return sum(&ShardView::nodes); }

@@ -140,7 +140,7 @@ EnvelopePolicy fleet_policy(const ShardState& shard) {
 void send_to_peer(ShardState& shard, const Endpoint& to, Bytes message, PeerSend how) {
   EnvelopePolicy policy = how.fleet ? fleet_policy(shard) : shard.policy;
   policy.compress = false;
-  const EnvelopeKind envelope = datagram_envelope(shard, to);
+  const EnvelopeKind envelope = how.timed ? EnvelopeKind::timed : datagram_envelope(shard, to);
   const std::size_t bytes_max =
       how.narrow
           ? Fragment::narrow_bytes
@@ -159,10 +159,10 @@ void send_to_peer(ShardState& shard, const Endpoint& to, Bytes message, PeerSend
   }
 }
 
-void send_in_envelope(ShardState& shard, const Endpoint& to,
-                      const std::variant<Ping, Nack>& message, EnvelopeKind envelope) {
+void send_in_envelope(ShardState& shard, const Endpoint& to, const Ping& ping,
+                      EnvelopeKind envelope) {
   Writer out(shard.packet_scratch);
-  std::visit([&](const auto& each) { encode(each, out); }, message);
+  encode(ping, out);
   send_encoded(shard, to, out.written(), false, shard.policy, envelope);
 }
 

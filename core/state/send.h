@@ -21,6 +21,7 @@ struct PeerSend {
   bool narrow = false;  // see Path::is_narrow()
   bool fleet = false;   // use EngineOptions::fleet_label
   bool with_crc = false;
+  bool timed = false;  // use the timed envelope, even if `to` is a Serf endpoint
 };
 // Sends `message` to a starling peer, uncompressed. Uses up to Fragment::count_max fragments, and
 // shard.packet_scratch, if it is too large for one datagram.
@@ -53,9 +54,9 @@ void send_message(ShardState& shard, const Endpoint& to, const Message& message,
   if (out.ok()) send_with_gossip(shard, to, out.written(), gossip_bytes_max, starling_peers);
 }
 
-// Sends a ping or a nack without gossip, in the given envelope.
-void send_in_envelope(ShardState& shard, const Endpoint& to,
-                      const std::variant<Ping, Nack>& message, EnvelopeKind envelope);
+// Sends a ping without gossip, in the given envelope.
+void send_in_envelope(ShardState& shard, const Endpoint& to, const Ping& ping,
+                      EnvelopeKind envelope);
 
 // Sends two messages in one datagram. Adds no gossip, which would spend retransmissions on a member
 // that may be dead.

@@ -244,9 +244,8 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
                            placement.shards),
              std::move(event_writer)),
       cipher(given.keyring),
-      cluster_clock(view->cluster_time, start),
-      freshness{.filter = {.serf = options.serf_envelope,
-                           .timed = options.environment.wall_us != nullptr}},
+      freshness{.kinds = {.serf = options.serf_envelope,
+                          .timed = options.environment.wall_us != nullptr}},
       own_workspace(placement.workspace != nullptr
                         ? nullptr
                         : std::make_unique<Workspace>(arena, options.envelope_limits)),

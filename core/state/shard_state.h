@@ -23,7 +23,6 @@
 #include "core/serf/query_buffer.h"
 #include "core/serf/serf_members.h"
 #include "core/state/bucket_map.h"
-#include "core/state/cluster_clock.h"
 #include "core/state/digest_state.h"
 #include "core/state/gossip_limits.h"
 #include "core/state/hosted.h"
@@ -72,13 +71,13 @@ HashKey coordinate_hash_key(const EngineOptions& given);
 
 // The state of freshness.h.
 struct Freshness {
-  EnvelopeFilter filter;  // for input that arrives now
-  SubkeyId subkey{};      // of the last message sent
-  bool reseed = false;    // the next nonce needs fresh entropy
-  std::uint32_t notices_left = 0;
-  Instant notices_renewed_at{};
-  Instant next_clock_warning{};
-  std::optional<Duration> wall_lead{};  // wall time minus monotonic time at the last reading
+  EnvelopeFilter kinds;  // accepts any time
+  SubkeyId subkey{};     // has the cluster time of this poll
+  bool reseed = false;   // the next nonce needs fresh entropy
+  std::uint32_t requests_left = 0;
+  Instant requests_renewed_at{};
+  std::optional<Endpoint> peer_to_ask = {};  // for its time, at the end of the next poll; shard 0
+  std::optional<EnvelopeTime> grouped = {};  // the time for which `subkey` has its random group
 };
 
 struct ShardState {
@@ -162,7 +161,6 @@ struct ShardState {
 
   // Packet encoding and decoding.
   Cipher cipher;
-  ClusterClock cluster_clock;
   Freshness freshness;
   std::unique_ptr<Workspace> own_workspace;
   Workspace& workspace;  // provides the next five members

@@ -29,7 +29,7 @@ Bytes encode_envelope(SyncState& sync, const Session& session, Bytes message, Mu
 
 void witness_session(SyncState& sync, Instant now, const Session& session) {
   const EnvelopeInfo& envelope = session.inbound.envelope();
-  if (!witness_envelope(sync.shard, now, session.peer, envelope, session.inbound.filter())) return;
+  if (!witness_envelope(sync.shard, now, session.peer, envelope, session.is_stale())) return;
   // The source port of an accepted stream is not the peer's gossip port.
   if (session.kind == Session::Kind::inbound || envelope.kind == EnvelopeKind::plain) return;
   learn_envelope(sync.shard, session.peer,

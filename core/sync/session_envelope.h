@@ -18,7 +18,7 @@ Bytes encode_small_message(SyncState& sync, Session& session, const Message& mes
   return encode_envelope(sync, session, out.written(), session.small);
 }
 
-// Learns the peer's time and envelope. Call once, when its message is complete or rejected.
+// Learns the peer's envelope. Call once, when its message is complete or rejected.
 void witness_session(SyncState& sync, Instant now, const Session& session);
 
 }  // namespace starling

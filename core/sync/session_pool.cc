@@ -104,6 +104,7 @@ Session* Sessions::acquire(Session::Kind kind) {
   session->message = Session::Message::none;
   session->writing = session->answered = session->awaits_state_parts =
       session->local_state_requested = false;
+  session->awaits_time = false;
   session->local_state_buffer = 0;
   session->source = 0;
   session->inbound.reset(kind == Session::Kind::inbound);

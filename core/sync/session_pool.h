@@ -30,7 +30,7 @@ struct DialOptions {
   bool enter_time = false;       // adopt the peer's clocks, because the application chose this peer
   bool first_join = false;       // this node had no peers, so earlier queries were not meant for it
   std::uint64_t request_id = 0;  // the command to respond to
-  bool repeated = false;         // the peer has rejected a first attempt as stale
+  std::uint8_t repeats = 0;      // earlier attempts that have failed because the times differ
 };
 
 // What the rows of one push/pull state show; see join_evidence.h.
@@ -59,7 +59,7 @@ struct Session {
   Kind kind = Kind::unused;
   StreamId id{};
   Endpoint peer;
-  Instant started{};  // push_pull only
+  Instant started{};
   Instant due{};
   // For an inbound session whose request is incomplete:
   std::uint32_t source = 0;  // 1 + index into Sessions::sources_; 0 if not waiting
@@ -80,7 +80,9 @@ struct Session {
   std::uint32_t local_state_buffer =
       0;  // 1 + index of the local state buffer being written; 0 if none
 
+  bool awaits_time = false;  // push_pull: the stream is closed, and is dialed again when due
   InboundStream inbound;
+  bool is_stale() const { return inbound.filter().is_stale(inbound.envelope()); }
   std::size_t payload_bytes = 0;  // declared size of a user message or of an application's state
 
   // While a push/pull is being merged.

@@ -5,6 +5,7 @@
 
 #include "core/base/source.h"
 #include "core/membership/membership.h"
+#include "core/state/freshness.h"
 #include "core/state/route.h"
 #include "core/state/shard_requests.h"
 #include "core/swim/scaling.h"
@@ -173,7 +174,7 @@ void accept(SyncState& sync, Instant now, const StreamEvent& event) {
   ++shard.counters.streams_accepted;
   session->id = event.stream;
   session->peer = event.peer;
-  session->inbound.set_filter(shard.freshness.filter);
+  session->started = now;
   session->due = now + shard.options.swim.stream_timeout;
   session->last_progress = now;
   session->bytes_since_progress = 0;
@@ -246,18 +247,34 @@ void message_delivered(SyncState& sync, Instant now, Session& session) {
   end(sync, session, StreamOp::Kind::close);
 }
 
+// Compares the times over UDP, and repeats the push/pull once one side may have changed its time.
+void await_time(SyncState& sync, Instant now, Session& session) {
+  constexpr Duration first_wait = std::chrono::milliseconds(100);
+  constexpr std::uint8_t repeats_max = 5;
+  if (session.dial.repeats == repeats_max) {
+    return fail(sync, now, session,
+                {.result = CommandResult::peer_error,
+                 .text = "the clocks differ, and no vote has settled that; check the clocks, and "
+                         "that UDP reaches the peer"},
+                StreamOp::Kind::close);
+  }
+  sync.shard.freshness.peer_to_ask = session.peer;
+  sync.shard.out.stream(
+      {.kind = StreamOp::Kind::close, .stream = session.id, .to = {}, .bytes = {}});
+  session.id = sync.sessions.next_dial_id();  // so that no late event finds the session
+  sync.sessions.return_local_state(session);
+  session.awaits_time = true;
+  arm_deadline(sync, session, now + first_wait * (1 << session.dial.repeats++));
+}
+
 // Handles the peer's complete response to this node's request.
 void conclude(SyncState& sync, Instant now, Session& session) {
   ShardState& shard = sync.shard;
   if (session.kind == Session::Kind::ping) return end_ping(sync, now, session);
   if (session.message == Session::Message::error) {
     const std::string_view text(session.error_text.data(), session.error_bytes);
-    if (text == stale_envelope_text && session.kind == Session::Kind::push_pull &&
-        !std::exchange(session.dial.repeated, true)) {
-      // The response has advanced the cluster clock.
-      end(sync, session, StreamOp::Kind::close);
-      return dial_push_pull(sync, now, Endpoint(session.peer), DialOptions(session.dial));
-    }
+    if (text == stale_envelope_text && session.kind == Session::Kind::push_pull)
+      return await_time(sync, now, session);
     return fail(sync, now, session, {.result = CommandResult::peer_error, .text = text},
                 StreamOp::Kind::close);
   }
@@ -288,6 +305,9 @@ void conclude(SyncState& sync, Instant now, Session& session) {
   count_ended_push_pull(shard, now, session);
   shard.report.trace(now, TraceKind::push_pull_sent,
                      {.endpoint = session.peer, .number = session.nodes_merged}, shard.counters);
+  // Without encryption, nothing else would show that two merging clusters have different times.
+  if (session.dial.join && !session.dial.first_join && session.header.digests)
+    shard.freshness.peer_to_ask = session.peer;
   if (session.dial.announce) announce_joins(sync.membership, now);
   if (session.dial.without_digests) {
     continue_loading(sync, now);
@@ -301,6 +321,8 @@ void conclude(SyncState& sync, Instant now, Session& session) {
 
 void input_failed(SyncState& sync, Instant now, Session& session, const WireError& error) {
   ShardState& shard = sync.shard;
+  if (session.kind == Session::Kind::push_pull && session.is_stale())
+    return await_time(sync, now, session);
   const bool answer = session.kind == Session::Kind::inbound && !session.answered &&
                       session.inbound.needs_error_response();
   if (!answer) {
@@ -331,6 +353,7 @@ void readable(SyncState& sync, Instant now, Session& session, Bytes bytes) {
     if (itself) return;
   }
   MergeSink sink(sync, now, session);
+  session.inbound.set_filter(stream_filter(sync.shard, now, now - session.started));
   const Decoded<InboundStream::Progress> progress = session.inbound.feed(bytes, sink);
   if (progress != InboundStream::Progress::more) {
     sync.sessions.record_ended_frame();
@@ -387,7 +410,7 @@ void written(SyncState& sync, Instant now, Session& session) {
 }
 
 // Opens a stream to `peer`. Returns nullptr if no session is free.
-Session* dial(SyncState& sync, Session::Kind kind, const Endpoint& peer) {
+Session* dial(SyncState& sync, Instant now, Session::Kind kind, const Endpoint& peer) {
   ShardState& shard = sync.shard;
   Session* session = sync.sessions.acquire(kind);
   if (session == nullptr) {
@@ -397,7 +420,7 @@ Session* dial(SyncState& sync, Session::Kind kind, const Endpoint& peer) {
   ++shard.counters.streams_dialled;
   session->id = sync.sessions.next_dial_id();
   session->peer = peer;
-  session->inbound.set_filter(shard.freshness.filter);
+  session->started = now;
   shard.out.stream(
       {.kind = StreamOp::Kind::connect, .stream = session->id, .to = peer, .bytes = {}});
   return session;
@@ -445,6 +468,12 @@ void session_due(SyncState& sync, Instant now, std::uint32_t index) {
       request_local_state(sync, now, session);
     return;
   }
+  if (session.awaits_time) {
+    const Endpoint peer = session.peer;
+    const DialOptions options = session.dial;
+    end(sync, session, std::nullopt);
+    return dial_push_pull(sync, now, peer, options);
+  }
   fail(sync, now, session, {.result = CommandResult::timed_out, .number = ETIMEDOUT},
        StreamOp::Kind::close);
 }
@@ -457,19 +486,18 @@ void dial_push_pull(SyncState& sync, Instant now, const Endpoint& peer,
     // here.
     return options.events_only ? void() : continue_with_digests(sync, now, peer);
   }
-  Session* session = dial(sync, Session::Kind::push_pull, peer);
+  Session* session = dial(sync, now, Session::Kind::push_pull, peer);
   if (session == nullptr) {
     return shard.report.done(now, options.request_id, CommandResult::no_capacity, 0,
                              "all stream sessions are in use");
   }
   session->dial = options;
-  session->started = now;
   arm_deadline(sync, *session, now + shard.options.swim.stream_timeout);
 }
 
 std::optional<std::uint32_t> dial_message(SyncState& sync, Instant now, const Endpoint& peer,
                                           std::uint64_t request_id, Bytes request) {
-  Session* session = dial(sync, Session::Kind::message, peer);
+  Session* session = dial(sync, now, Session::Kind::message, peer);
   if (session == nullptr) return std::nullopt;
   session->dial.request_id = request_id;
   session->request = request;
@@ -481,7 +509,7 @@ bool dial_ping(SyncState& sync, Instant now, const Endpoint& target, const Strea
   if (!sync.shard.options.swim.streams) return false;
   if (ping.deadline <= now || ping.message.size() > sizeof(Session::ping_text)) return false;
   if (Session* victim = ping_eviction_victim(sync)) end_overdue(sync, now, *victim);
-  Session* session = dial(sync, Session::Kind::ping, target);
+  Session* session = dial(sync, now, Session::Kind::ping, target);
   if (session == nullptr) return false;
   ++sync.shard.counters.stream_pings_sent;
   session->ping_sequence = ping.sequence;

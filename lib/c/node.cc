@@ -144,7 +144,10 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
 
 std::optional<member::CommandSigner> Node::signer() {
   if (!settings_.sign_key) return std::nullopt;
-  signed_us_ = std::max(wall_us(), signed_us_ + 1);  // a KV write needs a higher timestamp
+  // A KV write needs a higher timestamp, but one from the future would be denied.
+  const std::uint64_t now_us = member().context().time().us;
+  const bool went_back = signed_us_ > now_us + member::Verifier::skew_us_max;
+  signed_us_ = went_back ? now_us : std::max(now_us, signed_us_ + 1);
   return member::CommandSigner{*settings_.sign_key, settings_.sign_domain, signed_us_, random()};
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/api/cluster_time.h"
 #include "wire/stamp.h"
 
 namespace starling::kv {
@@ -35,8 +36,6 @@ constexpr std::uint32_t map_paged_entries_max = 32, map_pull_window = 32;
 constexpr std::size_t broadcast_bytes_max = 16 << 10;
 constexpr std::size_t broadcasts_max = 16;
 constexpr Duration unchanged_save_interval_max = std::chrono::hours(1);
-// A signed write has its client's time, so it could not replace an entry from the future.
-constexpr std::uint64_t admitted_skew_us_max = 30'000'000;
 
 // The file's age; zero if the clock was set back.
 Duration age_of(const MapFile& file, Timestamp clock) {
@@ -63,11 +62,12 @@ KvReplica::KvReplica(Options options, DirectSender& sender, Delegate& delegate,
       shares_(map_shares, TokenBucket(map_share, start.now)),
       file_(std::move(file)),
       ask_at_(start.now) {
-  advance(start.now);
-  if (file_ && age_of(*file_, start.clock) <= options_.limits.tombstone_lifetime) {
+  advance(start);
+  if (file_ && age_of(*file_, wall_clock(start.clock)) <= options_.limits.tombstone_lifetime) {
     merge_file(start.clock, false);
   }
   if (options_.expects_join || file_) loading_ = Loading{};
+  if (!loading_) clock_.cold_start = start.now;
   delegate_ = &delegate;
 }
 
@@ -92,7 +92,7 @@ void KvReplica::take(const ReplyTo& from, Bytes message, Time time) {
     ++counters_.messages_malformed;
     return;
   }
-  advance(time.now);
+  advance(time);
   const auto& body = decoded->body;
   if (from.proven || std::holds_alternative<MapProbe>(body) ||
       std::holds_alternative<MapOffer>(body))
@@ -100,7 +100,7 @@ void KvReplica::take(const ReplyTo& from, Bytes message, Time time) {
 }
 
 Instant KvReplica::poll(Time time) {
-  advance(time.now);
+  advance(time);
   continue_pull(time);
   if ((members_ > 1 || loading_) && time.now >= ask_at_) compare(time);
   if (ready() && history_ == HistoryId::none && map_.total() != 0) {
@@ -121,9 +121,77 @@ void KvReplica::advance(Instant now) {
   map_.advance(now, [this](const MapEntry& entry) { changed(entry); });
 }
 
-bool KvReplica::merge(MapEntry entry, Timestamp clock) {
-  const Timestamp limit =
-      options_.admit ? Timestamp{to_number(clock) + admitted_skew_us_max} : timestamp_limit(clock);
+void KvReplica::advance(Time time) {
+  using std::chrono::microseconds;
+  advance(time.now);
+  const auto clock_us = static_cast<std::int64_t>(to_number(time.clock));
+  const std::int64_t lead_us = clock_us - time.now.time_since_epoch() / microseconds(1);
+  const microseconds step(lead_us - std::exchange(clock_.lead_us, lead_us).value_or(lead_us));
+  const microseconds wall_step =
+      step -
+      microseconds(time.correction_us - std::exchange(clock_.correction_us, time.correction_us));
+  const bool moved = std::chrono::abs(step) > clock_tolerance;
+  // After a suspend, the wall clock steps forward too, and the earlier writes had the right time.
+  const bool was_set = static_cast<std::uint64_t>(clock_us - step.count()) >= set_clock_us_min;
+  if (wall_step > clock_tolerance && was_set && !clock_.went_back)
+    clock_.doubtful_from = Instant::max();
+  clock_.highest_lead_us = std::max(clock_.highest_lead_us, lead_us);
+  clock_.lowest_lead_us = std::min(clock_.lowest_lead_us, lead_us);
+  clock_.confirmed = time.confirmed && !loading_;
+  clock_.needs_correction |= moved || !clock_.confirmed;
+
+  LwwMap::Correction correction{
+      .clock = time.clock,
+      .confirmed = clock_.confirmed,
+      .doubtful_from = clock_.doubtful_from,
+      .fast_us = static_cast<std::uint64_t>(clock_.highest_lead_us - lead_us),
+      .went_forward = microseconds(lead_us - clock_.lowest_lead_us) > clock_tolerance,
+      .only_local = options_.admit != nullptr};
+  if (clock_.confirmed && clock_.needs_correction) {
+    if (clock_.cold_start) {
+      const std::int64_t age_us = (time.now - *clock_.cold_start) / microseconds(1);
+      correction.restart = Timestamp{static_cast<std::uint64_t>(clock_us - age_us)};
+    }
+    correct(correction);
+    clock_ = {.confirmed = true,
+              .correction_us = time.correction_us,
+              .lead_us = lead_us,
+              .highest_lead_us = lead_us,
+              .lowest_lead_us = lead_us,
+              .needs_correction = false};
+  } else if (moved && std::chrono::abs(wall_step) <= clock_tolerance &&
+             counters_.direct_messages_sent == 0) {
+    // The node has adopted the time of the cluster that it joins, and no peer has seen its writes.
+    correct(correction);
+  }
+  // A majority that goes back may be that of one side of a partition, or may return.
+  clock_.went_back |= step < -clock_tolerance;
+  if (!clock_.confirmed || clock_.went_back)
+    clock_.doubtful_from = std::min(clock_.doubtful_from, time.now);
+}
+
+void KvReplica::correct(const LwwMap::Correction& correction) {
+  map_.correct(correction, [this](const MapEntry& entry, bool is_local) {
+    unsaved_ = true;
+    if (!is_local) return;
+    has_unconfirmed_ = true;
+    confirmed_ = std::min(confirmed_, entry.timestamp);
+    if (members_ > 1) unsent_.emplace(entry.key);
+    if (unshared_from_) unshared_from_ = std::min(*unshared_from_, entry.timestamp);
+  });
+}
+
+Timestamp KvReplica::wall_clock(Timestamp clock) const {
+  return Timestamp{to_number(clock) - static_cast<std::uint64_t>(clock_.correction_us)};
+}
+
+// A signed write has its client's time, so it could not replace an entry from the future.
+Timestamp KvReplica::merge_limit(Timestamp clock, bool confirmed) const {
+  return options_.admit || confirmed ? Timestamp{to_number(clock) + timestamp_skew_us_max}
+                                     : timestamp_limit(clock);
+}
+
+bool KvReplica::merge(MapEntry entry, Timestamp limit) {
   if (entry.timestamp > limit) {
     ++counters_.timestamps_rejected;
     ++rejected_;
@@ -147,7 +215,8 @@ bool KvReplica::merge(MapEntry entry, Timestamp clock) {
 
 bool KvReplica::merge_all(Bytes entries, Timestamp clock) {
   const auto valid = MapEntries::read(entries);
-  if (valid) valid->for_each([&](const MapEntry& entry) { merge(entry, clock); });
+  const Timestamp limit = merge_limit(clock, clock_.confirmed);
+  if (valid) valid->for_each([&](const MapEntry& entry) { merge(entry, limit); });
   counters_.messages_malformed += valid ? 0 : 1;
   return valid.has_value();
 }
@@ -201,7 +270,10 @@ void KvReplica::continue_loading(Timestamp clock) {
     loading_->clock_is_behind = ahead > 0;
     if (loading_->clock_is_behind) return loading_->pulled.clear();
     const Awaits next = loading_->awaits_next();
-    if (file_ || next == Awaits::nothing) return become_ready(clock);
+    if (file_ || next == Awaits::nothing) {
+      clock_.cold_start = map_.now();
+      return become_ready(clock);
+    }
     // The holder of a stale file has waited for this bridge, which now waits for that file.
     loading_->awaits = loading_->limit = next;
     std::erase_if(loading_->pulled,
@@ -240,7 +312,10 @@ std::expected<void, Error> KvReplica::prepare_read(Instant now) {
 
 // Unconfirmed entries are this member's own writes that may never have reached a peer.
 void KvReplica::merge_file(Timestamp clock, bool only_unconfirmed) {
-  const Duration age = age_of(*file_, clock);
+  const Duration age = age_of(*file_, wall_clock(clock));
+  // The clock may not be set yet.
+  const Timestamp limit = merge_limit(std::max(clock, file_->header().written), false);
+  const Instant saved_at = map_.now() - age - std::chrono::microseconds(1);
   confirmed_ = file_->header().confirmed;
   file_->entries().for_each([&](MapEntry entry) {
     const bool unconfirmed = entry.writer == options_.name && entry.timestamp >= confirmed_;
@@ -257,8 +332,9 @@ void KvReplica::merge_file(Timestamp clock, bool only_unconfirmed) {
       if (entry.lifetime <= Duration{}) return;
     }
     has_unconfirmed_ |= unconfirmed;
-    merge(entry, std::max(clock, file_->header().written));  // the clock may not be set yet
+    if (merge(entry, limit) && unconfirmed) map_.mark_written(entry.key, saved_at);
   });
+  clock_.needs_correction = true;
   file_.reset();
 }
 
@@ -269,15 +345,15 @@ bool KvReplica::needs_saving(Instant now) const {
 }
 
 std::string KvReplica::snapshot(Time time) {
-  advance(time.now);
+  advance(time);
   unsaved_ = false;
   saved_at_ = time.now;
   // The next start checks the entries against `written`, so a slow clock must not lower it too far.
-  Timestamp written = time.clock;
+  Timestamp written = wall_clock(time.clock);
   if (options_.admit) {
     map_.for_each([&written](const MapEntry& entry) {
-      if (to_number(entry.timestamp) > to_number(written) + admitted_skew_us_max)
-        written = Timestamp{to_number(entry.timestamp) - admitted_skew_us_max};
+      if (to_number(entry.timestamp) > to_number(written) + timestamp_skew_us_max)
+        written = Timestamp{to_number(entry.timestamp) - timestamp_skew_us_max};
     });
   }
   return write_map_file(map_, {.written = written, .history = history_, .confirmed = confirmed_});
@@ -286,7 +362,7 @@ std::string KvReplica::snapshot(Time time) {
 // ---- writes -------------------------------------------------------------------------------------
 
 std::expected<MapEntry, Error> KvReplica::write(LwwMap::Write write, Time time) {
-  advance(time.now);
+  advance(time);
   if (unsent_.size() >= unsent_keys_max && can_broadcast()) broadcast_writes();
   if (write.timestamp == Timestamp{}) write.writer = options_.name;
   const auto entry = [&]() -> std::expected<MapEntry, Error> {
@@ -339,7 +415,7 @@ void KvReplica::on_broadcast_done(bool succeeded) {
 }
 
 void KvReplica::take_broadcast(Bytes payload, Time time) {
-  advance(time.now);
+  advance(time);
   merge_all(payload, time.clock);
 }
 

@@ -19,6 +19,9 @@
 // with all of its entries, and never takes it from a file, so the id proves that the peer has
 // continued that store.
 //
+// Time. A loaded replica with a confirmed time rejects entries from the future. When its time is
+// confirmed again, or moves, it corrects its own entries (LwwMap::correct()).
+//
 // Custody. A replica that departs invites staying peers until one has pulled all of its entries.
 // That peer does likewise when it departs.
 //
@@ -78,7 +81,9 @@ class KvReplica {
   };
   struct Time {
     Instant now;
-    Timestamp clock{};  // the wall clock; may be wrong
+    Timestamp clock{};               // the cluster time
+    bool confirmed = false;          // see ClusterTime
+    std::int64_t correction_us = 0;  // `clock` minus the wall clock, which gives the age of a file
   };
 
   // `sender` and `delegate` must outlive the replica; the constructor calls neither. `file` is the
@@ -140,7 +145,7 @@ class KvReplica {
     std::uint64_t writes_refused = 0;       // local writes that failed as full, busy or not ready
     std::uint64_t entries_in = 0;           // entries from peers or the file that changed the map
     std::uint64_t entries_refused = 0;      // such entries rejected because the store was full
-    std::uint64_t timestamps_rejected = 0;  // such entries above timestamp_limit()
+    std::uint64_t timestamps_rejected = 0;  // such entries from the future
   };
   const Counters& counters() const { return counters_; }
 
@@ -156,7 +161,11 @@ class KvReplica {
   };
 
   void advance(Instant now);
-  bool merge(MapEntry entry, Timestamp clock);
+  void advance(Time time);
+  void correct(const LwwMap::Correction& correction);
+  Timestamp wall_clock(Timestamp clock) const;
+  bool merge(MapEntry entry, Timestamp limit);
+  Timestamp merge_limit(Timestamp clock, bool confirmed) const;
   bool merge_all(Bytes entries, Timestamp clock);
   void changed(const MapEntry& entry);
   void merge_file(Timestamp clock, bool only_unconfirmed);
@@ -196,6 +205,19 @@ class KvReplica {
   std::size_t members_ = 1;
   bool has_replica_ = false;  // among the peers
   Counters counters_;
+
+  // The cluster time. A lead is that time minus the monotonic time.
+  struct Clock {
+    bool confirmed = false;  // and the replica is loaded
+    std::int64_t correction_us = 0;
+    std::optional<std::int64_t> lead_us = {};
+    // Since the last confirmed correction.
+    std::int64_t highest_lead_us = INT64_MIN, lowest_lead_us = INT64_MAX;
+    bool needs_correction = true;
+    bool went_back = false;                  // since `doubtful_from`
+    Instant doubtful_from = Instant::max();  // see LwwMap::Correction
+    std::optional<Instant> cold_start = {};  // the end of loading, if no peer was loaded
+  } clock_;
 
   struct Loading {
     struct Pulled {

@@ -1,4 +1,5 @@
 #include "node/kv/lww_map.h"
+#include "core/api/cluster_time.h"
 
 #include <charconv>
 #include <limits>
@@ -7,6 +8,8 @@
 namespace starling::kv {
 
 namespace {
+
+constexpr auto tolerance_us = static_cast<std::uint64_t>(clock_tolerance.count());
 
 std::size_t text_bytes(const MapEntry& entry) {
   return entry.key.size() + entry.value.size() + entry.writer.size();
@@ -98,7 +101,60 @@ std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock
   if (std::string error = space_error(old, entry, 1); !error.empty()) {
     return std::unexpected(Error{ErrorCode::full, "the KV store is full: " + error});
   }
-  return put(old, entry);
+  const MapEntry stored = put(old, entry);
+  if (!is_signed) mark_written(stored.key, now_);
+  return stored;
+}
+
+void LwwMap::mark_written(std::string_view key, Instant at) {
+  entries_.find(key)->second.written_at = at;
+}
+
+std::uint64_t LwwMap::corrected_timestamp(const Stored& entry, const Correction& correction) const {
+  // The remainder is before the year 2006, and keeps the order among the entries of 35 years.
+  constexpr std::uint64_t past_us = std::uint64_t{1} << 50;
+  const std::uint64_t clock = to_number(correction.clock), old = to_number(entry.timestamp);
+  const std::uint64_t limit = clock + timestamp_skew_us_max;
+  if (entry.lowered && correction.went_forward &&
+      to_number(entry.retracted) <= clock + tolerance_us)
+    return to_number(entry.retracted);
+  const bool is_ahead = correction.confirmed && old > clock + tolerance_us;
+  std::uint64_t result = old;
+  if (entry.written_at != Instant::min()) {
+    const auto age_us =
+        static_cast<std::uint64_t>((now_ - entry.written_at) / std::chrono::microseconds(1));
+    const std::uint64_t written = clock - std::min(clock, age_us);
+    const bool is_wrong = std::max(old, written) - std::min(old, written) > tolerance_us;
+    if (is_ahead || (is_wrong && entry.written_at >= correction.doubtful_from)) result = written;
+  } else if (is_ahead && !correction.only_local) {
+    if (correction.fast_us > tolerance_us) result -= std::min(old, correction.fast_us);
+    if (result > limit)
+      result = correction.restart != Timestamp{} ? to_number(correction.restart) : old % past_us;
+  }
+  const std::uint64_t replaced = to_number(entry.replaced);
+  if (result == old) return old;
+  return std::max(result, (replaced <= limit || !correction.confirmed ? replaced : 0) + 1);
+}
+
+void LwwMap::correct(const Correction& correction,
+                     const std::function<void(const MapEntry&, bool)>& on_corrected) {
+  for (Entries::value_type& stored : entries_) {
+    Stored& entry = stored.second;
+    const Timestamp timestamp{corrected_timestamp(entry, correction)};
+    if (timestamp == entry.timestamp) continue;
+    if (timestamp < entry.timestamp && !entry.lowered) entry.retracted = entry.timestamp;
+    entry.lowered = timestamp < entry.timestamp;
+    set_timestamp(stored, timestamp);
+    on_corrected(view(stored), entry.written_at != Instant::min());
+  }
+}
+
+void LwwMap::set_timestamp(Entries::value_type& stored, Timestamp timestamp) {
+  const std::uint64_t number = number_of(stored.first);
+  count_out(number, stored);
+  stored.second.timestamp = timestamp;
+  stored.second.print = print_of(view(stored));
+  count_in(number, stored);
 }
 
 // Eviction goes by timestamp, so the tombstone of a slow clock would be the next to go. Above the
@@ -114,6 +170,13 @@ LwwMap::Merged LwwMap::merge(const MapEntry& entry) {
   const auto old = entries_.find(entry.key);
   if (old != entries_.end()) {
     if (!wins(entry, view(*old))) return Merged::known;
+    // The copy of a replica that has missed a correction must not replace the writes since then.
+    if (const Stored& own = old->second;
+        entry.timestamp == own.retracted &&
+        std::tie(entry.writer, entry.value) != std::tie(own.writer, own.value)) {
+      set_timestamp(*old, Timestamp{to_number(entry.timestamp) + 1});
+      return Merged::known;
+    }
   } else if (entry.deleted && tombstones() >= limits_.tombstones_max &&
              std::pair(entry.timestamp, entry.key) < *tombstones_.begin()) {
     return Merged::known;  // all replicas keep the same tombstones, so their checksums converge
@@ -201,12 +264,23 @@ MapEntry LwwMap::put(Entries::iterator old, const MapEntry& entry) {
   }
   const Duration lifetime =
       entry.deleted && entry.lifetime == Duration{} ? limits_.tombstone_lifetime : entry.lifetime;
+  const Stored& before = old->second;
+  // It has expired, or a peer has corrected it by slightly less.
+  const bool same_write =
+      before.timestamp == entry.timestamp ||
+      (before.lowered && before.writer == entry.writer && before.deleted == entry.deleted &&
+       before.value == entry.value &&
+       to_number(entry.timestamp) - to_number(before.timestamp) <= tolerance_us);
   old->second = {.value = std::string(entry.value),
                  .writer = std::string(entry.writer),
                  .timestamp = entry.timestamp,
                  .deleted = entry.deleted,
                  .print = print_of(entry),
-                 .deadline = lifetime == Duration{} ? Instant::max() : now_ + lifetime};
+                 .deadline = lifetime == Duration{} ? Instant::max() : now_ + lifetime,
+                 .written_at = same_write ? before.written_at : Instant::min(),
+                 .replaced = same_write ? before.replaced : before.timestamp,
+                 .retracted = before.retracted,
+                 .lowered = same_write && before.lowered};
   count_in(number, *old);
   return view(*old);
 }

@@ -3,7 +3,8 @@
 // Of two entries for a key, the one with the higher timestamp wins, then the higher writer name.
 // Replicas that have seen the same entries are therefore equal, regardless of order and duplicates.
 // A write gets a timestamp above every version that its writer has seen, so an entry from a fast
-// clock cannot block later writes. Among concurrent writes, the later wall clock wins.
+// clock cannot block later writes. Among concurrent writes, the later cluster time wins. If
+// that time turns out to have been wrong, the map corrects its timestamps.
 //
 // A deleted or expired key leaves a tombstone, so that a returning member does not resurrect it.
 // TTLs and tombstone lifetimes are durations on the monotonic clock, and each entry carries the
@@ -29,7 +30,7 @@
 
 namespace starling::kv {
 
-// A wall clock time in microseconds since 1970.
+// A cluster time in microseconds since 1970.
 enum class Timestamp : std::uint64_t {};
 constexpr std::uint64_t to_number(Timestamp timestamp) {
   return static_cast<std::uint64_t>(timestamp);
@@ -41,12 +42,14 @@ inline constexpr std::size_t map_value_bytes_max = 1'000;
 inline constexpr std::size_t map_entry_bytes_max = 1'184;
 // The highest valid timestamp: beyond any real clock, but too low to overflow when incremented.
 inline constexpr Timestamp key_versions_max{std::uint64_t{1} << 62};
-// The highest timestamp that a replica accepts at wall clock time `clock`. It is 73,000 years
+// The highest timestamp that a replica accepts at an unconfirmed `clock`. It is 73,000 years
 // ahead, so no wrong clock reaches it. It rises with time, so every accepted entry can be replaced.
 constexpr Timestamp timestamp_limit(Timestamp clock) {
   constexpr std::uint64_t half = to_number(key_versions_max) / 2;
   return Timestamp{half + to_number(clock) % (half / 2)};
 }
+// How far a timestamp may be ahead of a confirmed clock, or of any clock under a policy.
+inline constexpr std::uint64_t timestamp_skew_us_max = 30'000'000;
 // The longest TTL or tombstone lifetime: ten years, far from overflowing an Instant.
 inline constexpr Duration lifetime_max = std::chrono::hours(87'600);
 
@@ -104,7 +107,7 @@ class LwwMap {
     // a delete's `ttl` is the lifetime of its tombstone.
     Timestamp timestamp{};
   };
-  // Applies a local write at wall clock time `clock`, and returns the new entry.
+  // Applies a local write at cluster time `clock`, and returns the new entry.
   std::expected<MapEntry, Error> write(const Write& write, Timestamp clock);
 
   enum class Merged : std::uint8_t {
@@ -114,6 +117,24 @@ class LwwMap {
   };
   // Merges a remote entry, which must respect the size limits above.
   Merged merge(const MapEntry& entry);
+
+  // Records that this member has written the key's entry at or before `at`, in an earlier run.
+  void mark_written(std::string_view key, Instant at);
+  struct Correction {
+    Timestamp clock{};          // the new time, at now()
+    bool confirmed = false;     // otherwise only the doubtful writes change
+    Instant doubtful_from{};    // local writes since then may have been ahead or behind
+    std::uint64_t fast_us = 0;  // by how much the clock has been ahead of the new time
+    bool went_forward = false;  // so an earlier correction may have been the mistake
+    Timestamp restart{};        // of all replicas, which has hidden the error; else zero
+    bool only_local = false;    // other entries may be signed
+  };
+  // Gives each local write whose timestamp was wrong its true time. Moves other entries from the
+  // future back by `fast_us`, or else to `restart`, or else below all real times, so that the
+  // corrected copy of a peer wins. No entry falls below the one that it has replaced, unless that
+  // was from the future too. Calls on_corrected(entry, is_local) for each. Takes linear time.
+  void correct(const Correction& correction,
+               const std::function<void(const MapEntry&, bool)>& on_corrected);
 
   // Sets the time from which lifetimes count. Drops the tombstones that are due, and replaces each
   // expired value with a tombstone, which it passes to `on_expired`.
@@ -177,6 +198,11 @@ class LwwMap {
     bool deleted = false;
     std::uint64_t print = 0;
     Instant deadline = Instant::max();
+    // For correct().
+    Instant written_at = Instant::min();  // of a local write that is not signed
+    Timestamp replaced{};                 // of the key's previous entry
+    Timestamp retracted{};                // the last timestamp of this key that it has lowered
+    bool lowered = false;                 // `retracted` is that of this entry
   };
   using Entries = std::map<std::string, Stored, std::less<>>;
 
@@ -193,6 +219,8 @@ class LwwMap {
   std::string space_error(Entries::const_iterator old, const MapEntry& entry,
                           std::size_t factor) const;
   Timestamp tombstone_floor(Timestamp clock) const;
+  std::uint64_t corrected_timestamp(const Stored& entry, const Correction& correction) const;
+  void set_timestamp(Entries::value_type& stored, Timestamp timestamp);
   void erase(std::string_view key);
   MapEntry put(Entries::iterator old, const MapEntry& entry);
   void count_in(std::uint64_t number, const Entries::value_type& stored);

@@ -68,7 +68,7 @@ class Host {
 
   // Returns the time on the clock that the shards are polled with.
   virtual Instant now() = 0;
-  // Returns microseconds since 1970. Only the KV store, ordering and a policy call it.
+  // Returns the clock of Environment::wall_us, which may be wrong. Protocols use Context::time().
   virtual std::uint64_t wall_us() = 0;
   // Requests a poll of shard 0, which has new commands.
   virtual void wake_shard() = 0;

@@ -23,7 +23,7 @@ Member::Member(Engine& engine, const EngineOptions& engine_options, MembersMirro
       broadcast_timeout_(engine_options.serf.broadcast_timeout),
       engine_(engine),
       mirror_(mirror),
-      context_(host, engine.commands(), engine_options.capacity.command_ring_bytes),
+      context_(host, engine, engine_options.capacity.command_ring_bytes),
       direct_(context_),
       paths_(context_, direct_),
       standing_(context_, direct_, mirror, [this] { on_peer_lists_failed(); }),

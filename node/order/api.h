@@ -13,11 +13,11 @@
 
 namespace starling::order {
 
-// A reading of both clocks. The wall clock may be wrong or jump; no guarantee of FIFO, causal or
+// A reading of both clocks. The cluster time may be wrong or jump; no guarantee of FIFO, causal or
 // total order depends on it.
 struct Now {
   Instant at{};
-  std::uint64_t wall_us = 0;  // microseconds since 1970
+  std::uint64_t wall_us = 0;  // the cluster time, in microseconds since 1970
 };
 
 // An event to publish. The views need to stay valid only during the call.

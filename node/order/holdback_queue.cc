@@ -1,4 +1,5 @@
 #include "node/order/holdback_queue.h"
+#include "core/api/cluster_time.h"
 
 #include <algorithm>
 
@@ -10,6 +11,7 @@ using std::chrono::milliseconds;
 
 // A timestamp further ahead does not advance the clock, so one wrong clock cannot move all others.
 constexpr std::uint64_t timestamp_lead_max_us = 10'000'000;
+constexpr auto clock_error_us = static_cast<std::uint64_t>(clock_tolerance.count());
 // A dependency's age omits the time in transit. One that seems to follow the join by less than this
 // may precede it, so it is awaited only this long, and its absence is no gap.
 constexpr Duration join_margin = milliseconds(2'000);
@@ -61,7 +63,15 @@ std::vector<SavedOrder::Run> HoldbackQueue::take_changes() {
   return changes;
 }
 
+// No timestamp is kept beyond the lead, so one that exceeds it shows that the clock was set back.
+void HoldbackQueue::forget_future() {
+  const std::uint64_t limit = state_.now.wall_us + timestamp_lead_max_us + clock_error_us;
+  if (timestamp_ > limit) timestamp_ = 0;
+  if (released_timestamps_.of_subscription("") > limit) released_timestamps_ = {};
+}
+
 std::uint64_t HoldbackQueue::next_timestamp() {
+  forget_future();
   return timestamp_ = std::max(state_.now.wall_us, timestamp_ + 1);
 }
 
@@ -201,6 +211,7 @@ Instant HoldbackQueue::drain(std::deque<Held>& queue) {
 }
 
 Instant HoldbackQueue::release_by_time() {
+  forget_future();
   for (; !time_due_.empty(); time_due_.pop_front()) {
     const auto& [due, key, arrival] = time_due_.front();
     if (!by_time_.contains(key)) continue;

@@ -67,6 +67,7 @@ class HoldbackQueue {
   void hold(std::uint64_t sender, Held held);
   Instant release_by_time();
   bool is_full() const { return released_ || held_bytes_ > state_.options.retention_bytes; }
+  void forget_future();
   void note_change(std::uint64_t run);
 
   OrderState& state_;

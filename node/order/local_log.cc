@@ -32,6 +32,7 @@ void LocalLog::append(LocalEventPtr event) {
   if (state_.options.authorize && delivery.kind != Delivery::Kind::gap) {
     const Authorization received{.stage = Authorization::Stage::receive, .has_copy = is_copy};
     if (!state_.options.authorize(received, event->delivery).empty()) return;
+    if (delivery.kind == Delivery::Kind::gap) return push(std::move(event));
   }
   if (is_copy) {
     Copy& copy = copy_for({event->run, delivery.timestamp});

@@ -128,6 +128,7 @@ void Ordering::Impl::on_batch(const events::User& event) {
   const auto storage = std::make_shared<const Buffer>(event.payload.begin(), event.payload.end());
   const Decoded<Batch> batch = decode_batch(*storage);
   if (!batch) return reject("malformed");
+  if (batch->epoch > state.epoch_limit()) return reject("epoch above the limit");
   const GroupId id = group_of(stamp->topics);
   if (!state.groups.contains(id)) {
     // A repeated batch may be old. The leader's own follows at once.

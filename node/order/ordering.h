@@ -26,7 +26,8 @@ struct OrderOptions {
   std::vector<std::string> verified_topics = {};
   // If set, returns the tokens to accept for a comma-separated topic list; by default, HMACs.
   std::function<SequencerTrust(std::string_view topics)> sequencer_trust = {};
-  // If set, returns why an event is denied, or "". It may set the signer and shorten the payload.
+  // If set, returns why an event is denied, or "". It may set the signer and shorten the payload,
+  // or replace a received event with a gap.
   std::function<std::string(const Authorization&, Delivery&)> authorize = {};
   // An Ed25519 key of 32 bytes. If it is set, a sequencer signs its batches.
   std::vector<std::byte> signing_key = {};

@@ -23,8 +23,6 @@ constexpr Duration peer_silence_max = std::chrono::seconds(10);
 constexpr Duration waiting_notice_interval = milliseconds(500);
 constexpr Duration journal_retry_interval = milliseconds(500);
 constexpr Duration prompt_heartbeat_interval = milliseconds(100);
-// A member's epoch above this is ignored, so that no member can exhaust the epochs.
-constexpr std::uint64_t witnessed_epoch_max = std::uint64_t{1} << 62;
 constexpr int copy_burst = 256;
 constexpr Duration copy_interval = milliseconds(20);
 constexpr std::uint32_t epoch_step_max = 1'000;
@@ -113,7 +111,7 @@ void Sequencer::begin_epoch_above(std::uint64_t epoch) {
 }
 
 void Sequencer::witness(Position head) {
-  if (head <= last_ || head.epoch >= witnessed_epoch_max) return;
+  if (head <= last_ || head.epoch > state_.epoch_limit()) return;
   state_.host.log(Host::Severity::warning, "sequencer-epoch",
                   "A member has seen a later sequencer: topics=" + topics_text_ +
                       "; if this repeats, check that all sequencers use the same journal");
@@ -496,8 +494,7 @@ Instant Sequencer::poll() {
     heads_ = {{now, last_}};
     inherited_timestamp_ = last == nullptr ? UINT64_MAX : last->batch.timestamp;
     const Group* const seen = state_.find_group(group_);
-    const bool seen_higher = seen != nullptr && seen->head.epoch < witnessed_epoch_max;
-    begin_epoch_above(std::max(last_.epoch, seen_higher ? seen->head.epoch : 0));
+    begin_epoch_above(std::max(last_.epoch, seen != nullptr ? seen->head.epoch : 0));
   }
   if (append_ == Append::durable) finish_append();
   if (is_full()) serve_readers();

@@ -58,6 +58,8 @@ struct OrderState {
   void request_poll();
 
   bool has_valid_token(TokenKeys::Purpose purpose, const BatchStamp& stamp, Bytes content);
+  // The highest epoch to accept. It rises with time, so that a leader can exceed a forged one.
+  std::uint64_t epoch_limit() const { return (std::uint64_t{1} << 62) + now.wall_us; }
   bool is_verified(std::string_view topic) const;
   const Group* find_group(GroupId id) const;
   // Counts and logs input that is malformed or not authentic.

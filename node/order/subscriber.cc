@@ -66,6 +66,8 @@ void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::
     position = batch->end();
     batches.push_back({{storage, bytes, *batch}, arrival});
   }
+  if (std::max(position, fetched->head).epoch > state_.epoch_limit())
+    return state_.reject("response", "epoch above the limit");
   Position& head = state_.groups.at(group).head;
   head = std::max(head, fetched->head);
   subscriber.apply_fetched(group, place, *fetched, std::move(batches));
@@ -394,7 +396,9 @@ const Delivery* Subscriber::read_local() {
   }
   local_event_ = log.at(local_index_++);
   delivery_ = local_event_->delivery;
-  if (delivery_.kind == Delivery::Kind::gap) delivery_.topic = subscription_.topic;
+  if (delivery_.kind == Delivery::Kind::gap &&
+      (delivery_.topic.empty() || matches(delivery_.topic)))
+    delivery_.topic = subscription_.topic;
   const bool wanted =
       delivery_.order == Order::total ? subscription_.optimistic : !subscription_.total_only;
   // The sequenced event may precede the cursor, and nothing would then resolve the tentative one.

@@ -35,6 +35,7 @@ CORE_LAYERS = [
     "membership event_gossip",
     "sync",
     "detector events direct keys messaging query stats",
+    "cluster_time",
     "shard",
     "engine",
 ]

@@ -1,6 +1,8 @@
 #include "sim/scenarios/replay.h"
 
 #include "sim/world/world.h"
+#include "wire/aead.h"
+#include "wire/extension.h"
 
 namespace starling::sim {
 
@@ -39,7 +41,7 @@ class ReplayRun {
     const std::uint64_t stale_before = stale_envelopes();
     phase_ = Phase::attack;
     attack();
-    expect(stale_envelopes() - stale_before == result_.datagrams + result_.streams,
+    expect(stale_envelopes() - stale_before == result_.datagrams + result_.streams - time_messages_,
            "the number of stale envelopes differs from the number of replays");
     return result_;
   }
@@ -74,6 +76,15 @@ class ReplayRun {
       if (!freshness) engine.environment = {};
     };
     return options;
+  }
+
+  // These are replayed too, but a nonce protects them instead of their time.
+  bool is_time_message(Bytes datagram) const {
+    const std::string& label = world_.options().label;
+    std::vector<std::byte> plain(datagram.size());
+    const auto opened = Cipher(world_.keyring())
+                            .open(datagram.subspan(label_overhead(label)), as_bytes(label), plain);
+    return opened && is_extension<TimeMessage>(*opened);
   }
 
   NodeId from_end(std::size_t count) const { return node_id(clock_errors_.size() - count); }
@@ -132,13 +143,16 @@ class ReplayRun {
     if (random_.chance(0.5)) random_.shuffle(std::span(datagrams_));
     for (const Recording& datagram : datagrams_) {
       const NodeId source = random_.chance(0.5) ? datagram.from : attacker_;
-      world_.network().send_immediately(world_.now(), source, random_member(), datagram.bytes);
+      const NodeId target = random_member();
+      world_.network().send_immediately(world_.now(), source, target, datagram.bytes);
+      time_messages_ += is_time_message(datagram.bytes);
       if (++result_.datagrams % 8 == 0) wait(1ms);
     }
     for (const Recording& stream : streams_) {
+      const NodeId target = random_member();
       StreamOp op{.kind = StreamOp::Kind::connect,
                   .stream = StreamId{static_cast<std::uint32_t>(++result_.streams)},
-                  .to = world_.links().endpoint(random_member()),
+                  .to = world_.links().endpoint(target),
                   .bytes = stream.bytes};
       world_.streams().submit(world_.now(), attacker_, std::span(&op, 1));
       wait(50ms);
@@ -188,7 +202,7 @@ class ReplayRun {
   bool departing_ = false;
   std::vector<Recording> datagrams_, streams_;
   std::set<NodeId> listing_departed_;
-  std::uint64_t stale_ = 0;
+  std::uint64_t stale_ = 0, time_messages_ = 0;
   ReplayResult result_;
   World world_;
 };

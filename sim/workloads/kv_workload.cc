@@ -34,18 +34,32 @@ std::vector<NodeId> KvWorkload::replicas() const {
 }
 
 KvWorkload::Written* KvWorkload::origin_of(const kv::MapEntry& entry) {
-  const auto found = std::ranges::find_if(written_, [&](const Written& write) {
+  const auto matches = [&](const Written& write, kv::Timestamp timestamp) {
     if (entry.key != write.key) return false;
     if (write.timestamp == kv::Timestamp{}) return true;
     if (!sign && entry.writer != name_of(write.writer.node)) return false;
     // The tombstone of a value that has expired in a file has the preceding timestamp.
     if (entry.deleted && !write.deletes)
-      return write.ttl != Duration{} &&
-             to_number(write.timestamp) - to_number(entry.timestamp) <= 1;
-    return entry.timestamp == write.timestamp && entry.value == write.value &&
+      return write.ttl != Duration{} && to_number(timestamp) - to_number(entry.timestamp) <= 1;
+    return entry.timestamp == timestamp && entry.value == write.value &&
            entry.deleted == write.deletes;
-  });
-  return found == written_.end() ? nullptr : &*found;
+  };
+  for (Written& write : written_) {
+    if (matches(write, write.timestamp)) return &write;
+  }
+  // A replica corrects the timestamps of a wrong time. Two deletes differ only in their times.
+  const auto distance = [&](const Written& write) {
+    const std::uint64_t true_us = simulated_wall_us(nullptr, write.at);
+    return std::max(true_us, to_number(entry.timestamp)) -
+           std::min(true_us, to_number(entry.timestamp));
+  };
+  Written* nearest = nullptr;
+  for (Written& write : written_) {
+    if (write.wrong_timestamp && matches(write, entry.timestamp) &&
+        (nearest == nullptr || distance(write) < distance(*nearest)))
+      nearest = &write;
+  }
+  return nearest;
 }
 
 void KvWorkload::on_entry(NodeId node, const kv::MapEntry& entry) {
@@ -133,6 +147,8 @@ Error KvWorkload::write(NodeId node) {
                                                                            : entry.error();
   }
   write.timestamp = entry->timestamp;
+  write.wrong_timestamp =
+      !sign && to_number(entry->timestamp) != simulated_wall_us(nullptr, world_.now());
   if (world_.leaving(node))
     world_.violate(Rule::exit_failed, node, "it has accepted a write during its exit");
   if (write.timestamp <= replaced)

@@ -51,6 +51,7 @@ class KvWorkload final : private Client {
     Instant at{};
     bool wrong_clock = false;
     kv::Timestamp timestamp{};               // 0 while the write is in progress
+    bool wrong_timestamp = false;            // it is not the true time, so it may change
     std::map<NodeId, Instant> copies = {};   // the machines that have it, and since when
     bool shared = false;                     // a second machine has had it
     bool lost = false;                       // with its last copy

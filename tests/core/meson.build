@@ -21,6 +21,7 @@ core_tests = files(
   'base/time_test.cc',
   'base/token_bucket_test.cc',
   'base/wheel_test.cc',
+  'cluster_time/ballots_test.cc',
   'coordinates/coordinate_cache_test.cc',
   'coordinates/coordinates_test.cc',
   'detector/deaths_test.cc',

@@ -2,7 +2,7 @@
 import shutil
 import time
 
-import consumers
+from clocks import Clock
 from etcd import Etcd
 from failures import PartitionedNetwork
 from harness import SLACK_SECONDS, check, expect, expect_equal, new_key
@@ -12,18 +12,10 @@ from order_consumers import Http
 
 @check(60)
 def order_survives_wrong_clock_and_replaced_journal(stage):
-    """A sequencer runs once with its clock two days ahead, then with the right one, then with an empty journal."""
-    library = next(
-        (consumers.program("faketime", "usr/bin/faketime").root / "usr/lib").glob("*/faketime/libfaketimeMT.so.1")
-    )
+    """A cluster runs once with its clocks two days ahead, then with the right ones, then with an empty journal."""
     members = Members(stage)
     sequencer, reader = members.sequencer("sequencer"), members.agent("reader")
-    right_clock = sequencer.environment
-    sequencer.environment = right_clock | {
-        "LD_PRELOAD": str(library),
-        "FAKETIME": "+2d",
-        "FAKETIME_DONT_FAKE_MONOTONIC": "1",
-    }
+    clocks = [Clock(agent, "+2d") for agent in (sequencer, reader)]
     members.start([sequencer, reader])
     record = Record(stage)
     record.follow([reader])
@@ -34,7 +26,8 @@ def order_survives_wrong_clock_and_replaced_journal(stage):
 
     for agent in (sequencer, reader):
         agent.kill()
-    sequencer.environment = right_clock
+    for clock in clocks:
+        clock.set("+0")
     members.start([sequencer])
     record.must_publish(sequencer, "missed")
     members.start([reader], others=[sequencer])

@@ -76,6 +76,7 @@ node_tests = files(
   'ordered_events_test.cc',
   'state/checkpoints_test.cc',
   'table_limit_test.cc',
+  'time_test.cc',
 )
 test_programs += {
   'program': executable('node_test', node_tests, dependencies: [sim, regex, test_support, gtest]),

@@ -31,6 +31,8 @@ struct NodeCluster {
                .stats_interval = {},
                .checked = false}) {}
 
+  explicit NodeCluster(const sim::WorldOptions& options) : world(options) {}
+
   NodeHost* host(std::size_t machine) { return world.host(sim::node_id(machine)); }
   sim::Disk& disk(std::size_t machine) { return world.disk(sim::node_id(machine)); }
   // Crashes a running process first.

@@ -14,7 +14,11 @@ class TimedNode : public LoneNode {
                     bool stream = false) {
     ByteVector plain(512), out(1024);
     Writer writer(plain);
-    encode(message, writer);
+    if constexpr (std::is_same_v<decltype(message), const TimeMessage&>) {
+      encode({}, message, writer);
+    } else {
+      encode(message, writer);
+    }
     const auto time = now().time_since_epoch() / std::chrono::seconds(1) - age_s;
     const Sealing sealing(Nonce{}, kind, {EnvelopeTime{static_cast<std::uint32_t>(time)}});
     const auto encoder = std::make_unique<EnvelopeEncoder>();

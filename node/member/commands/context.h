@@ -1,6 +1,7 @@
 // Context: the facilities that all components of a Member share. Control thread only.
 #pragma once
 
+#include "core/engine/engine.h"
 #include "node/member/commands/command_queue.h"
 #include "node/member/commands/fleet_link.h"
 #include "node/member/commands/gate.h"
@@ -9,9 +10,13 @@
 namespace starling::member {
 
 struct Context {
-  // See CommandQueue for the parameters.
-  Context(Host& application, CommandWriter& writer, std::size_t ring_bytes)
-      : host(application), log(&host), timers(host), commands(writer, ring_bytes, host, timers) {}
+  // See CommandQueue for `ring_bytes`. Both references must outlive this object.
+  Context(Host& application, Engine& its_engine, std::size_t ring_bytes)
+      : host(application),
+        engine(its_engine),
+        log(&host),
+        timers(host),
+        commands(its_engine.commands(), ring_bytes, host, timers) {}
   Context(const Context&) = delete;
   Context& operator=(const Context&) = delete;
 
@@ -21,11 +26,14 @@ struct Context {
     host.resolve(std::move(lookup));
   }
 
+  ClusterTime time() const { return engine.cluster_time(host.now(), host.wall_us()); }
+
   Host& host;
+  const Engine& engine;
   const Logger log;
   Timers timers;
   CommandQueue commands;
-  Gate gate{host};
+  Gate gate{host, [this] { return time().us; }};
   FleetLink* fleet = nullptr;  // null in a flat cluster
   // If set, may wrap Lookup::done to replace the addresses.
   std::function<void(Lookup&)> redirect_join;

@@ -13,10 +13,10 @@ void Gate::set_policy(Policy policy) {
 }
 
 Verifier& Gate::verifier() {
-  const std::uint64_t now_us = host_.wall_us();
+  const std::uint64_t now_us = now_us_();
   const auto uptime_us =
       static_cast<std::uint64_t>((host_.now() - started_) / std::chrono::microseconds(1));
-  verifier_->raise_start(now_us - std::min(now_us, uptime_us));
+  verifier_->correct_start(now_us, uptime_us);
   if (resumed_us_) verifier_->resume_events_from(*std::exchange(resumed_us_, std::nullopt));
   return *verifier_;
 }
@@ -30,7 +30,7 @@ bool Gate::denied_only_here() const {
 
 std::expected<std::string_view, std::string> Gate::admit(const CommandParts& command) {
   if (!verifier_) return command.payload;
-  const Verifier::Result result = verifier().admit(host_.wall_us(), command);
+  const Verifier::Result result = verifier().admit(now_us_(), command);
   if (!result) return std::unexpected(deny(command, result.error()));
   signer_ = name_of(result->signer);
   return result->payload;
@@ -42,7 +42,7 @@ std::string_view Gate::name_of(const Policy::Signer* signer) {
 
 std::string Gate::check(const CommandParts& command) {
   if (!verifier_) return {};
-  const Verifier::Result result = verifier().check(host_.wall_us(), command);
+  const Verifier::Result result = verifier().check(now_us_(), command);
   return result ? "" : deny(command, result.error());
 }
 

@@ -1,6 +1,7 @@
 // Gate: applies a Member's policy to commands, and counts and logs denials. Control thread only.
 #pragma once
 
+#include <functional>
 #include "node/member/commands/logger.h"
 #include "node/member/policy/verifier.h"
 
@@ -8,7 +9,9 @@ namespace starling::member {
 
 class Gate {
  public:
-  explicit Gate(Host& host) : host_(host) {}
+  // `now_us` returns the cluster time.
+  Gate(Host& host, std::function<std::uint64_t()> now_us)
+      : host_(host), now_us_(std::move(now_us)) {}
   // Until the first call, the gate admits all commands unchanged.
   void set_policy(Policy policy);
   bool enabled() const { return verifier_ != nullptr; }
@@ -37,6 +40,7 @@ class Gate {
 
  private:
   Host& host_;
+  const std::function<std::uint64_t()> now_us_;
   std::unique_ptr<Verifier> verifier_;
   std::set<std::string> names_;  // only names from the local policies
   std::string_view signer_;

@@ -110,13 +110,12 @@ std::string degraded_path_text(const events::Trace& trace, const std::string& re
 
 bool is_rejected_input(TraceKind kind) {
   return kind == TraceKind::packet_dropped || kind == TraceKind::message_dropped ||
-         kind == TraceKind::stale_envelope || kind == TraceKind::clock_stepped ||
-         kind == TraceKind::stream_failed || kind == TraceKind::alive_ignored ||
-         kind == TraceKind::push_pull_refused || kind == TraceKind::conflict ||
-         kind == TraceKind::reply_unmatched || kind == TraceKind::event_dropped ||
-         kind == TraceKind::queue_warning || kind == TraceKind::member_refused ||
-         kind == TraceKind::payload_dropped || kind == TraceKind::transfer_stalled ||
-         kind == TraceKind::path_narrow;
+         kind == TraceKind::stale_envelope || kind == TraceKind::stream_failed ||
+         kind == TraceKind::alive_ignored || kind == TraceKind::push_pull_refused ||
+         kind == TraceKind::conflict || kind == TraceKind::reply_unmatched ||
+         kind == TraceKind::event_dropped || kind == TraceKind::queue_warning ||
+         kind == TraceKind::member_refused || kind == TraceKind::payload_dropped ||
+         kind == TraceKind::transfer_stalled || kind == TraceKind::path_narrow;
 }
 
 }  // namespace
@@ -253,16 +252,18 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
               format_text("memberlist: Push/pull served from={}, {} nodes", remote, trace.number)};
     case TraceKind::stale_envelope:
       return {warn, format_text("memberlist: Dropped a stale message: from={} age={}s; it was "
-                                "replayed or delayed, or the sender's clock is behind",
-                                remote, trace.number)};
-    case TraceKind::clock_stepped:
-      return {warn, format_text("memberlist: Cluster clock stepped forward: source={} offset={}s; "
-                                "check time synchronization here and at the source",
-                                trace.endpoint.address.empty() ? "local" : remote, trace.number)};
-    case TraceKind::clock_behind:
-      return {warn, format_text("memberlist: Local clock is behind the cluster clock: offset={}s; "
-                                "check time synchronization on all members",
-                                trace.number)};
+                                "replayed or delayed, or the clocks differ",
+                                remote, static_cast<std::int64_t>(trace.number))};
+    case TraceKind::clock_disputed:
+      return {warn, format_text("memberlist: Clocks disagree: peer={} peer_ahead={}s; {}; check "
+                                "time synchronization here and at the peer",
+                                remote, static_cast<std::int64_t>(trace.number), trace.text)};
+    case TraceKind::clock_wrong:
+      if (trace.number == 0)
+        return {LogLevel::info, "memberlist: Local clock shows the cluster time again"};
+      return {warn, format_text("memberlist: Local clock is wrong, using the cluster time: "
+                                "ahead={}s; check time synchronization on this host",
+                                static_cast<std::int64_t>(trace.number))};
     case TraceKind::push_pull_refused:
       return {err, format_text("memberlist: Push/pull with {} rejected: {}", remote,
                                stream_error(trace))};

@@ -63,13 +63,11 @@ Verifier::Result Verifier::check(std::uint64_t now_us, const CommandParts& comma
   const auto [issued_us, expires_us, id] = result->validity;
   if (const auto denial = check_times(now_us, result->validity, skew_us_max))
     return std::unexpected(*denial);
-  // A clock that was ahead at startup would otherwise deny all commands after its correction.
-  if (now_us + skew_us_max < options_.started_us)
-    options_.started_us = now_us - std::min(now_us, skew_us_max);
   if (events_from_us_ > now_us + skew_us_max) events_from_us_.reset();
   if (issued_us < start_of(command.kind)) return std::unexpected(Denial::issued_before_start);
   SeenIds& seen = seen_[result->signer->key.public_key()];
-  while (!seen.ids.empty() && seen.ids.begin()->first <= now_us) {
+  // Expired ids stay while there is space, so that a clock that is set back denies no new command.
+  if (seen.ids.size() >= options_.ids_max && seen.ids.begin()->first <= now_us) {
     seen.erased_us = seen.ids.begin()->first;
     seen.ids.erase(seen.ids.begin());
   }

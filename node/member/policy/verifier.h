@@ -38,7 +38,6 @@ class Verifier {
   static constexpr std::uint64_t skew_us_max = 30'000'000;
   struct Options {
     // Ids are not persisted, so check() denies the commands that were issued before this time.
-    // check() lowers it if the clock is set back to more than skew_us_max before it.
     std::uint64_t started_us = 0;
     // Unexpired ids per signer, so that one signer cannot block another. Further commands are
     // denied, because evicting an id would allow its replay.
@@ -49,8 +48,12 @@ class Verifier {
   // Keeps the ids, also those of removed keys, which a later policy may restore.
   void set_policy(Policy policy) { policy_ = std::move(policy); }
   const Policy& policy() const { return policy_; }
-  // Raises Options::started_us, for a clock that was behind at the start.
-  void raise_start(std::uint64_t us) { options_.started_us = std::max(options_.started_us, us); }
+  // Raises Options::started_us to `uptime_us` ago, for a clock that was behind at the start. Lowers
+  // it only if it is in the future, which would deny all commands.
+  void correct_start(std::uint64_t now_us, std::uint64_t uptime_us) {
+    if (options_.started_us > now_us + skew_us_max) options_.started_us = 0;
+    options_.started_us = std::max(options_.started_us, now_us - std::min(now_us, uptime_us));
+  }
   // Also accepts the events, but no other commands, that were issued from `us` on.
   void resume_events_from(std::uint64_t us) { events_from_us_ = us; }
   // Returns a value for that function from which no earlier verifier has admitted an event.

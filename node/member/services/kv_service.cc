@@ -16,7 +16,7 @@ void read_kv_messages(DirectDispatcher& dispatcher, const DirectDispatcher::Read
 kv::KvReplica::Options with_kv_policy(kv::KvReplica::Options options, Context& context) {
   if (!context.gate.enabled()) return options;
   options.admit = [&context](kv::MapEntry& entry) {
-    const auto denial = verify_entry(context.gate.verifier(), context.host.wall_us(), entry);
+    const auto denial = verify_entry(context.gate.verifier(), context.time().us, entry);
     if (denial) context.gate.deny({CommandKind::kv_set, entry.key}, *denial);
     return !denial;
   };
@@ -55,7 +55,14 @@ KvService::~KvService() {
 }
 
 kv::KvReplica::Time KvService::time() const {
-  return {.now = context_.host.now(), .clock = kv::Timestamp{context_.host.wall_us()}};
+  const Instant now = context_.host.now();
+  const std::uint64_t wall_us = context_.host.wall_us();
+  const ClusterTime time = context_.engine.cluster_time(now, wall_us);
+  // Each cell votes by itself, so its majority says nothing about the entries of other cells.
+  return {.now = now,
+          .clock = kv::Timestamp{time.us},
+          .confirmed = time.confirmed && context_.fleet == nullptr,
+          .correction_us = static_cast<std::int64_t>(time.us - wall_us)};
 }
 
 std::expected<kv::MapEntry, Error> KvService::write(const kv::LwwMap::Write& write) {
@@ -165,8 +172,8 @@ void KvService::after_input() {
   if (std::exchange(timestamps_logged_, rejected) < rejected) {
     context_.log.refused("kv-timestamp")
         .warn(
-            "agent: kv: Rejected a timestamp above the limit; look for a peer that forges entries, "
-            "and check this host's clock");
+            "agent: kv: Rejected a timestamp above the limit; look for a peer that has a wrong "
+            "clock or forges entries");
   }
   const Instant next = replica_.next_deadline();
   if (next == Instant::max() || (tick_timer_ != 0 && tick_at_ <= next)) return;

@@ -76,7 +76,17 @@ std::string authorize_ordered(Gate& gate, std::uint64_t now_us, const order::Aut
   const Verifier::Result result = total                        ? verifier.authorize(command)
                                   : at.stage == Stage::publish ? verifier.check(now_us, command)
                                                                : verifier.admit(now_us, command);
-  if (!result) return gate.deny(command, result.error());
+  if (!result) {
+    std::string error = gate.deny(command, result.error());
+    // The sender's agent has acknowledged the event, and other members may have accepted it.
+    if (at.stage != Stage::receive || !gate.denied_only_here()) return error;
+    event = {.kind = order::Delivery::Kind::gap,
+             .order = Order::fifo,
+             .topic = event.topic,
+             .sender = event.sender,
+             .missed = 1};
+    return {};
+  }
   // The handlers of plain events also receive this event, so its name needs a grant too.
   const Policy::Signer* const signer = result->signer;
   if (!(signer ? signer->grants : verifier.policy().without_signature)

@@ -37,7 +37,7 @@ OrderService::OrderService(Member& member, order::OrderOptions options, Callback
       return sequencer_trust(context_.gate.verifier().policy(), topics);
     };
     options.authorize = [this](const order::Authorization& at, order::Delivery& event) {
-      return authorize_ordered(context_.gate, context_.host.wall_us(), at, event);
+      return authorize_ordered(context_.gate, context_.time().us, at, event);
     };
   }
   ordering_.emplace(std::move(options), member_.keys().keyring(), static_cast<order::Host&>(*this),
@@ -65,7 +65,7 @@ OrderService::~OrderService() {
 }
 
 order::Now OrderService::now() const {
-  return {.at = context_.host.now(), .wall_us = context_.host.wall_us()};
+  return {.at = context_.host.now(), .wall_us = context_.time().us};
 }
 
 void OrderService::on_member(const events::Member& event) {

@@ -9,9 +9,9 @@ std::span<const KnownDefect> known_defects() {
   // clang-format off
   static const std::vector<KnownDefect> defects{
       {"serf-reorders-events", Rule::out_of_order,
-       {serf_peers}, {udp_blocked}, {events, jitter, steps_in_faults}, 65},
-      {"future-timestamp-persists", Rule::earlier_write_wins,
-       {kv, wrong_clock}, outages | Features{loss, jitter, competing_traffic}, {steps_in_faults}, 4},
+       {serf_peers}, {udp_blocked}, {events, jitter, steps_in_faults}, 100},
+      {"future-timestamp-persists-in-cells", Rule::earlier_write_wins,
+       {cells, kv, wrong_clock}, outages | Features{loss, jitter, competing_traffic}, {steps_in_faults}, 282},
       {"restart-in-cells-skips-events", Rule::skipped_by_restart,
        {cells, data_dir}, {handlers}, {events, rolling_restart}, 2},
       {"reverted-vm-in-cells-loses-events", Rule::event_lost,
@@ -25,9 +25,9 @@ std::span<const KnownDefect> known_defects() {
       {"paused-bridge-reports-split", Rule::cell_missing,
        {cells, queries, steps_in_faults, detect}, {pause}, {crash}, 111},
       {"cells-reorder-events", Rule::out_of_order,
-       {cells, events, steps_in_faults}, outages, {rolling_restart}, 130},
+       {cells, events, steps_in_faults}, outages, {rolling_restart}, 215},
       {"cut-off-cell-leaves", Rule::event_lost,
-       {cells, events}, {leave_in_outage}, {backbone_blocked, steps_in_faults}, 149},
+       {cells, events}, {leave_in_outage}, {backbone_blocked, steps_in_faults}, 204},
       {"cells-do-not-repair-large-events", Rule::event_late,
        {cells}, {large_events}, {events, rack_loss, rack_restart}, 5},
   };

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/core/events/log_packets.h"
 #include "tests/support/log_cluster.h"
 
 namespace starling {
@@ -28,6 +29,19 @@ LogId forget_packets(LogCluster& cluster, std::uint64_t count) {
   }
   cluster.run(1ms);
   return first.log;
+}
+
+TEST(Runs, ForgedRunWithTheHighestEpochDoesNotSilenceItsSender) {
+  LogCluster cluster;
+  LogId forged = forget_packets(cluster, 0);
+  ++forged.run;
+  std::string record;
+  for (const int node : {1, 2})
+    cluster.receive(node, test::one_event_packet(forged, UINT64_MAX, 0, "forged", record), 9);
+  cluster.run(1s);
+  cluster.send(0, "real");
+  cluster.run(20s);
+  for (const int node : {1, 2}) EXPECT_EQ(cluster.delivered(node).back().payload, "real");
 }
 
 TEST(Runs, RevertedSenderLosesNoEventWhetherItSendsFewerPacketsOrMore) {

@@ -1,4 +1,4 @@
-// Tests replay protection for datagrams, the cluster clock and the set of Serf endpoints.
+// Tests replay protection for datagrams, and the set of Serf endpoints.
 #include "core/state/freshness.h"
 
 #include <gtest/gtest.h>
@@ -18,25 +18,28 @@ std::vector<SentPacket> ping_with(TimedNode& node, EnvelopeKind kind, std::int64
   return node.take_packets();
 }
 
-std::uint64_t reported_offset(TimedNode& node, TraceKind kind) {
+std::int64_t reported_offset(TimedNode& node, TraceKind kind) {
   for (const CapturedEvent& event : node.take_events()) {
-    if (event.is(kind)) return event.number();
+    if (event.is(kind)) return static_cast<std::int64_t>(event.number());
   }
   return 0;
 }
 
-TEST(Freshness, StalePingGetsTheTimeButNoAck) {
+TEST(Freshness, PingFromThePastOrTheFutureGetsNoAckAndMovesNoClock) {
   for (const EnvelopeKind kind : {EnvelopeKind::timed, EnvelopeKind::contact}) {
-    TimedNode node;
-    EXPECT_EQ(node.envelope_of(ping_with(node, kind, 31).at(0).bytes).time, EnvelopeTime{1000});
-    EXPECT_EQ(reported_offset(node, TraceKind::stale_envelope), 31u);
-    EXPECT_EQ(node.stats().counters.pings_answered, 0u);
-    ping_with(node, kind, 30);
-    EXPECT_EQ(node.stats().counters.pings_answered, 1u);
+    for (const std::int64_t sign : {1, -1}) {
+      TimedNode node;
+      ping_with(node, kind, sign * 31);
+      EXPECT_EQ(reported_offset(node, TraceKind::stale_envelope), sign * 31);
+      EXPECT_EQ(node.stats().counters.pings_answered, 0u);
+      EXPECT_EQ(node.envelope_of(ping_with(node, kind, sign * 30).at(0).bytes).time,
+                EnvelopeTime{1000});
+      EXPECT_EQ(node.stats().counters.pings_answered, 1u);
+    }
   }
 }
 
-TEST(Freshness, TimeNoticesAreRateLimited) {
+TEST(Freshness, TimeRequestsAreRateLimited) {
   TimedNode node;
   std::size_t notices = 0;
   for (int i = 0; i < 100; ++i) notices += ping_with(node, EnvelopeKind::timed, 99).size();
@@ -44,15 +47,17 @@ TEST(Freshness, TimeNoticesAreRateLimited) {
   EXPECT_EQ(node.stats().counters.stale_envelopes, 100u);
 }
 
-TEST(Freshness, LaterTimeIsAdoptedAndReported) {
+TEST(Freshness, TimeWithoutTheNodesNonceIsNeitherAdoptedNorAccepted) {
   TimedNode node;
-  const SentPacket ack = ping_with(node, EnvelopeKind::timed, -500).at(0);
-  EXPECT_EQ(node.envelope_of(ack.bytes).time, EnvelopeTime{1500});
-  EXPECT_EQ(reported_offset(node, TraceKind::clock_stepped), 500u);
-  node.advance(40s);
-  EXPECT_NEAR(static_cast<double>(reported_offset(node, TraceKind::clock_behind)), 500, 1);
-  ping_with(node, EnvelopeKind::timed, -460);
-  EXPECT_EQ(node.stats().counters.stale_envelopes, 1u) << "the adopted time must keep running";
+  const TimeMessage recorded{.echo = {.sent_ns = 1'000'000'000'000, .ballot = no_ballot, .tag = 7},
+                             .cluster_us = 500'000'000,
+                             .has_peers = true,
+                             .settled = true};
+  node.receive(node.sealed(recorded, EnvelopeKind::timed, 500));
+  node.advance(1s);
+  EXPECT_TRUE(node.take_packets().empty());
+  ping_with(node, EnvelopeKind::timed, 500);
+  EXPECT_EQ(node.stats().counters.stale_envelopes, 1u);
 }
 
 TEST(Freshness, EnvelopeFollowsThePeerAtAnAddress) {
@@ -99,15 +104,6 @@ bool fork_repeats_nonce(const Environment& environment) {
 TEST(Freshness, NoncesDifferAfterFork) {
   EXPECT_FALSE(fork_repeats_nonce(io::system_environment()));
   EXPECT_TRUE(fork_repeats_nonce({}));
-}
-
-TEST(ClusterClock, PauseBeforeWitnessingIsNotCountedTwice) {
-  std::atomic<EnvelopeTime> latest{};
-  ClusterClock clock(latest, Instant(1s));
-  clock.witness(EnvelopeTime{5'000});
-  clock.tick(Instant(101s));
-  clock.tick(Instant(103s));
-  EXPECT_EQ(clock.time(), EnvelopeTime{5'002});
 }
 
 TEST(SerfEndpoints, OverflowLosesNoEndpoint) {

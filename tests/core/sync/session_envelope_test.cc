@@ -34,23 +34,27 @@ TEST(SessionEnvelope, ReplayedLivenessHelloHoldsOneSlotAndNoneAfterTheWindow) {
   EXPECT_EQ(node.stats().counters.stale_envelopes, 1u);
 }
 
-TEST(SessionEnvelope, StaleJoinIsRepeatedOnceWithThePeersTime) {
+TEST(SessionEnvelope, StaleJoinIsRepeatedWithoutTrustingTheResponseAndThenFails) {
   for (const bool serf_envelope : {true, false}) {
     TimedNode node(serf_envelope);
     node.command({1, commands::Join{.at = {IpAddress::v4(127, 0, 0, 9), 7946}}});
-    const ByteVector error =
-        node.sealed(ErrorMessage{.text = stale_envelope_text}, EnvelopeKind::timed, -500, true);
-    for (const std::uint32_t time : {1000u, 1500u}) {
-      const StreamOp dial = node.take_stream_ops().back();
-      ASSERT_EQ(dial.kind, StreamOp::Kind::connect);
-      node.stream_event({.kind = StreamEvent::Kind::connected, .stream = dial.stream});
+    int attempts = 0;
+    for (StreamOps ops = node.take_stream_ops(); ops.back().kind == StreamOp::Kind::connect;
+         ops = node.take_stream_ops()) {
+      ASSERT_LE(++attempts, 6);
+      const StreamId stream = ops.back().stream;
+      node.stream_event({.kind = StreamEvent::Kind::connected, .stream = stream});
       const EnvelopeInfo sent = node.envelope_of(node.take_stream_ops().at(0).bytes, true);
       EXPECT_EQ(sent.kind, serf_envelope ? EnvelopeKind::contact : EnvelopeKind::timed);
-      EXPECT_EQ(sent.time, EnvelopeTime{time});
-      node.stream_event(
-          {.kind = StreamEvent::Kind::readable, .stream = dial.stream, .bytes = error});
+      EXPECT_LT(sent.time, EnvelopeTime{1100});
+      const ByteVector error =
+          node.sealed(ErrorMessage{.text = stale_envelope_text}, EnvelopeKind::timed, -500, true);
+      node.stream_event({.kind = StreamEvent::Kind::readable, .stream = stream, .bytes = error});
+      node.advance(std::chrono::seconds(2));
     }
-    EXPECT_EQ(node.take_stream_ops().back().kind, StreamOp::Kind::close);
+    EXPECT_EQ(attempts, 6);
+    EXPECT_EQ(node.take_packets().size(), 5u) << "each repetition follows a request for the time";
+    EXPECT_EQ(node.stats().counters.streams_failed, 1u);
   }
 }
 

@@ -544,5 +544,39 @@ TEST_F(MapSyncAlone, EveryAcceptedTimestampCanBeReplaced) {
   EXPECT_EQ(sync_.counters().timestamps_rejected, 1U);
 }
 
+TEST(KvReplica, ForgedTimestampDoesNotStayInAKey) {
+  Cluster cluster(1, 3);
+  cluster.run(seconds(5));
+  const auto forge = [&](std::string_view key) {
+    std::array<std::byte, 64> bytes;
+    Writer out(bytes);
+    put_map_entry({key, "forged", "x", timestamp_limit(map_sync_noon)}, out);
+    cluster.sync(0).take_broadcast(out.written(),
+                                   {cluster.now, map_sync_noon, cluster.confirmed_time});
+    cluster.run(seconds(10));
+  };
+  forge("early");
+  cluster.confirmed_time = true;
+  forge("late");
+  EXPECT_FALSE(cluster.map(0).find("late"));
+  EXPECT_LT(to_number(cluster.map(1).find("early").value().timestamp),
+            to_number(map_sync_noon) + 15'000'000);
+  EXPECT_TRUE(cluster.agrees());
+}
+
+TEST(KvReplica, SuspendDoesNotPromoteAnEarlierWrite) {
+  Cluster cluster(1, 2);
+  cluster.run(seconds(5));
+  constexpr auto years_us = static_cast<std::int64_t>(hour_us * 24 * 365 * 5);  // into a set clock
+  cluster.set_clock(0, years_us);
+  cluster.write(0, "k", "v");
+  const Timestamp written = cluster.map(0).find("k").value().timestamp;
+  for (const std::size_t member : {0, 1})
+    cluster.set_clock(member, years_us + static_cast<std::int64_t>(hour_us));
+  cluster.confirmed_time = true;
+  cluster.run(seconds(10));
+  EXPECT_EQ(cluster.map(1).find("k").value().timestamp, written);
+}
+
 }  // namespace
 }  // namespace starling::kv

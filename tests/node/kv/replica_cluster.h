@@ -42,7 +42,8 @@ class Cluster {
   Faults faults;
   Instant now{};
   std::function<bool(MapEntry&)> admit;  // for later starts
-  std::size_t cell_size = SIZE_MAX;      // if set, the first two members of each cell are bridges
+  bool confirmed_time = false;
+  std::size_t cell_size = SIZE_MAX;  // if set, the first two members of each cell are bridges
 
   std::size_t size() const { return members_.size(); }
   const LwwMap& map(std::size_t member) { return sync(member).map(); }
@@ -217,7 +218,9 @@ class Cluster {
     return Timestamp{to_number(map_sync_noon) +
                      static_cast<std::uint64_t>(passed.count() + member.clock_us)};
   }
-  KvReplica::Time time_of(const Member& member) const { return {now, clock_of(member)}; }
+  KvReplica::Time time_of(const Member& member) const {
+    return {now, clock_of(member), confirmed_time};
+  }
   // The cookie that `giver` issued to `taker`.
   static SyncCookie cookie(std::size_t giver, std::size_t taker) {
     return SyncCookie{static_cast<std::uint32_t>(1 + giver * 1000 + taker)};

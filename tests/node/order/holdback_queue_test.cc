@@ -71,6 +71,20 @@ TEST_F(Holdback, TimeOrderSortsWithinTheDelayAndMarksLaterArrivals) {
   EXPECT_TRUE(c.got.all[1].late && !c.got.all[0].late && !b.got.all[0].late);
 }
 
+TEST_F(Holdback, CorrectedClockLeavesNoTraceInTimeOrder) {
+  a.clock_error = b.clock_error = 8h;
+  a.publish({.order = Order::time, .name = "fast"});
+  run(2s);
+  a.clock_error = b.clock_error = {};
+  for (Node* const sender : {&a, &b, &a}) {
+    sender->publish({.order = Order::time, .name = sender->name});
+    run(10ms);
+  }
+  run(2s);
+  EXPECT_EQ(b.got.names, (Texts{"fast", a.name, b.name, a.name}));
+  EXPECT_EQ(std::ranges::count(b.got.all, true, &Delivery::late), 0);
+}
+
 TEST_F(Holdback, TimestampFollowsAReceivedOneUnlessThatIsFarAhead) {
   for (const Duration error : {5s, 3600s}) {
     a.clock_error = error;

@@ -255,6 +255,27 @@ TEST_F(Sequencing, PublisherThatReusesItsNumbersHasItsNewEventsSequenced) {
   EXPECT_EQ(leader.got.names, (Texts{"old", "first", "second"}));
 }
 
+TEST_F(Sequencing, ForgedEpochDoesNotEndTheOrder) {
+  Node &a = add(), &leader = add_sequencer();
+  const std::uint64_t limit = (std::uint64_t{1} << 62) + a.now().wall_us;
+  for (const std::uint64_t epoch : {UINT64_MAX, limit}) {
+    std::array<std::byte, batch_header_bytes> batch;
+    Writer out(batch);
+    put_batch_header({{epoch, 0}, epoch, 0, 0, false, {}}, out);
+    BatchStamp stamp{.leader = "forger", .topics = "all", .token = {}};
+    const Token token = TokenKeys(Keyring()).make(TokenKeys::Purpose::broadcast, stamp, batch);
+    stamp.key = token.key;
+    stamp.token = token.view();
+    a.ordering->on_event(time, {.payload = batch, .stamp = as_bytes(encode_fields(stamp))});
+    run(3s);
+    const auto outcome = a.total("after");
+    run(3s);
+    EXPECT_TRUE(outcome->ok()) << outcome->text;
+    EXPECT_EQ(a.status().groups.at(0).leader, leader.name);
+    EXPECT_EQ(outcome->position.epoch > limit, epoch == limit);
+  }
+}
+
 TEST_F(Sequencing, RevertedLeaderBeginsANewEpoch) {
   Node &a = add(), &leader = add_sequencer();
   const auto before = a.total("before");

@@ -99,6 +99,7 @@ TEST(MemberGossip, CostsHalfOfSerfAndSpreadsFaster) {
 TEST(MemberGossip, ReachesAllNodesDespiteLoss) {
   WorldOptions options = probed_world({.nodes = 48}, 2);
   options.serf_share = 0.3;
+  options.adjust_engine = [](NodeId, EngineOptions& engine) { engine.environment = {}; };
   World world(options);
   Random random = Random(options.seed).fork("test");
   settle(world, random);

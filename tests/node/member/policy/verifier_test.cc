@@ -75,11 +75,12 @@ TEST_F(VerifierTest, InvalidTimesAreDeniedButStillAuthorize) {
   EXPECT_TRUE(verifier.authorize(deploy(sign({1000, 1500}))));
 }
 
-TEST_F(VerifierTest, ACorrectedClockAdmitsOnlyRecentCommands) {
+TEST_F(VerifierTest, ACorrectedClockAdmitsOnlyTheCommandsSinceTheStart) {
   verifier = Verifier(policy(), {.started_us = 900'000'000});
   now_us = 100'000'000;
+  verifier.correct_start(now_us, 1000);
   EXPECT_FALSE(denial(deploy(sign({now_us - 1, 2 * now_us, 1}))));
-  EXPECT_EQ(denial(deploy(sign({now_us / 2, 2 * now_us, 2}))), Denial::issued_before_start);
+  EXPECT_EQ(denial(deploy(sign({now_us - 1001, 2 * now_us, 2}))), Denial::issued_before_start);
 }
 
 TEST_F(VerifierTest, AFullIdSetBlocksOnlyItsSignerUntilExpiry) {
@@ -91,10 +92,19 @@ TEST_F(VerifierTest, AFullIdSetBlocksOnlyItsSignerUntilExpiry) {
   EXPECT_FALSE(denial(deploy(sign({1000, 3000, 3}))));
 }
 
+TEST_F(VerifierTest, ACorrectedClockDeniesNoNewCommand) {
+  verifier = Verifier(policy(), {});
+  for (const std::uint64_t at_us : {900'000'000, 990'000'000, 1000}) {
+    now_us = at_us;
+    EXPECT_FALSE(denial(deploy(sign({now_us, now_us + 1000, 1}))));
+  }
+}
+
 TEST_F(VerifierTest, AClockSetBackAllowsNoReplay) {
   EXPECT_FALSE(denial(deploy(sign())));
   now_us = 2500;
-  EXPECT_FALSE(denial(deploy(sign({1000, 3000, 2}))));  // erases the first id
+  EXPECT_FALSE(denial(deploy(sign({1000, 3000, 2}))));
+  EXPECT_FALSE(denial(deploy(sign({1000, 3000, 3}))));  // erases the first id
   EXPECT_EQ(denial(deploy(sign())), Denial::expired);
   now_us = 1500;
   EXPECT_EQ(denial(deploy(sign())), Denial::expired);

@@ -55,6 +55,15 @@ TEST_F(OrderPolicy, AFifoEventIsAdmittedOnce) {
   EXPECT_FALSE(admits({Stage::receive}, event));
 }
 
+TEST_F(OrderPolicy, AFifoEventThatOnlyThisClockDeniesBecomesAGap) {
+  order::Delivery event = sign(Order::fifo);
+  now_us += CommandSigner::lifetime_us;
+  EXPECT_FALSE(admits({Stage::publish}, event));
+  EXPECT_EQ(authorize_ordered(gate, now_us, {Stage::receive}, event), "");
+  EXPECT_EQ(event.kind, order::Delivery::Kind::gap);
+  EXPECT_TRUE(event.payload.empty());
+}
+
 TEST_F(OrderPolicy, ATopicGrantsNoEventName) {
   EXPECT_FALSE(admits({Stage::receive}, sign(Order::fifo, "other")));
   EXPECT_FALSE(admits({Stage::receive}, {.order = Order::fifo, .topic = "open", .name = "e"}));

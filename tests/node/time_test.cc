@@ -1,0 +1,263 @@
+// Whole nodes with wrong clocks: the cluster time, and the KV store that depends on it.
+#include "tests/node/node_cluster.h"
+
+namespace starling::node {
+namespace {
+
+// Encrypted, so that members with different times cannot simply ignore each other's clocks.
+struct ClockCluster : NodeCluster, private sim::Client {
+  explicit ClockCluster(std::size_t machines = size, std::uint32_t shards = 1,
+                        bool encrypted = true, std::size_t zones = 0)
+      : NodeCluster({.nodes = machines,
+                     .backbones = true,
+                     .encrypted = encrypted,
+                     .shards = shards,
+                     .log_store_bytes = 256u << 10,
+                     .zones = zones,
+                     .stats_interval = {},
+                     .checked = false}),
+        Client(world) {}
+
+  Duration& clock(std::size_t machine) { return world.clock_error(sim::node_id(machine)); }
+  // Starts machines with these clock errors, one after the other.
+  void add(const std::vector<Duration>& errors, Duration pause = 5s) {
+    for (const Duration error : errors) {
+      clock(started) = error;
+      start(started++);
+      run_for(pause);
+    }
+  }
+  // Returns the error of a machine's cluster time.
+  Duration error_at(std::size_t machine) {
+    const std::uint64_t us = host(machine)->member().context().time().us;
+    return std::chrono::microseconds(
+        static_cast<std::int64_t>(us - sim::simulated_wall_us(nullptr, world.now())));
+  }
+  void expect_time(Duration error) {
+    for (const sim::NodeId node : world.running_nodes()) {
+      EXPECT_LT(std::chrono::abs(error_at(index_of(node)) - error), 200ms) << name_of(node);
+      EXPECT_EQ(world.host(node)->mirror.living(), world.running_nodes().size()) << name_of(node);
+    }
+  }
+  void set(std::size_t machine, std::string_view value, std::string_view key = "k") {
+    ASSERT_TRUE(host(machine)->store->write({.key = key, .value = value}));
+    run_for(1s);
+  }
+  void expect_value(std::string_view value, std::string_view key = "k") {
+    for (const sim::NodeId node : world.running_nodes()) {
+      const auto entry =
+          world.host(node)->store->replica().map().find(key).value_or(kv::MapEntry{});
+      EXPECT_EQ(entry.value, value) << name_of(node);
+      EXPECT_LE(to_number(entry.timestamp), sim::simulated_wall_us(nullptr, world.now()));
+    }
+  }
+  void heal() {
+    world.links().heal_all();
+    run_for(1min);
+  }
+  void on_event(sim::NodeId node, const Event& event) override {
+    if (const auto* const row = event.as<events::Member>())
+      failures += row->change == MemberEventKind::failed;
+    const auto* const trace = event.as<events::Trace>();
+    if (trace == nullptr || trace->number == 0) return;
+    if (trace->kind == TraceKind::clock_wrong) wrong.insert(index_of(node));
+    if (trace->kind == TraceKind::clock_disputed) disputed.insert(index_of(node));
+  }
+
+  using Machines = std::set<std::size_t>;
+  std::size_t started = 0, failures = 0;
+  Machines wrong, disputed;  // that have warned
+};
+using Machines = ClockCluster::Machines;
+
+TEST(ClusterTime, OnlyTheHostWithTheWrongClockWarnsAndNoneFollowsIt) {
+  for (const Duration error : {Duration(8h), Duration(-8h), Duration(10s), -sim::simulated_epoch}) {
+    for (const auto& [shards, encrypted] : {std::pair{1u, true}, {2u, true}, {1u, false}}) {
+      ClockCluster cluster(5, shards, encrypted);
+      cluster.add({0s, 0s, 0s, 0s, error});
+      cluster.expect_time(0s);
+      cluster.clock(0) = error;
+      cluster.run_for(5s);
+      cluster.expect_time(0s);
+      EXPECT_EQ(cluster.wrong, (Machines{0, 4}));
+      EXPECT_EQ(cluster.disputed, Machines{});
+      EXPECT_EQ(cluster.failures, 0u);
+    }
+  }
+}
+
+TEST(ClusterTime, WrongFounderLeadsOnlyUntilAMajorityExists) {
+  for (const bool encrypted : {true, false}) {
+    ClockCluster cluster(3, 1, encrypted);
+    cluster.add({8h, 0s});
+    cluster.expect_time(8h);
+    EXPECT_EQ(cluster.disputed, (Machines{0, 1}));
+    cluster.add({0s}, 10s);
+    cluster.expect_time(0s);
+    EXPECT_EQ(cluster.wrong, Machines{0});
+    EXPECT_EQ(cluster.failures, 0u);
+  }
+}
+
+TEST(ClusterTime, MemberJoinsThroughASeedThatFollowsAnotherClock) {
+  ClockCluster cluster(3);
+  cluster.add({0s, 8h}, 1s);
+  cluster.expect_time(8h);
+  cluster.add({0s}, 10s);
+  cluster.expect_time(0s);
+}
+
+TEST(ClusterTime, FounderWithoutABatteryFollowsItsOnlyPeer) {
+  ClockCluster cluster(2);
+  cluster.add({-sim::simulated_epoch, 0s});
+  cluster.expect_time(0s);
+  EXPECT_EQ(cluster.wrong, Machines{0});
+}
+
+TEST(ClusterTime, FollowsClocksThatStepTogether) {
+  ClockCluster cluster;
+  cluster.add(std::vector<Duration>(5, 0s));
+  for (const Duration error : {Duration(8h), Duration(-1h), Duration(0s)}) {
+    for (std::size_t machine = 0; machine < 5; ++machine) {
+      cluster.clock(machine) = error;
+      cluster.run_for(300ms);
+    }
+    cluster.run_for(15s);
+    cluster.expect_time(error);
+  }
+  EXPECT_EQ(cluster.failures, 0u);
+}
+
+TEST(ClusterTime, TwoClustersMergeAndTheLargerPrevails) {
+  for (const std::size_t fast : {2, 3}) {
+    ClockCluster cluster;
+    cluster.add({0s, 0s, 0s});
+    for (std::size_t machine = 3; machine < 3 + fast; ++machine) {
+      cluster.clock(machine) = 8h;
+      cluster.start(machine, {.options = {.retry_join = {"n003"}}});
+    }
+    cluster.run_for(20s);
+    cluster.world.command(sim::node_id(3),
+                          commands::Join{.at = cluster.world.links().endpoint(sim::node_id(0))});
+    cluster.run_for(2min);
+    EXPECT_EQ(cluster.failures, 0u);
+    if (fast == 2) {
+      cluster.expect_time(0s);
+      continue;
+    }
+    EXPECT_EQ(cluster.host(5)->mirror.living(), 6u) << "equal halves must still form one cluster";
+    EXPECT_EQ(cluster.disputed.size(), 6u);
+    for (const std::size_t machine : {3, 4, 5}) cluster.clock(machine) = 0s;
+    cluster.run_for(15s);
+    cluster.expect_time(0s);
+  }
+}
+
+TEST(ClusterTime, ZoneWithAWrongTimeServerFollowsTheOthers) {
+  constexpr std::size_t machines = 45;
+  ClockCluster cluster(machines, 1, true, 3);
+  cluster.add(std::vector<Duration>(machines, 0s), 100ms);
+  cluster.run_for(10s);
+  for (std::size_t machine = 0; machine < machines; machine += 3) cluster.clock(machine) = -1h;
+  cluster.run_for(30s);
+  cluster.expect_time(0s);
+  EXPECT_EQ(cluster.wrong.size(), machines / 3);
+  EXPECT_EQ(cluster.failures, 0u);
+}
+
+TEST(ClusterTime, WriteOfAnIsolatedHostKeepsItsTruePlace) {
+  for (const Duration error : {8h, -8h}) {
+    ClockCluster cluster;
+    cluster.add({0s, 0s, 0s}, 10s);
+    cluster.isolate(2);
+    cluster.run_for(1min);
+    cluster.clock(2) = error;
+    cluster.run_for(5s);
+    cluster.set(0, "earlier", "a");
+    cluster.set(2, "later", "a");
+    cluster.set(2, "earlier", "b");
+    cluster.set(0, "later", "b");
+    cluster.heal();
+    cluster.expect_value("later", "a");
+    cluster.expect_value("later", "b");
+  }
+}
+
+TEST(ClusterTime, WritesOfAFastMajorityAreCorrectedWithOrWithoutARestart) {
+  for (const bool restarts : {false, true}) {
+    ClockCluster cluster;
+    cluster.add({8h, 8h, 8h}, 10s);
+    cluster.set(0, "fast");
+    cluster.run_for(5s);
+    for (const std::size_t machine : {0, 1, 2}) {
+      if (restarts) cluster.crash(machine);
+      cluster.clock(machine) = 0s;
+    }
+    if (restarts) cluster.start_all();
+    cluster.run_for(30s);
+    cluster.expect_value("fast");
+    cluster.isolate(1);
+    cluster.set(2, "earlier");
+    cluster.set(1, "later");
+    cluster.heal();
+    cluster.expect_value("later");
+  }
+}
+
+TEST(ClusterTime, NewestWriteSurvivesAWrongTimeThatAnOlderCopyHasMissed) {
+  for (const Duration error : {-8h, 8h}) {
+    ClockCluster cluster;
+    cluster.add({0s, 0s, 0s}, 10s);
+    cluster.set(0, "old");
+    cluster.run_for(5s);
+    cluster.exit(2);
+    if (error < 0s) cluster.set(0, "new");
+    cluster.clock(0) = cluster.clock(1) = error;
+    cluster.run_for(15s);
+    if (error > 0s) {
+      cluster.set(0, "new");
+      cluster.run_for(5s);
+      for (const std::size_t machine : {0, 1}) cluster.crash(machine);
+    }
+    cluster.clock(0) = cluster.clock(1) = 0s;
+    for (const std::size_t machine : {0, 1}) {
+      if (error > 0s) cluster.start(machine);
+    }
+    cluster.run_for(30s);
+    cluster.start(2);
+    cluster.run_for(1min);
+    cluster.expect_value("new");
+  }
+}
+
+TEST(ClusterTime, WriteOfASlowHostBeforeItsJoinWinsInAPairToo) {
+  ClockCluster cluster;
+  cluster.add({0s}, 20s);
+  cluster.clock(1) = -8h;
+  cluster.start(1, {});
+  cluster.set(0, "earlier");
+  cluster.run_for(5s);
+  cluster.set(1, "later");
+  cluster.world.command(sim::node_id(1),
+                        commands::Join{.at = cluster.world.links().endpoint(sim::node_id(0))});
+  cluster.run_for(1min);
+  cluster.expect_value("later");
+}
+
+TEST(ClusterTime, ReplicaThatMissedTheCorrectionBringsNoOldValueBack) {
+  ClockCluster cluster;
+  cluster.add({2min, 2min, 2min}, 10s);
+  cluster.set(0, "fast");
+  cluster.run_for(5s);
+  cluster.crash(0);
+  for (const std::size_t machine : {0, 1, 2}) cluster.clock(machine) = 0s;
+  cluster.run_for(40s);
+  cluster.set(1, "new");
+  cluster.run_for(2min);
+  cluster.start(0);
+  cluster.run_for(1min);
+  cluster.expect_value("new");
+}
+
+}  // namespace
+}  // namespace starling::node
