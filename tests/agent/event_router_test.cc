@@ -220,9 +220,10 @@ TEST(EventRouter, BenchmarkEventsAndGapsReachTally) {
 
 TEST(EventRouter, GapHandlersReceiveEngineGapsAndOverflowOfTheirQueue) {
   const test::TemporaryDirectory directory;
+  // Each handler has its own file, because the two may overlap.
   const std::string seen = " >> " + directory.path("seen");
   EventRouterFixture f(
-      {"gap=echo $SERF_EVENT $STARLING_MISSED $STARLING_SENDER" + seen,
+      {"gap=echo $SERF_EVENT $STARLING_MISSED $STARLING_SENDER >> " + directory.path("gaps"),
        "user=until [ -e " + directory.path("go") + " ]; do sleep 0.01; done; wc -c" + seen});
   f.route({.what = events::Gap{.count = 3, .name = "b"}});
   EXPECT_EQ(f.delivered, std::vector<std::string>{"gap b"});
@@ -233,8 +234,13 @@ TEST(EventRouter, GapHandlersReceiveEngineGapsAndOverflowOfTheirQueue) {
   }
   EXPECT_EQ(f.router.handlers().dropped(), 1U);
   std::ofstream(directory.path("go")).put('x');
-  EXPECT_TRUE(f.run_until([&] { return directory.read("seen").ends_with("gap 1\n"); }));
-  EXPECT_EQ(directory.read("seen"), "gap 3 b\n16777216\n16777216\n16777216\n16777216\ngap 1\n");
+  const std::string sizes = "16777216\n16777216\n16777216\n16777216\n";
+  EXPECT_TRUE(f.run_until([&] {
+    return directory.read("gaps").ends_with("gap 1\n") &&
+           directory.read("seen").size() >= sizes.size();
+  }));
+  EXPECT_EQ(directory.read("gaps"), "gap 3 b\ngap 1\n");
+  EXPECT_EQ(directory.read("seen"), sizes);
 }
 
 }  // namespace
