@@ -13,7 +13,7 @@
 #pragma once
 
 #include "core/cluster_time/ballots.h"
-#include "core/events/tree_table.h"
+#include "core/events/sender_logs.h"
 #include "core/state/time_messages.h"
 
 namespace starling {
