@@ -58,6 +58,7 @@ node_sources = files(
   'order/state.cc',
   'order/subscriber.cc',
   'order/token.cc',
+  'order/topic_history.cc',
   'ordered_events.cc',
   'own_tags.cc',
   'state/checkpoints.cc',

@@ -37,6 +37,9 @@ enum class DirectMessageKind : std::uint8_t {
   // See node/member/direct/peer_standing.h.
   standing_request = 36,
   standing = 37,
+  // The topics of the events in a gap. A member without the ordering service responds too.
+  topics_request = 38,
+  topics = 39,
   // Cells; see node/fleet/messages.h.
   contacts_request = 64,
   contacts = 65,

@@ -172,6 +172,12 @@ struct Gap {
   std::uint64_t count = 0;   // number of missing events; at least 1
   std::uint64_t sender = 0;  // as in User::sender
   std::string_view name;     // the sender's name; empty if it is not known
+  // The place of the first missing event in the sender's log, if it is known.
+  struct Origin {
+    std::uint32_t run = 0;    // the sender's Engine::run()
+    std::uint64_t event = 0;  // see Done::event
+  };
+  std::optional<Origin> origin = {};
   static constexpr auto views = std::tuple(&Gap::name);
 };
 
@@ -257,8 +263,9 @@ struct Done {
   CommandResult result = CommandResult::ok;
   std::uint64_t number = 0;
   std::string_view text;
-  WireError error;  // set with bad_response
-  Bytes payload;    // result data of commands::Coordinate and commands::Explain
+  WireError error;          // set with bad_response
+  Bytes payload;            // result data of commands::Coordinate and commands::Explain
+  std::uint64_t event = 0;  // for a user event: the earlier ones in its log, except auxiliary ones
   static constexpr auto views = std::tuple(&Done::text, &Done::payload);
 };
 // The completion of commands::Stats, with totals over all shards.

@@ -51,10 +51,7 @@ const Event* LogReader::next() {
       if (const auto* const packet = std::get_if<log_records::Packet>(&message)) {
         event = begin_packet(*packet);
       } else if (const auto* const skipped = std::get_if<log_records::Skipped>(&message)) {
-        if (tracks_) note_place(skipped->place);
-        finished_ = find_partial(skipped->log);
-        const bool cut_off = finished_ != nullptr && finished_->counted;
-        event = gap(skipped->log.sender, skipped->events + cut_off, skipped->name);
+        event = skip(*skipped);
       }
     }
     if (event != nullptr) return event;
@@ -70,6 +67,17 @@ bool LogReader::take_record() {
   }
   records_read_ += holding_;
   return holding_;
+}
+
+const Event* LogReader::skip(const log_records::Skipped& skipped) {
+  if (tracks_) note_place(skipped.place);
+  finished_ = find_partial(skipped.log);
+  const bool cut_off = finished_ != nullptr && finished_->counted;
+  events::Gap missing{skipped.events + cut_off, skipped.log.sender, skipped.name};
+  if (!skipped.forked)
+    missing.origin = {skipped.log.run, skipped.place.position.event - missing.count};
+  event_.what = missing;
+  return missing.count == 0 ? nullptr : &event_;
 }
 
 // Handles the bytes that continue an earlier event. Without a partial event they are ignored: the
@@ -167,9 +175,9 @@ std::vector<LogPlace> LogReader::take_places() {
   return places;
 }
 
-const Event* LogReader::gap(std::uint64_t sender, std::uint64_t count, std::string_view name) {
+const Event* LogReader::gap(std::uint64_t sender, std::uint64_t count) {
   if (count == 0) return nullptr;
-  event_.what = events::Gap{.count = count, .sender = sender, .name = name};
+  event_.what = events::Gap{.count = count, .sender = sender};
   return &event_;
 }
 

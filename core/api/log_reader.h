@@ -41,6 +41,7 @@ struct Skipped {
   std::uint64_t events = 0;
   std::string_view name;  // of the sender; empty if unknown
   LogPlace place = {};    // where the log continues
+  bool forked = false;    // the log has two versions, so its positions are ambiguous
   static constexpr auto views = std::tuple(&Skipped::name);
 };
 
@@ -83,7 +84,8 @@ class LogReader {
   LogPlace next_place() const;
   void note_place(const LogPlace& place);
   const Event* user(const LogEvent& event);
-  const Event* gap(std::uint64_t sender, std::uint64_t count, std::string_view name = {});
+  const Event* gap(std::uint64_t sender, std::uint64_t count);
+  const Event* skip(const log_records::Skipped& skipped);
   const Event* evict_partial();
   Partial* find_partial(const LogId& log);
   void extend(Partial& partial, Bytes bytes);

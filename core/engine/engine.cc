@@ -109,6 +109,11 @@ ClusterTime Engine::cluster_time(Instant now, std::uint64_t wall_us) const {
   return has_wall_clock_ ? impls_.front()->view().clock.read(now, wall_us) : ClusterTime{wall_us};
 }
 
+std::uint32_t Engine::run() const {
+  // Pairs with the store in replace_reverted_run().
+  return impls_.front()->view().logs.run.load(std::memory_order_relaxed);
+}
+
 Instant Engine::joined_at() const {
   // Pairs with the store in SenderLogs::on_join().
   return Instant(Duration(impls_.front()->view().logs.joined_at.load(std::memory_order_relaxed)));

@@ -224,8 +224,11 @@ bool append_event(LogState& state, Instant now, std::uint64_t request_id,
   shard.counters.log_events_sent += !command.auxiliary;
   const std::uint32_t missed = own.not_for_serf.empty() ? 0 : shard.peers_without_logs();
   shard.counters.log_events_not_for_serf += missed > 0;
-  shard.report.done(now, request_id, CommandResult::ok, missed,
-                    missed > 0 ? own.not_for_serf : std::string_view());
+  const std::uint64_t events = own.log->head.event + own.open.starts;
+  shard.report.answer(now, events::Done{.request_id = request_id,
+                                        .number = missed,
+                                        .text = missed > 0 ? own.not_for_serf : std::string_view(),
+                                        .event = events - (command.auxiliary ? 0 : 1)});
   return true;
 }
 

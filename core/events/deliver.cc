@@ -28,12 +28,14 @@ std::string_view sender_name(const LogState& state, const SenderLog& log) {
 
 bool write_skipped(LogState& state, Instant now, const SenderLog& log, const LogPosition& position,
                    Instant appended_at, std::uint64_t missed) {
-  const log_records::Skipped record{
-      .log = log.id,
-      .events = missed,
-      .name = sender_name(state, log),
-      .place = {
-          .log = log.id, .epoch = log.epoch, .position = position, .appended_at = appended_at}};
+  const log_records::Skipped record{.log = log.id,
+                                    .events = missed,
+                                    .name = sender_name(state, log),
+                                    .place = {.log = log.id,
+                                              .epoch = log.epoch,
+                                              .position = position,
+                                              .appended_at = appended_at},
+                                    .forked = log.fork.conflict.has_value()};
   const bool written = LogRecords::send(state.ring, now, record);
   state.ring_written |= written;
   return written;

@@ -1,6 +1,7 @@
 #include "node/member/member.h"
 
 #include "core/swim/versions.h"
+#include "node/order/messages.h"
 #include "wire/stamp.h"
 
 namespace starling::member {
@@ -98,6 +99,12 @@ void Member::route(const Event& event) {
   if (const auto* join = event.as<events::JoinProgress>()) return join_monitor_.on_progress(*join);
   if (const auto* message = event.as<events::DirectMessage>()) {
     if (direct_.take(*message)) return;
+    // Without the ordering service, this member has sent no ordered event.
+    if (const auto request = read_message<order::TopicsRequest>(message->content)) {
+      const order::TopicsResponse none{request->id, is_own_log(request->run)};
+      return direct_.reply({.at = message->at, .cookie = message->cookie},
+                           as_bytes(encode_fields(none)));
+    }
   } else if (const auto* gap = event.as<events::Gap>()) {
     for (Service* service : services_) service->on_gap(*gap);
   } else if (const auto* trace = event.as<events::Trace>()) {
@@ -122,6 +129,10 @@ void Member::route_without_fleet(Instant at, events::User user) {
   user.auxiliary = (flags & fleet_flag_auxiliary) != 0;
   if (user.stamp.empty() ? user.repeated : stamp_kind(user.stamp) >= StampKind::fleet) return;
   if ((flags & fleet_flag_resent) == 0) route({at, user});
+}
+
+bool Member::is_own_log(std::uint32_t run) const {
+  return context_.fleet == nullptr && run == first_run_ && run == engine_.run();
 }
 
 void Member::set_policy(Policy policy) {

@@ -126,6 +126,9 @@ class Member {
   // Sets or replaces the policy of signed commands. The first call must precede the creation of
   // services and the first poll().
   void set_policy(Policy policy);
+  // Returns true if the log with this run has only this member's events, under the numbers of their
+  // completions. That is not so after a revert, or in a cell.
+  bool is_own_log(std::uint32_t run) const;
 
   // If set, they receive the Lamport time of each user event and query that gossip could repeat.
   std::function<void(LamportTime)> on_event_time, on_query_time;
@@ -164,6 +167,7 @@ class Member {
   const std::string name_;
   const Duration broadcast_timeout_;
   Engine& engine_;
+  const std::uint32_t first_run_ = engine_.run();
   MembersMirror& mirror_;
   Context context_;
   DirectDispatcher direct_;

@@ -173,7 +173,7 @@ void Archive::add(JournalRecord record, std::uint64_t needed) {
 void Archive::drop_oldest() {
   const Batch& batch = records_.front().stored.batch;
   for_each_entry(batch, [&](const BatchEntry& entry, Position position) {
-    dropped_topics_.raise(entry.topic, position.counter);
+    dropped_topics_.raise(hash_topic(entry.topic), position.counter);
     const auto run = runs_.find(entry.run);
     Range& range = run->second.front();
     ++range.number;

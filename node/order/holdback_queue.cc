@@ -16,6 +16,7 @@ constexpr auto clock_error_us = static_cast<std::uint64_t>(clock_tolerance.count
 // may precede it, so it is awaited only this long, and its absence is no gap.
 constexpr Duration join_margin = milliseconds(2'000);
 constexpr std::uint64_t dependency_age_max_ms = std::uint64_t{1} << 40;
+constexpr Duration topics_retry_interval = milliseconds(250), topics_timeout = milliseconds(2'000);
 
 LocalEventPtr gap_event(std::string_view sender, std::uint64_t missed) {
   Delivery gap;
@@ -123,12 +124,36 @@ void HoldbackQueue::add(const Stamp& stamp, const events::User& event) {
 }
 
 void HoldbackQueue::add_gap(const events::Gap& gap) {
-  hold(gap.sender, {.event = gap_event(gap.name, gap.count)});
+  if (gap.sender == 0) return;  // gossip carries no ordered events
+  Held held{.event = gap_event(gap.name, gap.count), .received_at = state_.now.at};
+  if (gap.origin && !gap.name.empty())
+    held.request = {state_.rng.next(), gap.origin->run, gap.origin->event, gap.count};
+  hold(gap.sender, std::move(held));
+}
+
+void HoldbackQueue::on_topics(const TopicsResponse& response) {
+  for (auto& [sender, queue] : queues_) {
+    Held& held = queue.front();
+    if (!held.request || held.request->id != response.id) continue;
+    held.request.reset();
+    held_bytes_ -= held.bytes();
+    if (response.known) held.event->lost_topics = response.topics;
+    held_bytes_ += held.bytes();
+  }
+}
+
+// Returns like wait_for_dependencies().
+Instant HoldbackQueue::wait_for_topics(Held& held) {
+  const Instant now = state_.now.at;
+  if (now >= held.received_at + topics_timeout || is_full()) return Instant::min();
+  if (now < held.request_at) return held.request_at;
+  state_.send(held.event->delivery.sender, as_bytes(encode_fields(*held.request)));
+  return held.request_at = now + topics_retry_interval;
 }
 
 void HoldbackQueue::hold(std::uint64_t sender, Held held) {
   held.arrival = ++accepted_;
-  if (held.dependencies.empty() && !queues_.contains(sender)) return deliver(held);
+  if (held.dependencies.empty() && !held.request && !queues_.contains(sender)) return deliver(held);
   held_bytes_ += held.bytes();
   ++held_count_;
   queues_[sender].push_back(std::move(held));
@@ -178,6 +203,7 @@ Instant HoldbackQueue::wait_for_dependencies(Held& held) {
 }
 
 void HoldbackQueue::deliver(const Held& held) {
+  if (held.event->lost_topics && held.event->lost_topics->empty()) return;
   if (held.number != 0) {
     Run& run = run_for(held.event->run);
     held.event->delivery.late = held.number <= run.skipped;
@@ -202,7 +228,8 @@ Instant HoldbackQueue::drain(std::deque<Held>& queue) {
     Held& held = queue.front();
     // The sender's log is in order, so its earlier events will not arrive any more.
     if (held.number != 0) run_for(held.event->run).delivered = held.number - 1;
-    if (const Instant until = wait_for_dependencies(held); until != Instant::min()) return until;
+    const Instant until = held.request ? wait_for_topics(held) : wait_for_dependencies(held);
+    if (until != Instant::min()) return until;
     held_bytes_ -= held.bytes();
     --held_count_;
     deliver(held);
@@ -219,9 +246,10 @@ Instant HoldbackQueue::release_by_time() {
     while (!by_time_.empty() && by_time_.begin()->first <= key) {
       LocalEventPtr event = std::move(by_time_.extract(by_time_.begin()).mapped());
       Delivery& delivery = event->delivery;
-      delivery.late = delivery.timestamp < released_timestamps_.of(delivery.topic);
+      delivery.late = delivery.timestamp < released_timestamps_.of(hash_topic(delivery.topic));
       released_timestamps_.raise(
-          delivery.topic, std::min(delivery.timestamp, state_.now.wall_us + timestamp_lead_max_us));
+          hash_topic(delivery.topic),
+          std::min(delivery.timestamp, state_.now.wall_us + timestamp_lead_max_us));
       held_bytes_ -= event->bytes();
       --held_count_;
       log_.append(std::move(event));

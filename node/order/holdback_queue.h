@@ -6,6 +6,9 @@
 // events. A time order event waits for a fixed time, and is then delivered after all held events
 // with lower timestamps.
 //
+// A gap waits until its sender has named the topics of the missing events (topic_history.h).
+// Without a response, it concerns all topics.
+//
 // No event is dropped: when a wait ends early, an event that should have preceded is delivered
 // later and marked as late. Sans-I/O and single-threaded.
 #pragma once
@@ -29,6 +32,7 @@ class HoldbackQueue {
   // Takes a FIFO, causal or time order event.
   void add(const Stamp& stamp, const events::User& event);
   void add_gap(const events::Gap& gap);
+  void on_topics(const TopicsResponse& response);
   // Delivers the events that need not wait any longer. Returns when to call it again.
   Instant poll();
   std::size_t size() const { return held_count_; }
@@ -53,6 +57,8 @@ class HoldbackQueue {
     std::vector<Dependency> dependencies = {};
     std::uint64_t arrival = 0;  // see accepted()
     std::size_t satisfied = 0;  // the leading dependencies that need no further check
+    std::optional<TopicsRequest> request = {};  // for a gap, until its sender responds
+    Instant request_at{};
     std::size_t bytes() const { return event->bytes() + dependencies.size() * sizeof(Dependency); }
   };
   struct Run {
@@ -62,6 +68,7 @@ class HoldbackQueue {
   };
   Run& run_for(std::uint64_t id);
   Instant wait_for_dependencies(Held& held);
+  Instant wait_for_topics(Held& held);
   void deliver(const Held& held);
   Instant drain(std::deque<Held>& queue);
   void hold(std::uint64_t sender, Held held);

@@ -15,6 +15,12 @@ LocalEvent::LocalEvent(const Delivery& source) : delivery(source) {
   delivery.payload = as_bytes(store(as_text(source.payload)));
 }
 
+bool LocalEvent::concerns(std::string_view topic) const {
+  if (topic.empty()) return true;
+  if (delivery.kind != Delivery::Kind::gap) return topic == delivery.topic;
+  return !lost_topics || std::ranges::count(*lost_topics, hash_topic(topic)) > 0;
+}
+
 void LocalLog::push(LocalEventPtr event) {
   event->arrival = ++state_.arrivals;
   bytes_ += event->bytes();
@@ -32,7 +38,10 @@ void LocalLog::append(LocalEventPtr event) {
   if (state_.options.authorize && delivery.kind != Delivery::Kind::gap) {
     const Authorization received{.stage = Authorization::Stage::receive, .has_copy = is_copy};
     if (!state_.options.authorize(received, event->delivery).empty()) return;
-    if (delivery.kind == Delivery::Kind::gap) return push(std::move(event));
+    if (delivery.kind == Delivery::Kind::gap) {
+      event->lost_topics = std::vector{hash_topic(delivery.topic)};
+      return push(std::move(event));
+    }
   }
   if (is_copy) {
     Copy& copy = copy_for({event->run, delivery.timestamp});
@@ -97,8 +106,13 @@ void LocalLog::trim() {
     const Delivery& delivery = entries_.front()->delivery;
     bytes_ -= entries_.front()->bytes();
     ++begin_;
-    if (delivery.kind == Delivery::Kind::gap) dropped_.raise_all(begin_);
-    if (delivery.kind == Delivery::Kind::event) dropped_.raise(delivery.topic, begin_);
+    if (const LostTopics& topics = entries_.front()->lost_topics) {
+      for (const TopicHash topic : *topics) dropped_.raise(topic, begin_);
+    } else if (delivery.kind == Delivery::Kind::gap) {
+      dropped_.raise_all(begin_);
+    } else if (delivery.kind == Delivery::Kind::event) {
+      dropped_.raise(hash_topic(delivery.topic), begin_);
+    }
   }
 }
 

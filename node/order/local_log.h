@@ -20,13 +20,19 @@ struct LocalEvent {
   explicit LocalEvent(const Delivery& source);
   LocalEvent(const LocalEvent&) = delete;
   LocalEvent& operator=(const LocalEvent&) = delete;
-  std::size_t bytes() const { return sizeof(LocalEvent) + storage.size(); }
+  std::size_t bytes() const {
+    return sizeof(LocalEvent) + storage.size() +
+           (lost_topics ? lost_topics->size() * sizeof(TopicHash) : 0);
+  }
+  // Returns true if a subscription to `topic` receives this delivery; see Subscription::topic.
+  bool concerns(std::string_view topic) const;
 
   std::string storage;
   Delivery delivery;
   std::uint64_t arrival = 0;  // set by LocalLog
   std::uint64_t run = 0;      // of the sender
   bool confirmed = false;     // a tentative event that has been sequenced since
+  LostTopics lost_topics;     // for a gap
 };
 using LocalEventPtr = std::shared_ptr<LocalEvent>;
 

@@ -4,12 +4,14 @@
 // input. Values and pure functions.
 #pragma once
 
+#include <map>
 #include <vector>
 
 #include "node/channel/frame.h"
 #include "node/order/api.h"
 #include "node/order/directory.h"
 #include "node/order/journal.h"
+#include "node/order/topic_marks.h"
 #include "wire/direct_message.h"
 
 namespace starling::order {
@@ -73,6 +75,38 @@ struct FailedResponse {
   static void fields(auto& self, auto&& field) {
     field("kind", DirectMessageKind::failed, field::Constant{});
     field("sequencers", self.sequencers, field::Records{});
+  }
+};
+
+// Asks a sender for the topics of the ordered events in a part of its log.
+struct TopicsRequest {
+  std::uint64_t id = 0;   // returned in the response
+  std::uint32_t run = 0;  // this and the rest: see events::Gap
+  std::uint64_t first = 0, count = 0;
+
+  static constexpr const char* label = "topics_request";
+  static void fields(auto& self, auto&& field) {
+    field("kind", DirectMessageKind::topics_request, field::Constant{});
+    field("id", self.id);
+    field("run", self.run);
+    field("first", self.first, field::u48);
+    field("count", self.count, field::u48);
+    field("padding", 512U, field::Padding{});
+  }
+};
+
+struct TopicsResponse {
+  static constexpr std::size_t topics_max = 128;  // so that it is smaller than the request
+  std::uint64_t id = 0;
+  bool known = false;
+  std::vector<TopicHash> topics = {};
+
+  static constexpr const char* label = "topics";
+  static void fields(auto& self, auto&& field) {
+    field("kind", DirectMessageKind::topics, field::Constant{});
+    field("id", self.id);
+    field("known", self.known);
+    field("topics", self.topics, field::List{topics_max});
   }
 };
 

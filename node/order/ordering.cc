@@ -198,6 +198,10 @@ void Ordering::Impl::dispatch(const ReplyTo& from, Bytes message) {
     }
   } else if (const Decoded<HeadNotice> notice = read_message<HeadNotice>(message)) {
     if (sequencer) sequencer->on_head_notice(*notice);
+  } else if (const auto gap = read_message<TopicsRequest>(message)) {
+    state.reply(from, as_bytes(encode_fields(publisher.topics_for(*gap))));
+  } else if (const auto lost = read_message<TopicsResponse>(message)) {
+    if (from.proven) holdback.on_topics(*lost);
   } else if (const auto request = read_message<FailedRequest>(message)) {
     const auto known = state.directory.failed(parse_topic_list(request->topics), state.now.at);
     state.reply(from, as_bytes(encode_fitting(FailedResponse{}, known, direct_message_bytes_max)));

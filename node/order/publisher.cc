@@ -164,7 +164,10 @@ void Publisher::broadcast(Stamp stamp, std::string_view name, Bytes payload,
                           OrderState::Broadcast pending) {
   stamp.sender = state_.options.self;
   // A tentative event and its withdrawal have the run of their submission.
-  if (stamp.kind <= StampKind::time) stamp.run = state_.run;
+  if (stamp.kind <= StampKind::time) {
+    stamp.run = state_.run;
+    pending.topic = hash_topic(stamp.topic);
+  }
   if (stamp.kind <= StampKind::causal) stamp.number = ++last_fifo_number_;
   stamp_.clear();
   append_fields(stamp, stamp_);
@@ -190,6 +193,7 @@ void Publisher::on_broadcast_done(const events::Done& done) {
   state_.broadcasts.pop_front();
   (pending.of_sequencer ? state_.sequencer_bytes : state_.publication_bytes) -= pending.bytes;
   const bool ok = done.result == CommandResult::ok;
+  if (ok && pending.topic) history_.add(*pending.topic, done.event);
   if (!pending.listener) {
     if (!ok || done.number == 0) return;
     return state_.host.log(Host::Severity::warning, "order-serf",
@@ -203,6 +207,21 @@ void Publisher::on_broadcast_done(const events::Done& done) {
     pending.outcome.error = done.text.empty() ? to_text(done.result) : done.text;
   }
   pending.listener->on_outcome(pending.tag, pending.outcome);
+}
+
+TopicsResponse Publisher::topics_for(const TopicsRequest& request) const {
+  if (!state_.host.is_own_log(request.run)) return {request.id};
+  const TopicHistory::Range events{request.first, request.first + request.count};
+  LostTopics topics = history_.topics_in(events);
+  if (!topics) return {request.id};
+  // A peer can miss the start of an event that the engine has not yet completed.
+  for (const OrderState::Broadcast& pending : state_.broadcasts) {
+    if (history_.end() >= events.end || topics->size() > TopicsResponse::topics_max) break;
+    if (pending.topic && std::ranges::find(*topics, *pending.topic) == topics->end())
+      topics->push_back(*pending.topic);
+  }
+  if (topics->size() > TopicsResponse::topics_max) return {request.id};
+  return {request.id, true, std::move(*topics)};
 }
 
 void Publisher::add_call(std::optional<GroupId> group, std::uint64_t number, Client::Call call) {

@@ -7,6 +7,7 @@
 
 #include "node/order/client.h"
 #include "node/order/holdback_queue.h"
+#include "node/order/topic_history.h"
 
 namespace starling::order {
 
@@ -27,6 +28,7 @@ class Publisher {
 
   // Changes OrderState::run.
   void begin_run();
+  TopicsResponse topics_for(const TopicsRequest& request) const;
 
   void on_frame(const ReplyTo& from, const Frame& frame);
   Instant poll();
@@ -58,6 +60,7 @@ class Publisher {
   };
   std::vector<Waiting> waiting_;
   Buffer stamp_;
+  TopicHistory history_;
 };
 
 }  // namespace starling::order

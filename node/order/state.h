@@ -50,7 +50,8 @@ struct OrderState {
     std::shared_ptr<OutcomeListener> listener = {};  // if set, receives `outcome` on completion
     std::uint64_t tag = 0;
     Outcome outcome = {};
-    std::size_t bytes = 0;  // set by broadcast()
+    std::optional<TopicHash> topic = {};  // of a FIFO, causal or time order event
+    std::size_t bytes = 0;                // set by broadcast()
   };
   void broadcast(commands::UserEvent event, Broadcast pending);
 

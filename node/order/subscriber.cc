@@ -396,13 +396,12 @@ const Delivery* Subscriber::read_local() {
   }
   local_event_ = log.at(local_index_++);
   delivery_ = local_event_->delivery;
-  if (delivery_.kind == Delivery::Kind::gap &&
-      (delivery_.topic.empty() || matches(delivery_.topic)))
-    delivery_.topic = subscription_.topic;
+  if (delivery_.kind == Delivery::Kind::gap) delivery_.topic = subscription_.topic;
   const bool wanted =
       delivery_.order == Order::total ? subscription_.optimistic : !subscription_.total_only;
   // The sequenced event may precede the cursor, and nothing would then resolve the tentative one.
-  if (!wanted || !matches(delivery_.topic) || local_event_->confirmed) return nullptr;
+  if (!wanted || !local_event_->concerns(subscription_.topic) || local_event_->confirmed)
+    return nullptr;
   local_in_cursor_ |= delivery_.kind == Delivery::Kind::event;
   const std::pair key(local_event_->run, delivery_.timestamp);
   unresolved_.erase(key);

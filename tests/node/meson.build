@@ -73,6 +73,7 @@ node_tests = files(
   'order/state_test.cc',
   'order/subscriber_test.cc',
   'order/token_test.cc',
+  'order/topic_history_test.cc',
   'ordered_events_test.cc',
   'state/checkpoints_test.cc',
   'table_limit_test.cc',

@@ -201,5 +201,44 @@ TEST_F(OrderedNodes, EffectFollowsItsCauseAcrossARestartOfItsSender) {
   EXPECT_EQ(delivered[2], (Payloads{"cause", "effect"}));
 }
 
+// The topics have the names of their orders.
+TEST_F(OrderedNodes, LossInASendersLogIsAGapOnlyForTheTopicsOfTheLostEvents) {
+  start(1);
+  start(2);
+  ASSERT_TRUE(all_ready());
+  std::map<std::string, std::unique_ptr<order::Consumer>> consumers;
+  for (const char* topic : {"", "fifo", "time"})
+    consumers[topic] =
+        host(2)->ordering().subscribe(host(2)->order_time(), {.topic = topic}).value();
+  const auto overrun_and_read = [&](const std::function<void()>& before_healing) {
+    const std::string payload(10'000, 'x');
+    for (int i = 0; i < 100; ++i)
+      host(1)->member().commands().send(
+          commands::UserEvent{.name = "e", .payload = as_bytes(payload)}, {});
+    run_for(10s);
+    before_healing();
+    world.links().heal_all();
+    run_for(3min);
+    Payloads with_gaps;
+    for (const auto& [topic, consumer] : consumers) {
+      while (const order::Delivery* const delivery = consumer->next()) {
+        if (delivery->kind == order::Delivery::Kind::gap) with_gaps.push_back(topic);
+      }
+    }
+    return with_gaps;
+  };
+  ASSERT_TRUE(publish(1, "received", Order::time));
+  isolate(2);
+  ASSERT_TRUE(publish(1, "lost", Order::fifo));
+  EXPECT_EQ(overrun_and_read([this] { publish(1, "retained", Order::time); }),
+            (Payloads{"", "fifo"}));
+  isolate(2);
+  EXPECT_EQ(overrun_and_read([] {}), Payloads{});
+  isolate(2);
+  EXPECT_EQ(overrun_and_read([this] { start(1); }), (Payloads{"", "fifo", "time"}));
+  isolate(2);
+  EXPECT_EQ(overrun_and_read([this] { crash(1); }), (Payloads{"", "fifo", "time"}));
+}
+
 }  // namespace
 }  // namespace starling::node

@@ -244,9 +244,9 @@ void add_content(const ExtensionMessage& message, DescribedMessage& described) {
   if (direct == nullptr) return;
   Json& shown = described.json["content"] = {{"bytes", direct->content.size()}};
   if (!add_any_of<kv::KvMessage, channel::Frame, order::HeadNotice, order::FailedRequest,
-                  order::FailedResponse, fleet::Contacts, member::PathRequestMessage,
-                  member::PathReportMessage, member::StandingRequest, member::Standing>(
-          direct->content, shown))
+                  order::FailedResponse, order::TopicsRequest, order::TopicsResponse,
+                  fleet::Contacts, member::PathRequestMessage, member::PathReportMessage,
+                  member::StandingRequest, member::Standing>(direct->content, shown))
     shown["hex"] = to_hex(direct->content);
 }
 void add_content(const LivenessHello&, DescribedMessage&) {}

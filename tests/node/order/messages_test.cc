@@ -48,10 +48,11 @@ TEST(OrderMessages, FailedSequencersNeverExceedTheRequest) {
 }
 
 TEST(OrderMessages, MatchesItsSpecification) {
-  EXPECT_EQ((test::missing_field_table<FailedRequest, FailedResponse, Directory::Failed, Frame,
-                                       channel::Service, HeadNotice, GroupId, Position, Request,
-                                       Response, Commit, Fetch, Fetched>()),
-            "");
+  EXPECT_EQ(
+      (test::missing_field_table<FailedRequest, FailedResponse, Directory::Failed, TopicsRequest,
+                                 TopicsResponse, Frame, channel::Service, HeadNotice, GroupId,
+                                 Position, Request, Response, Commit, Fetch, Fetched>()),
+      "");
 }
 
 }  // namespace
