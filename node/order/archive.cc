@@ -7,7 +7,6 @@ namespace starling::order {
 
 namespace {
 
-constexpr std::size_t dropped_epochs_max = 1'024;
 constexpr std::uint64_t not_journaled = UINT64_MAX;
 
 std::string client_key(const BatchEntry& entry) {
@@ -17,6 +16,18 @@ std::string client_key(const BatchEntry& entry) {
 
 std::size_t cost_of(const JournalRecord& record) {
   return record.stored.storage->size() + Archive::record_overhead_bytes;
+}
+
+DroppedMarks marks_of(const JournalRecord& record) {
+  return read_message<DroppedMarks>(record.dropped).value_or(DroppedMarks{});
+}
+
+void raise_mark(std::uint64_t& mark, std::uint64_t counter) {
+  mark = std::max(mark, counter);
+}
+
+void forget_old_epochs(std::map<std::uint64_t, std::uint64_t>& epochs) {
+  while (epochs.size() > DroppedMarks::epochs_max) epochs.erase(epochs.begin());
 }
 
 template <class Visit>
@@ -53,8 +64,12 @@ std::expected<Archive, std::string> Archive::load(std::vector<Journal::Record> r
     }
     archive.add(std::move(*record), 0);
   }
-  archive.dropped_topics_.raise_all(archive.start_.counter);
-  archive.dropped_epochs_[archive.start_.epoch] = archive.start_.counter;
+  // Version 1.0 wrote no marks, and an operator may have removed records.
+  const auto marked = archive.dropped_epochs_.find(archive.start_.epoch);
+  if (marked == archive.dropped_epochs_.end() || marked->second < archive.start_.counter) {
+    archive.dropped_topics_.raise_all(archive.start_.counter);
+    archive.dropped_epochs_[archive.start_.epoch] = archive.start_.counter;
+  }
   return archive;
 }
 
@@ -161,10 +176,43 @@ std::uint64_t Archive::complete_record(Buffer& record, Names names, std::size_t 
     }
     append_fields(commit, record);
   }
+  if (needed > first_number_) append_fields(marks_before(needed), record);
   return needed;
 }
 
+DroppedMarks Archive::marks_before(std::uint64_t needed) const {
+  DroppedMarks marks{.floor = dropped_topics_.floor(), .epochs = {{start_.epoch, start_.counter}}};
+  for (std::size_t index = 0; index < needed - first_number_; ++index) {
+    // A mark that a later record exceeds is not carried on.
+    const DroppedMarks carried = marks_of(records_[index]);
+    for (const auto& [topic, counter] : carried.topics) {
+      if (counter == dropped_topics_.of(topic)) raise_mark(marks.topics[topic], counter);
+    }
+    for (const auto& [epoch, counter] : carried.epochs) {
+      const auto last = dropped_epochs_.find(epoch);
+      if (last != dropped_epochs_.end() && last->second == counter)
+        raise_mark(marks.epochs[epoch], counter);
+    }
+    const Batch& batch = records_[index].stored.batch;
+    for_each_entry(batch, [&](const BatchEntry& entry, Position position) {
+      raise_mark(marks.topics[hash_topic(entry.topic)], position.counter);
+    });
+    raise_mark(marks.epochs[batch.epoch], batch.end().counter);
+  }
+  forget_old_epochs(marks.epochs);
+  if (marks.topics.size() > DroppedMarks::topics_max) {
+    for (const auto& [topic, counter] : std::exchange(marks.topics, {}))
+      raise_mark(marks.floor, counter);
+  }
+  return marks;
+}
+
 void Archive::add(JournalRecord record, std::uint64_t needed) {
+  const DroppedMarks marks = marks_of(record);
+  dropped_topics_.raise_all(marks.floor);
+  for (const auto& [topic, counter] : marks.topics) dropped_topics_.raise(topic, counter);
+  for (const auto& [epoch, counter] : marks.epochs) raise_mark(dropped_epochs_[epoch], counter);
+  forget_old_epochs(dropped_epochs_);
   bytes_ += cost_of(record);
   records_.push_back(std::move(record));
   while (first_number_ < needed) drop_oldest();
@@ -173,7 +221,6 @@ void Archive::add(JournalRecord record, std::uint64_t needed) {
 void Archive::drop_oldest() {
   const Batch& batch = records_.front().stored.batch;
   for_each_entry(batch, [&](const BatchEntry& entry, Position position) {
-    dropped_topics_.raise(hash_topic(entry.topic), position.counter);
     const auto run = runs_.find(entry.run);
     Range& range = run->second.front();
     ++range.number;
@@ -185,8 +232,6 @@ void Archive::drop_oldest() {
     if (known != client_ids_.end() && known->second == position) client_ids_.erase(known);
   });
   start_ = batch.end();
-  dropped_epochs_[start_.epoch] = start_.counter;
-  if (dropped_epochs_.size() > dropped_epochs_max) dropped_epochs_.erase(dropped_epochs_.begin());
   bytes_ -= cost_of(records_.front());
   records_.pop_front();
   ++first_number_;

@@ -84,6 +84,7 @@ class Archive {
   };
   std::optional<Position> position_of(const BatchEntry& entry) const;
   void drop_oldest();
+  DroppedMarks marks_before(std::uint64_t needed) const;
   Position locate(const Fetch& fetch, TimeWindow window) const;
   bool dropped_only_other_topics(Position after, std::string_view topic) const;
 
@@ -96,7 +97,7 @@ class Archive {
   std::map<std::string, Position> client_ids_;
   std::map<std::string, Committed, std::less<>> consumers_;
 
-  // What has been dropped since load(): the last counter of each topic and of each epoch.
+  // The last dropped counter of each topic and of each epoch.
   TopicMarks dropped_topics_;
   std::map<std::uint64_t, std::uint64_t> dropped_epochs_;
 };

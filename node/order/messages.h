@@ -211,11 +211,29 @@ struct Fetched {
 
 // ---- journal records ----------------------------------------------------------------------------
 
-// A record is a batch's size (u32), the batch, and any number of commits.
+// The last counter of each topic and epoch in the records that a record displaces, and in their own
+// DroppedMarks. A later leader thus knows which readers have lost events.
+struct DroppedMarks {
+  static constexpr std::size_t topics_max = 1'024, epochs_max = 256;
+  std::uint64_t floor = 0;  // applies to all topics
+  std::map<TopicHash, std::uint64_t> topics;
+  std::map<std::uint64_t, std::uint64_t> epochs;
+
+  static constexpr const char* label = "dropped_marks";
+  static void fields(auto& self, auto&& field) {
+    field("kind", 0, field::Constant{});  // no commit has an empty name
+    field("floor", self.floor, field::Varint{});
+    field("topics", self.topics, field::List{topics_max});
+    field("epochs", self.epochs, field::List{epochs_max});
+  }
+};
+
+// A record is a batch's size (u32), the batch, any number of commits, and optional DroppedMarks.
 inline constexpr std::size_t record_header_bytes = 4 + batch_header_bytes;
 struct JournalRecord {
   StoredBatch stored;
   Bytes commits;  // valid Commit records
+  Bytes dropped;  // valid DroppedMarks, or empty
 };
 Decoded<JournalRecord> decode_record(Journal::Content content);
 

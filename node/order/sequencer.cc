@@ -10,7 +10,8 @@ using std::chrono::milliseconds;
 
 // A batch grows beyond this only for a single event.
 constexpr std::size_t batch_bytes_target = 512u << 10;
-// Commits and replies per record. With Archive::consumers_max, they fit in the reserve.
+// Commits and replies per record. With Archive::consumers_max and the DroppedMarks, they fit in the
+// reserve.
 constexpr std::size_t batch_names_max = 64, batch_replies_max = 16'384;
 constexpr std::size_t record_reserve_bytes = 192u << 10;
 // The sequencer reads no requests while this much waits for the journal or for the broadcast.

@@ -306,5 +306,25 @@ TEST_F(Subscribing, CursorKeepsAnUnknownGroupUntilItIsSkipped) {
   EXPECT_FALSE(reader.consumer->cursor().contains(retired));
 }
 
+TEST_F(Subscribing, LaterLeadersKnowWhichTopicsHaveLostEvents) {
+  Node &a = add(nullptr, small), *leader = &add_sequencer(small);
+  fill(a, 1, "quiet");
+  const Cursor cursor{{GroupId::all, a.got.all.at(0).position}};
+  fill(a, 1, "rare");
+  for (int failovers = 0; failovers < 3; ++failovers) {
+    fill(a, 10, "busy");
+    Node& old = *std::exchange(leader, &add_sequencer(small));
+    crash(old);
+    report(old, MemberStatus::failed);
+    run(1s);
+    TestReader& rare = a.subscribe({.topic = "rare", .after = cursor});
+    TestReader& quiet = a.subscribe({.topic = "quiet", .after = cursor});
+    run(1s);
+    EXPECT_EQ(rare.names, Texts{"gap"});
+    EXPECT_EQ(quiet.names, Texts{});
+    EXPECT_EQ(quiet.consumer->lag(), 0u);
+  }
+}
+
 }  // namespace
 }  // namespace starling::order
