@@ -23,6 +23,11 @@ bool LocalEvent::concerns(std::string_view topic) const {
 
 void LocalLog::push(LocalEventPtr event) {
   event->arrival = ++state_.arrivals;
+  if (event->delivery.kind == Delivery::Kind::event)
+    had_.raise(hash_topic(event->delivery.topic), 1);
+  if (event->lost_topics) {
+    for (const TopicHash topic : *event->lost_topics) had_.raise(topic, 1);
+  }
   bytes_ += event->bytes();
   entries_.push_back(std::move(event));
 }

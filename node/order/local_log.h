@@ -64,6 +64,8 @@ class LocalLog {
   bool has_dropped(std::uint64_t index, std::string_view topic) const {
     return dropped_.of_subscription(topic) > index;
   }
+  // Returns true if the log has had an event of the subscription's topic, or a gap that names it.
+  bool has_had(std::string_view topic) const { return had_.of_subscription(topic) != 0; }
 
  private:
   using CopyKey = std::pair<std::uint64_t, std::uint64_t>;  // run and timestamp
@@ -80,7 +82,7 @@ class LocalLog {
   std::deque<LocalEventPtr> entries_;
   std::uint64_t begin_ = 0;
   std::size_t bytes_ = 0, tentative_bytes_ = 0;
-  TopicMarks dropped_;
+  TopicMarks dropped_, had_;
   std::map<CopyKey, Copy> copies_;
   std::deque<std::pair<Instant, CopyKey>> expiries_;
 };

@@ -23,6 +23,18 @@ constexpr Duration notice_interval = std::chrono::milliseconds(500);
 // Rounds per poll() in which a sequencer and the clients on the same member exchange messages.
 constexpr int poll_rounds_max = 8;
 
+LocalEventPtr gap_for(GroupId group, const Batch& batch) {
+  auto gap = std::make_shared<LocalEvent>(Delivery{.kind = Delivery::Kind::gap,
+                                                   .order = Order::total,
+                                                   .group = group,
+                                                   .position = batch.end(),
+                                                   .after = batch.previous,
+                                                   .missed = batch.count});
+  std::vector<TopicHash>& topics = gap->lost_topics.emplace();
+  for (Reader in(batch.entries); in.left() > 0;) topics.push_back(hash_topic(read_entry(in).topic));
+  return gap;
+}
+
 // Returns true if the member has received other events under the first id of `batch`.
 bool reuses_ids(const Group& group, const Batch& batch) {
   const auto known = group.recent.upper_bound(batch.previous);
@@ -133,7 +145,10 @@ void Ordering::Impl::on_batch(const events::User& event) {
   if (!state.groups.contains(id)) {
     // A repeated batch may be old. The leader's own follows at once.
     if (stamp->repeated) return;
-    if (state.groups.size() >= OrderState::groups_max) return reject("too many topic lists");
+    if (state.groups.size() >= OrderState::groups_max) {
+      if (batch->count > 0) log.append(gap_for(id, *batch));
+      return reject("too many topic lists");
+    }
     TopicList list = parse_topic_list(stamp->topics);
     // Another spelling of the list would have another id.
     if (list_text(list) != stamp->topics) return reject("malformed");
@@ -239,8 +254,8 @@ void Ordering::Impl::deliver_to_member() {
       append_id(*delivery, line += " until=");
       state.host.log(Host::Severity::warning, "order-gap",
                      line +
-                         "; the journal or the sequencer was restored or replaced, or "
-                         "journal_retention is too small");
+                         "; unless a denial precedes this line, the journal or the sequencer was "
+                         "restored or replaced, or journal_retention is too small");
     }
     state.host.deliver(*delivery);
   }

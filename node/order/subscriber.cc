@@ -163,6 +163,11 @@ Subscriber::Subscriber(Subscribers& owner, Subscription subscription, Role role)
       if (!local_lost_) local_index_ = local->second.counter;
     }
   }
+  // A name stores no local position, and a cursor has one only after its topic's first local event.
+  if (!local_in_cursor_ && !subscription_.total_only && owner.log_.has_had(subscription_.topic)) {
+    local_in_cursor_ = true;
+    local_lost_ = subscription_.after || !subscription_.name.empty();
+  }
   unknown_ = subscription_.after.value_or(Cursor());
   unknown_.erase(GroupId::local);
   add_places(true);
@@ -353,7 +358,7 @@ const Delivery* Subscriber::read_place(GroupId id, Place& place) {
   }
   const Batch& batch = place.current.batch;
   const BatchEntry entry = read_entry(place.entries);
-  place.position = {batch.epoch, place.position.counter + 1};
+  const Position before = std::exchange(place.position, {batch.epoch, place.position.counter + 1});
   moved_ = true;
   if (!matches(entry.topic)) return nullptr;
   // A sequencer is trusted only for the topics of its group.
@@ -372,8 +377,11 @@ const Delivery* Subscriber::read_place(GroupId id, Place& place) {
                .timestamp = batch.timestamp,
                .tentative_id = entry.copy_timestamp};
   if (const auto& authorize = state_.options.authorize) {
-    if (!authorize({Authorization::Stage::read, entry.client_id}, delivery_).empty())
+    // The sequencer has acknowledged the event, perhaps under an earlier policy.
+    if (!authorize({Authorization::Stage::read, entry.client_id}, delivery_).empty()) {
+      set_gap(id, place, before, place.position, 1);
       return nullptr;
+    }
   }
   unresolved_.erase({entry.run, entry.copy_timestamp});
   if (role_ == Role::member && entry.copy_timestamp != 0) {
@@ -397,8 +405,9 @@ const Delivery* Subscriber::read_local() {
   local_event_ = log.at(local_index_++);
   delivery_ = local_event_->delivery;
   if (delivery_.kind == Delivery::Kind::gap) delivery_.topic = subscription_.topic;
-  const bool wanted =
-      delivery_.order == Order::total ? subscription_.optimistic : !subscription_.total_only;
+  const bool wanted = delivery_.order == Order::total
+                          ? subscription_.optimistic || delivery_.sequenced()
+                          : !subscription_.total_only;
   // The sequenced event may precede the cursor, and nothing would then resolve the tentative one.
   if (!wanted || !local_event_->concerns(subscription_.topic) || local_event_->confirmed)
     return nullptr;

@@ -110,7 +110,7 @@ class Subscriber final : public Consumer {
   bool skips_unknown_ = false;
   std::uint64_t local_index_ = 0;
   bool local_in_cursor_ = false;
-  bool local_lost_ = false;  // the cursor was from another member's local log, or an earlier run's
+  bool local_lost_ = false;    // the cursor has no position in this run's local log
   LocalEventPtr local_event_;  // holds the data of the last delivery
   // The tentative events that this consumer has received and not yet seen resolved, without their
   // payloads, by run and timestamp. Each expires at its Instant.

@@ -326,5 +326,54 @@ TEST_F(Subscribing, LaterLeadersKnowWhichTopicsHaveLostEvents) {
   }
 }
 
+TEST_F(Subscribing, SequencedEventThatThePolicyNowDeniesIsAGap) {
+  Node& a = add(nullptr, {.authorize = [](const Authorization&, Delivery& event) {
+                  return event.name == "b" ? "denied" : "";
+                }});
+  Node& leader = add_sequencer();
+  TestReader &reader = a.subscribe({.topic = "t"}), &other = a.subscribe({.topic = "u"});
+  for (const char* name : {"a", "b", "c"}) leader.total(name);
+  run(1s);
+  EXPECT_EQ(reader.names, (Texts{"a", "gap", "c"}));
+  EXPECT_EQ(other.names, Texts{});
+}
+
+TEST_F(Subscribing, BatchBeyondTheLimitOfTopicListsIsAGap) {
+  Node& a = add();
+  Buffer heartbeat;
+  append_encoded(heartbeat, batch_header_bytes, [](Writer& out) { put_batch_header({}, out); });
+  for (int list = 0; list < 256; ++list) {
+    const std::string topics = std::to_string(list);
+    BatchStamp stamp{.leader = "other", .topics = topics};
+    const Token token = TokenKeys().make(TokenKeys::Purpose::broadcast, stamp, heartbeat);
+    stamp.key = token.key;
+    stamp.token = token.view();
+    a.ordering->on_event(time, {.payload = heartbeat, .stamp = as_bytes(encode_fields(stamp))});
+  }
+  TestReader &reader = a.subscribe({.topic = "t", .total_only = true}),
+             &other = a.subscribe({.topic = "u"});
+  fill(add_sequencer(), 1, "t");
+  run(3s);
+  EXPECT_EQ(reader.names, Texts{"gap"});
+  EXPECT_EQ(other.names, Texts{});
+}
+
+TEST_F(Subscribing, ConsumerThatResumesWithoutALocalPositionGetsAGapIfItsTopicHadFifoEvents) {
+  Node& a = add_sequencer();
+  const Cursor cursor = a.subscribe({}).consumer->cursor();
+  a.publish({.topic = "t", .name = "missed"});
+  a.ordering->on_gap(time, {.count = 1, .sender = 9});
+  run(1s);
+  for (const Subscription& subscription :
+       {Subscription{.topic = "t", .after = cursor}, {.topic = "t", .name = "me"}}) {
+    TestReader& reader = a.subscribe(subscription);
+    run(1s);
+    EXPECT_EQ(reader.names, Texts{"gap"});
+    EXPECT_EQ(a.subscribe({.topic = "t", .after = reader.consumer->cursor()}).names, Texts{});
+  }
+  EXPECT_EQ(a.subscribe({.topic = "u", .after = cursor}).names, Texts{});
+  EXPECT_EQ(a.subscribe({.topic = "t", .after = cursor, .total_only = true}).names, Texts{});
+}
+
 }  // namespace
 }  // namespace starling::order
