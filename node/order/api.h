@@ -93,7 +93,7 @@ struct Delivery {
   std::uint64_t timestamp = 0;
   std::uint64_t tentative_id =
       0;              // the id of the event's tentative or FIFO copy, if it may have one
-  bool late = false;  // an event that should follow this one has been delivered first
+  bool late = false;  // an event that may have to follow this one has been delivered first
   bool already_delivered = false;  // this member has delivered a copy as an ordinary user event
   std::string_view signer = {};    // set by OrderOptions::authorize; valid as long as the Ordering
 

@@ -67,7 +67,9 @@ std::vector<SavedOrder::Run> HoldbackQueue::take_changes() {
 // No timestamp is kept beyond the lead, so one that exceeds it shows that the clock was set back.
 void HoldbackQueue::forget_future() {
   const std::uint64_t limit = state_.now.wall_us + timestamp_lead_max_us + clock_error_us;
-  if (timestamp_ > limit) timestamp_ = 0;
+  for (std::uint64_t* const highest : {&timestamp_, &after_missing_, &last_causal_}) {
+    if (*highest > limit) *highest = 0;
+  }
   if (released_timestamps_.of_subscription("") > limit) released_timestamps_ = {};
 }
 
@@ -197,16 +199,34 @@ Instant HoldbackQueue::wait_for_dependencies(Held& held) {
         held.received_at + (may_precede_join ? join_margin : state_.options.gap_time);
     if (state_.now.at < until && !is_full()) return until;
     run.skipped = dependency.number;
-    if (!may_precede_join) log_.append(gap_event("", 0));
+    if (may_precede_join) continue;
+    raise_timestamp(after_missing_, held);
+    log_.append(gap_event("", 0));
   }
   return Instant::min();
 }
 
+void HoldbackQueue::raise_timestamp(std::uint64_t& highest, const Held& held) const {
+  highest = std::max(highest, std::min(held.event->delivery.timestamp,
+                                       state_.now.wall_us + timestamp_lead_max_us));
+}
+
+// The sender's log is in order, so its earlier events will not arrive any more.
+void HoldbackQueue::pass_earlier(const Held& held) {
+  const std::uint64_t last = std::exchange(run_for(held.event->run).delivered, held.number - 1);
+  if (has_lost_events_ && last != held.number - 1) raise_timestamp(after_missing_, held);
+}
+
 void HoldbackQueue::deliver(const Held& held) {
   if (held.event->lost_topics && held.event->lost_topics->empty()) return;
+  has_lost_events_ |= held.number == 0;
   if (held.number != 0) {
+    pass_earlier(held);
     Run& run = run_for(held.event->run);
-    held.event->delivery.late = held.number <= run.skipped;
+    Delivery& delivery = held.event->delivery;
+    delivery.late =
+        held.number <= run.skipped || delivery.timestamp < std::min(after_missing_, last_causal_);
+    if (delivery.order == Order::causal) raise_timestamp(last_causal_, held);
     run.delivered = held.number;
     note_change(held.event->run);
   }
@@ -226,8 +246,7 @@ void HoldbackQueue::deliver(const Held& held) {
 Instant HoldbackQueue::drain(std::deque<Held>& queue) {
   for (; !queue.empty(); queue.pop_front()) {
     Held& held = queue.front();
-    // The sender's log is in order, so its earlier events will not arrive any more.
-    if (held.number != 0) run_for(held.event->run).delivered = held.number - 1;
+    if (held.number != 0) pass_earlier(held);
     const Instant until = held.request ? wait_for_topics(held) : wait_for_dependencies(held);
     if (until != Instant::min()) return until;
     held_bytes_ -= held.bytes();

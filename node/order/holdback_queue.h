@@ -70,6 +70,8 @@ class HoldbackQueue {
   Instant wait_for_dependencies(Held& held);
   Instant wait_for_topics(Held& held);
   void deliver(const Held& held);
+  void pass_earlier(const Held& held);
+  void raise_timestamp(std::uint64_t& highest, const Held& held) const;
   Instant drain(std::deque<Held>& queue);
   void hold(std::uint64_t sender, Held held);
   Instant release_by_time();
@@ -81,6 +83,10 @@ class HoldbackQueue {
   LocalLog& log_;
   Instant joined_at_;
   std::uint64_t timestamp_ = 0;
+  // The causes of a missing event are unknown, but have lower timestamps than the events that
+  // follow it. These are the highest timestamps of such a follower, and of a causal event.
+  std::uint64_t after_missing_ = 0, last_causal_ = 0;
+  bool has_lost_events_ = false;  // otherwise, a missing event precedes the join
   std::uint64_t accepted_ = 0;
   bool released_ = false;
   // The runs that take_changes() reports, and those that it has reported and not as forgotten.

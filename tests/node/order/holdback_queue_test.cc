@@ -96,5 +96,27 @@ TEST_F(Holdback, TimestampFollowsAReceivedOneUnlessThatIsFarAhead) {
   }
 }
 
+TEST_F(Holdback, CauseOfALostEventIsLateAfterItsIndirectEffect) {
+  Node& d = add();
+  run(3s);
+  d.holds = {a.number};
+  a.publish({.name = "cause"});
+  run(10ms);
+  d.drops_broadcasts = true;
+  b.publish({.order = Order::causal, .name = "lost"});
+  d.drops_broadcasts = false;
+  d.ordering->on_gap(time, {.count = 1, .sender = b.number + 1u});
+  run(10ms);
+  c.publish({.order = Order::causal, .name = "effect"});
+  b.publish({.name = "next"});
+  run(10ms);
+  a.publish({.name = "later"});
+  d.holds = {};
+  run(10ms);
+  ASSERT_EQ(d.got.names, (Texts{"gap", "next", "effect", "cause", "later"}));
+  EXPECT_TRUE(d.got.all[3].late);
+  EXPECT_EQ(std::ranges::count(d.got.all, true, &Delivery::late), 1);
+}
+
 }  // namespace
 }  // namespace starling::order
