@@ -48,7 +48,7 @@ struct Outcome {
   Position position;
   bool duplicate = false;                 // an earlier event had the same client id
   std::uint64_t timestamp = 0;            // other orders only: the event's id
-  std::uint64_t serf_members_missed = 0;  // other orders: Serf members that will not receive it
+  std::uint64_t serf_members_missed = 0;  // Serf members that will not receive the event
 };
 
 // Receives outcomes. Ordering keeps the object alive while it has requests pending.

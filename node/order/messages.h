@@ -148,13 +148,15 @@ struct Response {
   std::uint64_t number = 0;  // 0: the client's requests are waiting for their turn
   Status status = Status::ok;
   Position position = {};
-  Bytes body = {};  // for a fetch: a sized BatchStamp, then a Fetched
+  Bytes body = {};                        // for a fetch: a sized BatchStamp, then a Fetched
+  std::uint32_t serf_members_missed = 0;  // see Outcome
 
   static constexpr const char* label = "sequencer_response";
   static void fields(auto& self, auto&& field) {
     field("number", self.number, field::Varint{});
     field("status", self.status, field::Number{.max = std::to_underlying(Status::journal_full)});
     field("position", self.position);
+    field("serf_members_missed", self.serf_members_missed, field::Varint{});
     field("body", self.body, field::Items{});
   }
 };

@@ -329,6 +329,8 @@ void Ordering::on_direct_message(Instant now, const ReplyTo& from, Bytes message
 
 void Ordering::on_broadcast_done(const events::Done& done) {
   impl_->state.request_poll();
+  if (const std::optional<Position> event = impl_->state.broadcasts.front().copy_of)
+    impl_->sequencer->on_copied(*event, done);
   impl_->publisher.on_broadcast_done(done);
 }
 

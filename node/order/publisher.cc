@@ -322,6 +322,7 @@ void Publisher::on_end(GroupId group, Client::Call& call, const Response* respon
     outcome.uncertain = call.sent_after.has_value();
   } else if (error.empty()) {
     outcome.position = response->position;
+    outcome.serf_members_missed = response->serf_members_missed;
     outcome.duplicate = response->status == Response::Status::duplicate;
   } else {
     // An earlier attempt may wait in the sequencer's queue.

@@ -26,6 +26,9 @@ constexpr Duration journal_retry_interval = milliseconds(500);
 constexpr Duration prompt_heartbeat_interval = milliseconds(100);
 constexpr int copy_burst = 256;
 constexpr Duration copy_interval = milliseconds(20);
+// A copy that flow control holds for longer counts as missed, so that its publisher does not time
+// out.
+constexpr Duration copy_wait_max = milliseconds(500);
 constexpr std::uint32_t epoch_step_max = 1'000;
 // Allows for the time that a request has spent in transit.
 constexpr Duration transit_time = milliseconds(250);
@@ -53,6 +56,8 @@ void Sequencer::close() {
   journal_.close();
   archive_.reset();
   pending_.clear();
+  durable_.clear();
+  serf_members_missed_.clear();
   peers_.clear();
   holder_ = {};
   error_.clear();
@@ -154,7 +159,7 @@ void Sequencer::start_append() {
 }
 
 void Sequencer::finish_append() {
-  const Pending done = std::move(pending_.front());
+  Pending done = std::move(pending_.front());
   pending_.pop_front();
   append_ = Append::idle;
   ++state_.counters.appends;
@@ -176,7 +181,34 @@ void Sequencer::finish_append() {
   archive_->add(*record, done.needed);
   if (batch.end() != batch.previous) broadcast(record->stored.bytes, false);
   broadcast_serf_copies(batch);
-  for (const Reply& reply : done.replies) send_reply(reply);
+  for (Reply& reply : done.replies) {
+    durable_.empty() && serf_members_missed_.empty()
+        ? send_reply(reply)
+        : durable_.push_back({state_.now.at + copy_wait_max, std::move(reply)});
+  }
+}
+
+void Sequencer::on_copied(Position event, const events::Done& done) {
+  const auto copy = serf_members_missed_.find(event);
+  if (copy == serf_members_missed_.end()) return;  // no reply waits for it
+  copy->second = done.result == CommandResult::ok ? static_cast<std::uint32_t>(done.number)
+                                                  : state_.live_serf_peers;
+}
+
+// Returns when to call it again.
+Instant Sequencer::send_durable_replies() {
+  for (; !durable_.empty(); durable_.pop_front()) {
+    auto& [due, reply] = durable_.front();
+    Response& response = reply.response;
+    if (const auto copy = serf_members_missed_.find(response.position);
+        copy != serf_members_missed_.end()) {
+      if (!copy->second && state_.now.at < due) return due;
+      response.serf_members_missed =
+          serf_members_missed_.extract(copy).mapped().value_or(state_.live_serf_peers);
+    }
+    send_reply(reply);
+  }
+  return Instant::max();
 }
 
 // ---- broadcasts ---------------------------------------------------------------------------------
@@ -212,17 +244,23 @@ void Sequencer::broadcast_serf_copies(const Batch& batch) {
     if (state_.live_serf_peers == 0 && copies_spent_until_ >= now + copy_burst * copy_interval)
       return;
     const BatchEntry entry = read_entry(in);
+    const Position position{batch.epoch, batch.previous.counter + i + 1};
     // A larger event was published as starling_only, or while there was no Serf member.
-    if (entry.name.size() + entry.payload.size() > state_.options.serf_event_bytes_max) continue;
+    if (entry.name.size() + entry.payload.size() > state_.options.serf_event_bytes_max) {
+      if (state_.live_serf_peers > 0) serf_members_missed_[position] = state_.live_serf_peers;
+      continue;
+    }
     if (state_.live_serf_peers == 0) {
       copies_spent_until_ = std::max(copies_spent_until_, now) + copy_interval;
+    } else {
+      serf_members_missed_[position] = std::nullopt;
     }
     state_.broadcast({.name = entry.name,
                       .payload = entry.payload,
                       .stamp = stamp,
                       .auxiliary = true,
                       .for_serf = true},
-                     {.of_sequencer = true});
+                     {.of_sequencer = true, .copy_of = position});
   }
 }
 
@@ -261,7 +299,8 @@ void Sequencer::on_frame(const ReplyTo& from, const Frame& frame) {
 }
 
 bool Sequencer::has_space() const {
-  return pending_bytes_ + state_.sequencer_bytes < unfinished_bytes_max && pending_.size() < 8;
+  return pending_bytes_ + state_.sequencer_bytes < unfinished_bytes_max && pending_.size() < 8 &&
+         durable_.size() < batch_replies_max;
 }
 
 // Connections take turns, so that a publisher that pipelines cannot starve the others.
@@ -498,6 +537,7 @@ Instant Sequencer::poll() {
     begin_epoch_above(std::max(last_.epoch, seen != nullptr ? seen->head.epoch : 0));
   }
   if (append_ == Append::durable) finish_append();
+  const Instant replies_due = send_durable_replies();
   if (is_full()) serve_readers();
   read_requests();
   const bool may_append = append_ == Append::idle && !pending_.empty();
@@ -511,7 +551,8 @@ Instant Sequencer::poll() {
     if (state_.sequencer_bytes == 0) broadcast(out.written(), false);
   }
   const bool waits_to_retry = may_append && append_ == Append::idle;
-  return std::min({flush_peers(), heartbeat_at_, waits_to_retry ? append_at_ : Instant::max()});
+  return std::min(
+      {flush_peers(), replies_due, heartbeat_at_, waits_to_retry ? append_at_ : Instant::max()});
 }
 
 void Sequencer::add_status(OrderStatus& status) const {

@@ -40,6 +40,8 @@ class Sequencer final : private Journal::User {
   void on_revert();
   // Brings the next heartbeat forward, so that a new member learns of the leader.
   void on_peer_joined();
+  // Takes the completion of the Serf copy of an event.
+  void on_copied(Position event, const events::Done& done);
   Instant poll();
   void add_status(OrderStatus& status) const;
 
@@ -90,6 +92,7 @@ class Sequencer final : private Journal::User {
   void send_reply(const Reply& reply);
   void start_append();
   void finish_append();
+  Instant send_durable_replies();
   Buffer stamp_for(TokenKeys::Purpose purpose, Bytes content, bool repeated);
   void broadcast(Bytes batch, bool repeated);
   void broadcast_serf_copies(const Batch& batch);
@@ -111,6 +114,10 @@ class Sequencer final : private Journal::User {
   std::deque<std::pair<Instant, Position>> heads_;
   std::uint64_t inherited_timestamp_ = 0;  // of the last events before the opening
   std::deque<Pending> pending_;
+  // While the cluster has Serf members, the reply to a durable event waits until the engine has
+  // reported how many of them miss it. The later replies wait too, to keep their order.
+  std::deque<std::pair<Instant, Reply>> durable_;  // with the end of the wait
+  std::map<Position, std::optional<std::uint32_t>> serf_members_missed_;
   std::size_t pending_bytes_ = 0;
   enum class Append : std::uint8_t { idle, running, durable } append_ = Append::idle;
   Instant append_at_{};  // when the append began, or may be retried

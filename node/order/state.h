@@ -50,8 +50,9 @@ struct OrderState {
     std::shared_ptr<OutcomeListener> listener = {};  // if set, receives `outcome` on completion
     std::uint64_t tag = 0;
     Outcome outcome = {};
-    std::optional<TopicHash> topic = {};  // of a FIFO, causal or time order event
-    std::size_t bytes = 0;                // set by broadcast()
+    std::optional<TopicHash> topic = {};   // of a FIFO, causal or time order event
+    std::optional<Position> copy_of = {};  // for the Serf copy of a sequenced event
+    std::size_t bytes = 0;                 // set by broadcast()
   };
   void broadcast(commands::UserEvent event, Broadcast pending);
 

@@ -133,7 +133,8 @@ class OrderCluster : public testing::Test {
     const std::string name = "n" + std::to_string(number);
     // Set by the test.
     Duration clock_error{};
-    int side = 0;  // of a partition
+    int side = 0;                           // of a partition
+    std::uint64_t serf_members_missed = 0;  // by each of its broadcasts
     bool drops_broadcasts = false, drops_messages = false, is_serf = false;
     bool is_held_back = false;             // its broadcasts do not complete
     std::set<std::uint16_t> unreachable;   // members with which it exchanges no direct message
@@ -240,7 +241,7 @@ class OrderCluster : public testing::Test {
       }
     }
     for (; node.incomplete > 0 && !node.is_held_back; --node.incomplete)
-      node.ordering->on_broadcast_done({});
+      node.ordering->on_broadcast_done({.number = node.serf_members_missed});
     if (node.journal) node.journal->step();
     if (node.due <= time) node.due = node.ordering->poll(node.now());
   }

@@ -54,5 +54,26 @@ TEST_F(Publishing, PendingEventsAreBoundedUntilTheJournalCatchesUp) {
   EXPECT_EQ(a.status().pending, 0u);
 }
 
+TEST_F(Publishing, OutcomeCountsTheSerfMembersThatMissASequencedEvent) {
+  Node &a = add(), &serf = add(), &leader = add_sequencer();
+  serf.is_serf = true;
+  report(serf, MemberStatus::alive);
+  const std::string text(600, 'x');
+  for (const std::uint64_t missed : {0u, 1u}) {
+    leader.serf_members_missed = missed;
+    const auto small = a.total("e");
+    const auto large =
+        a.publish({.order = Order::total, .payload = as_bytes(text), .starling_only = true});
+    run(1s);
+    EXPECT_TRUE(small->ok());
+    EXPECT_EQ(small->serf_members_missed, missed);
+    EXPECT_EQ(large->serf_members_missed, 1u);
+  }
+  leader.is_held_back = true;
+  const auto held = a.total("e");
+  run(600ms);
+  EXPECT_TRUE(held->ok());
+}
+
 }  // namespace
 }  // namespace starling::order
