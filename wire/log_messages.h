@@ -70,7 +70,8 @@ struct LogData {
   std::uint16_t window = 0;        // flow control window in packets; 0: send no reports
   std::uint64_t slowest = 0;       // the position of the slowest reporter, less its lag
   Bytes bytes;                     // part of the stream of wire/log_event.h
-  // The nonce differs between two packets that were given one position. 0 means unknown.
+  // The nonce differs between two packets that were given one position. 0 means unknown. Packet 0
+  // has a previous one only if it is resent from a reverted log.
   std::uint16_t nonce = 0, previous_nonce = 0;
 
   static constexpr const char* label = "data";

@@ -1,6 +1,7 @@
 #include "core/events/deliver.h"
 
 #include "core/events/heads.h"
+#include "core/events/runs.h"
 #include "core/state/cookie.h"
 
 namespace starling {
@@ -53,6 +54,11 @@ bool write_gap(LogState& state, Instant now, SenderLog& log, const LogPosition& 
 }
 
 bool write_packet(LogState& state, Instant now, SenderLog& log, const StoredPacket& stored) {
+  if (was_delivered_before(state, log, stored)) {
+    log.skipped = true;
+    state.mark_ready(log);
+    return true;
+  }
   if (log.skipped && !write_gap(state, now, log, stored.position)) return false;
   const std::uint16_t offset = std::clamp(log.offset, stored.first_start, stored.size);
   const std::uint16_t taken = std::min(log.taken, stored.starts);

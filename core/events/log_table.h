@@ -81,6 +81,12 @@ struct LogFork {
   std::uint64_t unverified = UINT64_MAX;  // the first duplicate since then that was not stored
   // Set once two versions of a packet have arrived. The log then accepts no further packet.
   std::optional<std::uint64_t> conflict = {};
+  // While the log repeats the end of a reverted one: that log, and its number of packet 0.
+  struct Original {
+    LogKey log;
+    std::uint64_t packet;
+  };
+  std::optional<Original> original = {};
 };
 
 // Packet numbers satisfy oldest <= delivered <= complete <= received_end <= head.packet.

@@ -252,8 +252,9 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
     // An eviction may have moved the hole beyond the earlier responses.
     if (repair.gone_until <= log.complete) reset_attempts(repair);
     repair.gone_until = std::min(repair.gone_until, status.oldest);
-    if (repair.asked_sender && !status.own && state.shard.log_peers() > 1) {
-      // A restarted sender retains nothing of its earlier runs, so other peers must confirm.
+    if (repair.asked_sender && !status.own) {
+      // A restarted sender retains nothing of its earlier runs, so other peers must confirm. After
+      // a partition, they may still be listed as failed.
       if (repair.source == repair.asked) repair.source = {};
       if (repair.sender_lacks) return;
     }

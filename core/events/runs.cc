@@ -27,6 +27,7 @@ std::uint64_t move_packets(LogState& state, Instant now, SenderLog& old, SenderL
     StoredPacket header = *stored;
     header.log = log.key;
     header.position = log.head;
+    header.previous_nonce = std::max<std::uint16_t>(header.previous_nonce, 1);
     const MutableBytes bytes = state.own.buffer.first(header.size);
     std::ranges::copy(stored->bytes(), bytes.begin());
     state.store(log, header, bytes, old.head.packet - first > flow_window_min);
@@ -90,6 +91,27 @@ bool has_conflict(LogState& state, SenderLog& log, const LogData& data) {
     state.mark_ready(log);
   }
   return fork.conflict.has_value();
+}
+
+bool was_delivered_before(LogState& state, SenderLog& log, const StoredPacket& stored) {
+  const auto is_original = [&](const SenderLog& old, std::uint64_t number) {
+    const StoredPacket* const other = number < old.delivered ? state.packet(old, number) : nullptr;
+    return other != nullptr && other->nonce == stored.nonce &&
+           std::ranges::equal(other->bytes(), stored.bytes());
+  };
+  auto& original = log.fork.original;
+  if (stored.position.packet == 0 && stored.previous_nonce != 0) {
+    std::uint32_t left = flow_window_total;  // the sender had no more packets in flight
+    state.logs.for_each_run(log.id.sender, [&](const SenderLog& old) {
+      for (std::uint64_t end = old.delivered; end > old.oldest && left > 0; --end, --left) {
+        if (is_original(old, end - 1)) original = {old.key, end - 1};
+      }
+    });
+  }
+  const SenderLog* const old = original ? state.logs.find(original->log) : nullptr;
+  if (old == nullptr || !is_original(*old, original->packet + stored.position.packet))
+    original.reset();
+  return original.has_value();
 }
 
 void apply_log_conflict(LogState& state, const Endpoint& from, const LogConflict& conflict) {

@@ -122,7 +122,9 @@ void LogState::store(SenderLog& log, const StoredPacket& header, Bytes bytes, bo
     discard_before(*loser, keep_from);
   });
   log.received_end = std::max(log.received_end, header.position.packet + 1);
-  if (header.position.packet >= log.fork.end) log.fork = {header.position.packet + 1, header.nonce};
+  if (header.position.packet >= log.fork.end)
+    log.fork = {
+        .end = header.position.packet + 1, .nonce = header.nonce, .original = log.fork.original};
   if (header.serf_copies) log.copies_end = std::max(log.copies_end, header.position.packet + 1);
   if (header.position.packet == log.complete) ++log.complete;
   while (packet(log, log.complete) != nullptr) ++log.complete;

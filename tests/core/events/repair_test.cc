@@ -215,5 +215,18 @@ TEST(Repair, RestartedSenderAloneDoesNotCauseAGap) {
   EXPECT_EQ(cluster.missed(2), 0u);
 }
 
+TEST(Repair, RestartedSenderThatIsTheOnlyKnownPeerLeavesTimeForOthersToReturn) {
+  LogCluster cluster({.nodes = 2});
+  const LogId earlier{LogCluster::sender_of(0), 1};
+  cluster.run(1s);
+  cluster.receive(1, LogNotice{{.log = earlier, .head = {1, 1}}}, 0);
+  cluster.receive(0, LogNotice{{.log = earlier, .head = {1, 1}, .age_ms = 5'000}}, 9);
+  cluster.run(3s);
+  std::string record;
+  cluster.receive(1, test::one_event_packet(earlier, 0, 0, "retained", record), 9);
+  cluster.run(1s);
+  EXPECT_EQ(cluster.delivered(1).at(0).payload, "retained");
+}
+
 }  // namespace
 }  // namespace starling

@@ -98,5 +98,21 @@ TEST(Runs, IdleSenderLearnsOfItsRevertFromTheHeads) {
   EXPECT_EQ(cluster.delivered(1).back().payload, "new");
 }
 
+TEST(Runs, MemberThatMissedTheForgottenPacketGetsAGapInsteadOfARepeat) {
+  LogCluster cluster;
+  const LogId reverted = forget_packets(cluster, 0);
+  std::string record;
+  LogData forgotten = test::one_event_packet(reverted, 0, 1, "forgotten", record);
+  forgotten.nonce = 1;
+  cluster.receive(1, forgotten, 9);
+  for (const char* payload : {"first", "second"}) {
+    cluster.send(0, payload);
+    cluster.run(10s);
+    EXPECT_EQ(cluster.missed(2), 1u);
+    for (const int node : {1, 2})
+      EXPECT_EQ(std::ranges::count(cluster.delivered(node), payload, &test::Delivered::payload), 1);
+  }
+}
+
 }  // namespace
 }  // namespace starling
