@@ -143,6 +143,7 @@ core_sources = files(
   'swim/suspicion.cc',
   'sync/clock_sync.cc',
   'sync/digest_sync.cc',
+  'sync/event_survey.cc',
   'sync/join_evidence.cc',
   'sync/local_state.cc',
   'sync/local_state_gather.cc',

@@ -62,10 +62,10 @@ void on_shard_message(EventGossipState& event_gossip, Instant now, ShardId from,
              event_gossip_messages::Codec::read(record));
 }
 
-bool on_timer(EventGossipState& event_gossip, Instant now, TimerId id) {
+EventSync on_timer(EventGossipState& event_gossip, Instant now, TimerId id) {
   switch (event_gossip.timer.kind_of(id)) {
     case EventGossipTimer::event_repair:
-      return event_repair_due(event_gossip, now);
+      return event_repair_due(event_gossip, now) ? EventSync::repair : EventSync::none;
     case EventGossipTimer::event_order:
       event_order_due(event_gossip, now);
       break;
@@ -76,8 +76,7 @@ bool on_timer(EventGossipState& event_gossip, Instant now, TimerId id) {
       request_events(event_gossip, now);
       break;
     case EventGossipTimer::provisional_events:
-      event_gossip.shard.events.confirm_provisional();
-      break;
+      return EventSync::survey;
     case EventGossipTimer::event_trace:
       event_trace_due(event_gossip, now);
       break;
@@ -87,7 +86,7 @@ bool on_timer(EventGossipState& event_gossip, Instant now, TimerId id) {
     case EventGossipTimer::count:
       break;
   }
-  return false;
+  return EventSync::none;
 }
 
 }  // namespace starling

@@ -23,9 +23,9 @@ struct EventGossipState;
 ComponentNeeds event_gossip_needs(const EngineOptions& options);
 Component<EventGossipState> make_event_gossip(const ComponentSetup& setup);
 void on_shard_message(EventGossipState& event_gossip, Instant now, ShardId from, Bytes record);
-// Returns true if the caller must now request missed events from a peer (repair_events in
-// core/sync).
-[[nodiscard]] bool on_timer(EventGossipState& event_gossip, Instant now, TimerId id);
+// The function of core/sync that the caller must now call: repair_events() or survey_events().
+enum class EventSync : std::uint8_t { none, repair, survey };
+[[nodiscard]] EventSync on_timer(EventGossipState& event_gossip, Instant now, TimerId id);
 
 // ---- user_events.cc -----------------------------------------------------------------------------
 

@@ -13,7 +13,7 @@ enum class EventGossipTimer : std::uint32_t {
   event_order,         // delivers user events that are held back behind a gap
   event_gossip,        // starts the next round of event gossip
   event_wants,         // an IWANT request for user events has timed out
-  provisional_events,  // stops waiting for the parts of events from a push/pull
+  provisional_events,  // datagrams have not brought the parts of events from a push/pull
   pull,                // repeats the requests of a comparison
   event_trace,         // sends or resends trace requests
   count,

@@ -231,6 +231,21 @@ void SenderLogs::on_row_changed(Slot slot) {
   update_tree_row(state_, slot);
 }
 
+std::optional<Endpoint> SenderLogs::peer_after(std::uint32_t& cursor) const {
+  const std::uint32_t previous = std::exchange(cursor, UINT32_MAX);
+  std::optional<Endpoint> next;
+  for (const BranchId branch : state_.tree.occupied()) {
+    state_.tree.for_each_candidate(branch, [&](const TreeMember& peer) {
+      const auto rank = static_cast<std::uint32_t>(
+          hash_bytes(peer.at.address.bytes(), state_.own_id.sender + peer.at.port));
+      if (rank <= previous || rank > cursor) return;
+      cursor = rank;
+      next = peer.at;
+    });
+  }
+  return next;
+}
+
 void SenderLogs::on_peer_event_clock() {
   OwnLog& own = state_.own;
   if (!std::exchange(own.began_alone, false)) return;

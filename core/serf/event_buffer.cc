@@ -80,10 +80,21 @@ EventBuffer::Verdict EventBuffer::accept(LamportTime time, std::string_view name
   return Verdict::fresh;
 }
 
+bool EventBuffer::select_provisional() {
+  for (Record& record : records_.first(records_used_)) record.selected = record.provisional;
+  return has_selected();
+}
+
+bool EventBuffer::has_selected() const {
+  return std::ranges::any_of(records_.first(records_used_), [this](const Record& record) {
+    return record.selected != 0 && live(record);
+  });
+}
+
 void EventBuffer::confirm_provisional() {
   for (Record& record : records_.first(records_used_)) {
-    if (record.provisional == 0 || !live(record)) continue;
-    record.provisional = 0;
+    if (record.selected == 0 || !live(record)) continue;
+    record.provisional = record.selected = 0;
     sum_ += record.hash;
   }
 }
@@ -348,6 +359,7 @@ EventBuffer::Record& EventBuffer::append(LamportTime time, std::uint64_t hash, c
                              .coalesce = 0,
                              .undelivered = 0,
                              .provisional = 0,
+                             .selected = 0,
                              .gone = 0,
                              .next = nothing,
                              .parts_bytes = static_cast<std::uint16_t>(parts.size()),

@@ -95,8 +95,12 @@ class EventBuffer {
                  Bytes parts = {}) {
     return accept(time, name, payload, {.coalesce = coalesce, .parts = parts});
   }
-  // Turns all provisional events into regular ones. Call when the wait for a starling peer's copies
-  // has timed out.
+  // Selects the present provisional events for confirm_provisional(). Returns false if there is
+  // none.
+  bool select_provisional();
+  // Returns true while a selected event has not been replaced.
+  bool has_selected() const;
+  // Turns the selected events into regular ones. Call when no starling peer has their parts.
   void confirm_provisional();
 
   // A stored event, with everything needed to send it. Views are valid until the next accept().
@@ -189,6 +193,7 @@ class EventBuffer {
     std::uint32_t coalesce : 1;
     std::uint32_t undelivered : 1;
     std::uint32_t provisional : 1;
+    std::uint32_t selected : 1;
     std::uint32_t gone : 1;  // replaced by another record
     std::uint32_t next;      // next record in the same slot
     std::uint16_t parts_bytes;

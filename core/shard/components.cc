@@ -64,7 +64,9 @@ void Components::fire(Instant now, TimerId id) {
   } else if (number >= timers.sync) {
     on_timer(*sync, now, id);
   } else if (number >= timers.event_gossip) {
-    if (on_timer(*event_gossip, now, id)) repair_events(*sync, now);
+    const EventSync next = on_timer(*event_gossip, now, id);
+    if (next == EventSync::repair) repair_events(*sync, now);
+    if (next == EventSync::survey) survey_events(*sync, now);
   } else if (number >= timers.membership) {
     on_timer(*membership, now, id);
   } else {

@@ -26,6 +26,7 @@ struct DialOptions {
   bool partial = false;          // send only part of a large table; the peer continues with digests
   bool without_digests = false;  // request the whole table, because datagrams do not arrive
   bool events_only = false;      // send only recent events and clocks, no members
+  bool survey = false;           // see event_survey.h
   bool ignore_old = false;       // raise the minimum user event time to the peer's clock
   bool enter_time = false;       // adopt the peer's clocks, because the application chose this peer
   bool first_join = false;       // this node had no peers, so earlier queries were not meant for it

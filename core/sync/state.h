@@ -16,6 +16,7 @@ enum class SyncTimer : std::uint32_t {
   pull,
   sync_request,
   reconnect,
+  survey,
   count,
 };
 
@@ -51,6 +52,14 @@ struct TableLoad {
   std::uint64_t loaded_rows = 0;  // the largest table of a loaded peer that this node has received
 };
 
+// See event_survey.h. It runs while its timer is armed.
+struct EventSurvey {
+  Instant until = Instant::max();
+  std::uint32_t cursor = 0;  // see LogListener::peer_after()
+  std::uint8_t asked = 0;
+  bool repeats = false;  // for the events that have arrived since its start
+};
+
 struct SyncState {
   SyncState(const ComponentSetup& setup, MembershipState& its_membership,
             EventGossipState& its_event_gossip);
@@ -63,6 +72,7 @@ struct SyncState {
   Sessions sessions;
   Merging merging;
   TableLoad table_load;
+  EventSurvey survey;
   bool established = false;  // see commands::Establish
   events::JoinProgress join_reported{.shard = std::to_underlying(shard.id)};
   LocalStateGather local_state_gather;

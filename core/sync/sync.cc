@@ -2,6 +2,7 @@
 
 #include "core/state/route.h"
 #include "core/sync/digest_sync.h"
+#include "core/sync/event_survey.h"
 #include "core/sync/local_state_gather.h"
 #include "core/sync/member_pull.h"
 #include "core/sync/merge.h"
@@ -132,6 +133,8 @@ void on_timer(SyncState& sync, Instant now, TimerId id) {
       return sync_request_due(sync, now);
     case SyncTimer::reconnect:
       return reconnect_tick(sync, now);
+    case SyncTimer::survey:
+      return continue_survey(sync, now);
     case SyncTimer::count:
       break;
   }

@@ -44,6 +44,8 @@ void ping_member(SyncState& sync, Instant now, std::uint64_t request_id,
 
 // Requests missed events from a random peer. Call when the timer of core/event_gossip asks for it.
 void repair_events(SyncState& sync, Instant now);
+// Asks starling peers about the provisional events, and then delivers them; see event_survey.h.
+void survey_events(SyncState& sync, Instant now);
 // Arms the timer of the periodic push/pull. Call once.
 void start_push_pulls(SyncState& sync, Instant now);
 

@@ -75,6 +75,7 @@ node_tests = files(
   'order/token_test.cc',
   'order/topic_history_test.cc',
   'ordered_events_test.cc',
+  'serf_copies_test.cc',
   'state/checkpoints_test.cc',
   'table_limit_test.cc',
   'time_test.cc',

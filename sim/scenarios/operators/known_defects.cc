@@ -8,8 +8,6 @@ std::span<const KnownDefect> known_defects() {
                              slow_consumer, leave_in_outage, split_without_seeds, flapping_link};
   // clang-format off
   static const std::vector<KnownDefect> defects{
-      {"serf-reorders-events", Rule::out_of_order,
-       {serf_peers}, {udp_blocked}, {events, jitter, steps_in_faults}, 100},
       {"future-timestamp-persists-in-cells", Rule::earlier_write_wins,
        {cells, kv, wrong_clock}, outages | Features{loss, jitter, competing_traffic}, {steps_in_faults}, 282},
       {"restart-in-cells-skips-events", Rule::skipped_by_restart,

@@ -334,6 +334,9 @@ TEST(EventBuffer, HoldsProvisionalEventsUntilReplacedOrConfirmed) {
   EXPECT_EQ(take(2, false), EventBuffer::Verdict::fresh) << "a copy without parts replaces it too";
   EXPECT_EQ(deliver_all(), (Delivered{{2, ""}}));
   buffer.events.confirm_provisional();
+  EXPECT_EQ(deliver_all(), Delivered{});
+  EXPECT_TRUE(buffer.events.select_provisional());
+  buffer.events.confirm_provisional();
   EXPECT_EQ(deliver_all(), (Delivered{{4, ""}}));
   EXPECT_EQ(buffer.events.undelivered(), 0u);
   EXPECT_EQ(buffer.events.events(), 4u);
