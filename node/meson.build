@@ -62,6 +62,7 @@ node_sources = files(
   'ordered_events.cc',
   'own_tags.cc',
   'state/checkpoints.cc',
+  'state/command_history.cc',
   'state/decoders.cc',
   'state/formats.cc',
   'state/recovery.cc',

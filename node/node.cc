@@ -3,6 +3,7 @@
 #include "core/base/endpoint.h"
 #include "node/member/base/address_text.h"
 #include "node/member/commands/command_error.h"
+#include "node/state/command_history.h"
 #include "node/state/formats.h"
 
 namespace starling::node {
@@ -374,11 +375,9 @@ void Node::start_snapshot(const Parts& parts) {
                     Snapshot::Options{.rejoin_after_leave = options_.rejoin_after_leave});
   snapshot_->set_cell(parts.cell);
   checkpoints_.emplace(member_, *snapshot_);
-  for (const auto& [rest, from] : checkpoints_->saved(signed_events_key)) {
-    // After a fault the file may still have the cursor, and a crash would allow replays.
-    if (from.size() == 1 && parts.earlier.fault.empty()) context_.gate.resume_from(from.front());
-  }
-  snapshot_->set_cursors({{signed_events_key, ""}});
+  member::CommandHistory history = command_history(*snapshot_);
+  if (!checkpoints_->resumed()) history.events_from_us.reset();
+  context_.gate.resume(std::move(history));
   member_.on_event_time = [this](LamportTime time) { snapshot_->on_user_event(to_number(time)); };
   member_.on_query_time = [this](LamportTime time) { snapshot_->on_query(to_number(time)); };
   snapshot_->start([this] {
@@ -398,10 +397,8 @@ void Node::close() {
   closing.notify();
   if (snapshot_) {
     checkpoints_->advance();
-    if (context_.gate.enabled()) {
-      snapshot_->set_cursor(signed_events_key, std::to_string(context_.gate.unused_from_us()));
-    }
-    snapshot_->stop();
+    context_.gate.enabled() ? snapshot_->stop(context_.gate.verifier().unused_from_us())
+                            : snapshot_->stop();
   }
   for (SavedFile* file : {&keyring_file, &tags_file, &kv_file, &handlers_file}) file->flush();
 }

@@ -142,7 +142,8 @@ std::expected<node::Recovered, std::string> FileStorage::open_snapshot(const nod
   auto file = SnapshotFile::open(name);
   if (!file) return std::unexpected("failed to open snapshot: " + file.error());
   auto written = file->append(node::reserve_incarnations(*recovered, first));
-  if (written) written = file->sync();
+  // The truncation of node::exit_prefix must be durable too.
+  if (const auto synced = file->sync(); written) written = synced;
   if (!written) recovered->fault = written.error();
   shared_->snapshot = std::move(*file);
   return recovered;

@@ -23,17 +23,6 @@ constexpr std::uint64_t timeline_span_ms = std::uint64_t{1} << 40;
 // A second copy of a packet can appear younger by its time in transit.
 constexpr std::uint64_t transit_ms_max = 1'000;
 
-// Returns no number if one is invalid.
-std::vector<std::uint64_t> numbers_in(std::string_view text, char separator) {
-  std::vector<std::uint64_t> numbers;
-  for (const std::string& part : member::split(text, separator)) {
-    const auto number = number_from<std::uint64_t>(part);
-    if (!number) return {};
-    numbers.push_back(*number);
-  }
-  return numbers;
-}
-
 // Returns how long ago `then_ms` was.
 Duration timeline_age(std::uint64_t now_ms, std::uint64_t then_ms) {
   return milliseconds(std::min(now_ms - std::min(now_ms, then_ms), timeline_span_ms));
@@ -104,7 +93,7 @@ Checkpoints::Checkpoints(member::Member& member, Snapshot& snapshot)
   }
   Cursors obsolete;
   for (const auto& [key, value] : earlier.cursors) {
-    if (key.contains(':')) obsolete[key];
+    if (key.contains(':') && !key.starts_with(signed_prefix)) obsolete[key];
   }
   snapshot_.set_cursors(obsolete);
 }

@@ -182,6 +182,11 @@ void Recovery::on_leave() {
 // Ignores an unterminated last line, which is damage only if no append could have left it.
 std::expected<Recovered, std::string> Recovery::finish(const ReadAt& read_at) {
   if (has_zeros_) warn(member::format_text("the bytes from {} on are no line", line_at_));
+  if (std::string_view last = line_;
+      last.starts_with(exit_prefix) && last.ends_with('.') && !too_long_) {
+    last.remove_suffix(1);
+    result_.events_from_us = number_from<std::uint64_t>(last.substr(exit_prefix.size()));
+  }
   result_.alive = alive_.size();
   result_.bytes = position_;
   result_.wall_us = options_.wall_us;
@@ -231,6 +236,16 @@ std::expected<Recovered, std::string> recover(const ReadAt& read_at,
   }
 }
 
+std::vector<std::uint64_t> numbers_in(std::string_view text, char separator) {
+  std::vector<std::uint64_t> numbers;
+  for (const std::string& part : member::split(text, separator)) {
+    const auto number = number_from<std::uint64_t>(part);
+    if (!number) return {};
+    numbers.push_back(*number);
+  }
+  return numbers;
+}
+
 void restore(const Recovered& earlier, EngineOptions& options) {
   options.serf.member_clock = LamportTime{earlier.clock};
   options.serf.event_clock = LamportTime{earlier.event_clock};
@@ -250,10 +265,7 @@ std::uint32_t incarnation_bound_above(std::uint32_t incarnation) {
 std::string reserve_incarnations(Recovered& earlier, Incarnation first) {
   earlier.incarnation_bound =
       incarnation_bound_above(std::max(earlier.incarnation, to_number(first)));
-  std::string lines = member::format_text("{}{}\n", incarnation_prefix, earlier.incarnation_bound);
-  if (earlier.cursors.contains(signed_events_key))
-    lines += member::format_text("{}{} \n", cursor_prefix, signed_events_key);
-  return lines;
+  return member::format_text("{}{}\n", incarnation_prefix, earlier.incarnation_bound);
 }
 
 }  // namespace starling::node

@@ -28,8 +28,11 @@ inline constexpr std::string_view incarnation_prefix = "# starling incarnation: 
 inline constexpr std::string_view cursor_prefix = "# starling cursor: ";
 // Records the cell of the listed members; see Snapshot::set_cell().
 inline constexpr std::string_view cell_prefix = "# starling cell: ";
-// The cursor with Gate::unused_from_us(). It is valid for one start.
-inline constexpr const char* signed_events_key = "signed:";
+// Records CommandHistory::events_from_us, followed by a period. It must be valid for only one
+// start, so the line is not terminated: opening the file truncates it, even on a full disk.
+inline constexpr std::string_view exit_prefix = "# starling exit: ";
+// Begins the keys of the cursors of command_history.h.
+inline constexpr std::string_view signed_prefix = "signed:";
 inline constexpr std::string_view contacts_prefix = "# starling contacts: ";
 // Bounds the memory for a corrupt file. Further cursors are skipped with a warning.
 inline constexpr std::size_t snapshot_cursors_max = 65'536;
@@ -37,6 +40,8 @@ inline constexpr std::size_t snapshot_cursors_max = 65'536;
 // Where consumers resume, by key. A key has no white space, and a value no newline. The keys of
 // Checkpoints contain a colon, and those of ordered handlers do not.
 using Cursors = std::map<std::string, std::string>;
+// Parses a key or a value that consists of numbers. Returns none if one is invalid.
+std::vector<std::uint64_t> numbers_in(std::string_view text, char separator);
 
 struct SnapshotNode {
   std::string name;
@@ -52,6 +57,7 @@ struct Recovered {
   std::string cell;               // kept across a leave
   std::string contacts;           // see Snapshot::set_contacts()
   bool leave_ignored = false;     // the file records a leave, but rejoin_after_leave is set
+  std::optional<std::uint64_t> events_from_us = {};  // see exit_prefix
   std::vector<std::string> warnings;
   std::size_t further_warnings = 0;
   std::uint64_t bytes = 0;    // the size of the file
@@ -87,7 +93,7 @@ void restore(const Recovered& earlier, EngineOptions& options);
 inline constexpr std::uint32_t incarnation_reserve = 64;
 // Returns the bound to save while the member has `incarnation`.
 std::uint32_t incarnation_bound_above(std::uint32_t incarnation);
-// Sets the bound of a run that starts at `first` or above `earlier`. Returns the lines that must be
+// Sets the bound of a run that starts at `first` or above `earlier`. Returns the line that must be
 // durable in the snapshot before the first alive message is sent.
 std::string reserve_incarnations(Recovered& earlier, Incarnation first);
 

@@ -78,7 +78,7 @@ void Snapshot::start(Ask ask) {
   tick();
 }
 
-void Snapshot::stop() {
+void Snapshot::stop(std::optional<std::uint64_t> events_from_us) {
   ask_ = nullptr;
   abandon_compaction();
   if (!fault_.empty()) {
@@ -91,6 +91,10 @@ void Snapshot::stop() {
   // Cursors may have been appended without a sync, and a write needs a line.
   if (pending_.empty() && !cursors_.empty()) pending_ = "#\n";
   write_pending(true);
+  if (!events_from_us) return;
+  pending_ = member::format_text("{}{}.", exit_prefix, *events_from_us);
+  write_pending(true);
+  pending_ = "#\n";  // terminates that line before any further one
 }
 
 void Snapshot::tick() {

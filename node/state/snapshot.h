@@ -90,8 +90,9 @@ class Snapshot {
   // Records the agent's leave. Afterward no members, events or queries are recorded; only the
   // member clock, the incarnation bound and the cursors are still written.
   void leave();
-  // Writes pending lines and stops. Idempotent.
-  void stop();
+  // Writes pending lines and stops. Idempotent. See exit_prefix for the argument, which any later
+  // write invalidates.
+  void stop(std::optional<std::uint64_t> events_from_us = {});
 
   // For tests: whether a compaction is in progress.
   bool compacting() const { return walk_.has_value(); }

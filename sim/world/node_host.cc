@@ -13,9 +13,11 @@ void NodeHost::read_files(Start& start, std::uint64_t wall_us) {
                               .seed = start.engine.seed,
                               .wall_us = wall_us})
           .value();
-  // As SnapshotFile::open() does, drop a torn last line.
+  // As SnapshotFile::open() does, drop a torn last line. That needs no space.
+  const bool full = std::exchange(disk.full, false);
   const std::string& lines = disk.content(snapshot);
   disk.execute(snapshot, node::FileOp::replace, lines.substr(0, lines.rfind('\n') + 1));
+  disk.full = full;
   earlier.fault = disk.execute(snapshot, node::FileOp::append_and_sync,
                                node::reserve_incarnations(earlier, start.engine.clock_incarnation));
   node::restore(earlier, start.engine);

@@ -77,6 +77,7 @@ node_tests = files(
   'ordered_events_test.cc',
   'serf_copies_test.cc',
   'state/checkpoints_test.cc',
+  'state/command_history_test.cc',
   'table_limit_test.cc',
   'time_test.cc',
 )

@@ -17,7 +17,7 @@ Verifier& Gate::verifier() {
   const auto uptime_us =
       static_cast<std::uint64_t>((host_.now() - started_) / std::chrono::microseconds(1));
   verifier_->correct_start(now_us, uptime_us);
-  if (resumed_us_) verifier_->resume_events_from(*std::exchange(resumed_us_, std::nullopt));
+  if (earlier_) verifier_->resume(std::move(*std::exchange(earlier_, nullptr)));
   return *verifier_;
 }
 

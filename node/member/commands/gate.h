@@ -26,10 +26,10 @@ class Gate {
   // Returns true if the last denial depended on this member's clock or history.
   bool denied_only_here() const;
 
-  // Ids are not saved, so the gate denies the commands that were issued before its start. A run
-  // that has ended gracefully can pass on this time, from which the next one accepts events.
-  std::uint64_t unused_from_us() { return verifier().unused_from_us(); }
-  void resume_from(std::uint64_t unused_us) { resumed_us_ = unused_us; }
+  // See Verifier::resume(). The policy may be set later.
+  void resume(CommandHistory earlier) {
+    earlier_ = std::make_unique<CommandHistory>(std::move(earlier));
+  }
 
   // For services with their own rules on times and replays. verifier() requires enabled().
   Verifier& verifier();
@@ -47,7 +47,7 @@ class Gate {
   std::uint64_t denied_ = 0;
   Denial last_denial_{};
   Instant started_{};  // not a wall time, because that clock may still be wrong
-  std::optional<std::uint64_t> resumed_us_;
+  std::unique_ptr<CommandHistory> earlier_;  // until the verifier takes it
 };
 
 }  // namespace starling::member

@@ -63,8 +63,12 @@ Verifier::Result Verifier::check(std::uint64_t now_us, const CommandParts& comma
   const auto [issued_us, expires_us, id] = result->validity;
   if (const auto denial = check_times(now_us, result->validity, skew_us_max))
     return std::unexpected(*denial);
-  if (events_from_us_ > now_us + skew_us_max) events_from_us_.reset();
-  if (issued_us < start_of(command.kind)) return std::unexpected(Denial::issued_before_start);
+  // A time from the future would deny all commands.
+  if (earlier_.events_from_us > now_us + skew_us_max) earlier_.events_from_us.reset();
+  if (earlier_.latest_us > now_us + skew_us_max) earlier_.latest_us = 0;
+  if (issued_us < start_of(command.kind) || issued_us <= earlier_.latest_us ||
+      earlier_.recent.contains({issued_us, id}))
+    return std::unexpected(Denial::issued_before_start);
   SeenIds& seen = seen_[result->signer->key.public_key()];
   // Expired ids stay while there is space, so that a clock that is set back denies no new command.
   if (seen.ids.size() >= options_.ids_max && seen.ids.begin()->first <= now_us) {
@@ -80,7 +84,9 @@ Verifier::Result Verifier::check(std::uint64_t now_us, const CommandParts& comma
 Verifier::Result Verifier::admit(std::uint64_t now_us, const CommandParts& command) {
   const Result result = check(now_us, command);
   if (result && result->signer != nullptr) {
+    if (admitted_us_ > now_us + skew_us_max) admitted_us_ = 0;
     admitted_us_ = std::max(admitted_us_, result->validity.issued_us);
+    if (earlier_.save) earlier_.save(result->validity, admitted_us_);
     seen_[result->signer->key.public_key()].ids.emplace(result->validity.expires_us,
                                                         result->validity.id);
   }

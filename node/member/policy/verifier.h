@@ -3,6 +3,7 @@
 // It performs no I/O. Times are microseconds since 1970. Control thread only.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <set>
 
@@ -31,13 +32,25 @@ struct VerifiedCommand {
   CommandValidity validity = {};
 };
 
+// What a member's earlier runs have admitted, and how this run tells the next.
+struct CommandHistory {
+  std::uint64_t latest_us = 0;  // the highest issue time
+  // The issue times and ids of the last commands. They stay valid when the clock is set back.
+  std::set<std::pair<std::uint64_t, std::uint64_t>> recent = {};
+  // After a graceful exit: Verifier::unused_from_us(). Events, but no other commands, are accepted
+  // from that time on, although it precedes the start.
+  std::optional<std::uint64_t> events_from_us = {};
+  // If set, receives each admitted command and the new value of `latest_us`.
+  std::function<void(const CommandValidity&, std::uint64_t latest_us)> save = {};
+};
+
 class Verifier {
  public:
   using Result = std::expected<VerifiedCommand, Denial>;
   static constexpr std::uint64_t lifetime_us_max = 3'600'000'000;
   static constexpr std::uint64_t skew_us_max = 30'000'000;
   struct Options {
-    // Ids are not persisted, so check() denies the commands that were issued before this time.
+    // Not all ids are saved, so check() denies the commands that were issued before this time.
     std::uint64_t started_us = 0;
     // Unexpired ids per signer, so that one signer cannot block another. Further commands are
     // denied, because evicting an id would allow its replay.
@@ -54,9 +67,12 @@ class Verifier {
     if (options_.started_us > now_us + skew_us_max) options_.started_us = 0;
     options_.started_us = std::max(options_.started_us, now_us - std::min(now_us, uptime_us));
   }
-  // Also accepts the events, but no other commands, that were issued from `us` on.
-  void resume_events_from(std::uint64_t us) { events_from_us_ = us; }
-  // Returns a value for that function from which no earlier verifier has admitted an event.
+  // Call before the first command.
+  void resume(CommandHistory earlier) {
+    admitted_us_ = earlier.latest_us;
+    earlier_ = std::move(earlier);
+  }
+  // Returns an issue time from which neither this run nor an earlier one has admitted an event.
   std::uint64_t unused_from_us() const {
     return std::max(start_of(CommandKind::event), admitted_us_ + 1);
   }
@@ -79,12 +95,12 @@ class Verifier {
   };
   std::uint64_t start_of(CommandKind kind) const {
     const bool is_event = kind == CommandKind::event || kind == CommandKind::topic;
-    return is_event ? events_from_us_.value_or(options_.started_us) : options_.started_us;
+    return is_event ? earlier_.events_from_us.value_or(options_.started_us) : options_.started_us;
   }
 
   Policy policy_;
   Options options_;
-  std::optional<std::uint64_t> events_from_us_;
+  CommandHistory earlier_;
   std::uint64_t admitted_us_ = 0;  // the latest issue time
   std::map<Ed25519Key::Raw, SeenIds> seen_;
 };
