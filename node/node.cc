@@ -35,6 +35,7 @@ Node::Node(Parts parts)
       table_limit_(static_cast<std::uint32_t>(options_.members_max)) {
   if (parts.storage != nullptr && !parts.storage->path(StateFile::snapshot).empty())
     start_snapshot(parts);
+  if (!snapshot_ && parts.saves_cursors) checkpoints_.emplace(member_, parts.earlier, nullptr);
   // The members at this node's former address were its own. A peer at its present address may have
   // swapped addresses with it.
   const std::vector<SnapshotNode>& earlier =
@@ -374,7 +375,7 @@ void Node::start_snapshot(const Parts& parts) {
   snapshot_.emplace(context_, *parts.storage, member_.mirror(), parts.earlier,
                     Snapshot::Options{.rejoin_after_leave = options_.rejoin_after_leave});
   snapshot_->set_cell(parts.cell);
-  checkpoints_.emplace(member_, *snapshot_);
+  checkpoints_.emplace(member_, snapshot_->recovered(), &*snapshot_);
   member::CommandHistory history = command_history(*snapshot_);
   if (!checkpoints_->resumed()) history.events_from_us.reset();
   context_.gate.resume(std::move(history));

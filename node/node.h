@@ -69,9 +69,10 @@ class Node final : private member::Service {
     const Options& options;
     Endpoint advertise;
     Storage* storage = nullptr;
-    Recovered earlier = {};  // the host has also passed it to restore()
-    std::string cell = {};   // see Snapshot::set_cell()
-    bool discovers = false;  // the host looks for peers itself, and passes them to join()
+    Recovered earlier = {};      // the host has also passed it to restore()
+    std::string cell = {};       // see Snapshot::set_cell()
+    bool discovers = false;      // the host looks for peers itself, and passes them to join()
+    bool saves_cursors = false;  // without storage, the host may save Checkpoints::cursors()
     std::uint64_t seed = 0;
   };
   // Create the node before the first poll of the member, which must not be polled after the node's
@@ -98,7 +99,7 @@ class Node final : private member::Service {
   void leave(Patience patience, Done done);
   // Delivers no further event of a sender log, and passes the events that wait for their order to
   // the host. If its consumers then take all events before close(), the next run repeats none. Does
-  // nothing without a snapshot.
+  // nothing without checkpoints.
   void end_delivery();
   // Passes all unsaved state to the storage. The host calls it last, and then waits for the
   // storage.
@@ -185,7 +186,7 @@ class Node final : private member::Service {
   const bool discovers_;  // and has no join target
   Fleet* fleet_ = nullptr;
   std::optional<Snapshot> snapshot_;
-  std::optional<Checkpoints> checkpoints_;  // with the snapshot
+  std::optional<Checkpoints> checkpoints_;  // with the snapshot, or Parts::saves_cursors
   std::vector<member::JoinLoop::FormerPeer> earlier_peers_;
 
   Phase phase_ = Phase::starting;  // `serving` also stands for `joining` and `loading`

@@ -106,6 +106,10 @@ OwnedEvent state_event(Node& node, const Stats& stats) {
       if (endpoint && state.peers.size() < SavedState::peers_max) state.peers.push_back(*endpoint);
     }
   }
+  if (node.inner().has_left()) node.inner().end_delivery();
+  node::Checkpoints& checkpoints = *node.inner().checkpoints();
+  checkpoints.advance();
+  state.cursors = checkpoints.cursors();
   return {.payload = encode_state(state)};
 }
 

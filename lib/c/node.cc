@@ -104,6 +104,11 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
   options.clock_incarnation = incarnation_at(wall_us());
   if (callbacks_.admit.function != nullptr) options.memberlist.admit = ask_admission;
   options.memberlist.admit_context = &callbacks_;
+  if (config.saved) {
+    settings_.earlier.cursors = config.saved->cursors;
+    settings_.earlier.wall_us = wall_us();
+    node::resume_events(settings_.earlier, options);
+  }
   const Result<node::Storage*> storage = open_storage(settings_);
   if (!storage) return std::unexpected(storage.error());
   const Result<std::size_t> bytes = footprint(options);
@@ -130,12 +135,14 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
                                   .advertise = options.advertise,
                                   .storage = *storage,
                                   .earlier = settings_.earlier,
+                                  .saves_cursors = true,
                                   .seed = random()});
   if (!options.plain_memberlist())
     node_->tags.restore(settings_.saved_tags.applied_to(settings_.tags), settings_.saved_tags, {});
-  if (node::Checkpoints* const checkpoints = node_->checkpoints()) {
-    checkpoints->watch(node::Checkpoints::Stage::consumers,
-                       {[this] { return pending.progress(); }});
+  // A saved state needs no such wait, because its completion follows the queued events.
+  if (node_->snapshot() != nullptr) {
+    node_->checkpoints()->watch(node::Checkpoints::Stage::consumers,
+                                {[this] { return pending.progress(); }});
   }
   if (config.kv != nullptr) kv = config.kv(*this);
   if (config.ordering != nullptr) ordering = config.ordering(*this);

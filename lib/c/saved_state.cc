@@ -2,12 +2,13 @@
 
 #include "core/base/hash.h"
 #include "wire/base/check.h"
+#include "wire/fields.h"
 #include "wire/stamp.h"
 
 namespace starling::capi {
 namespace {
 
-constexpr std::uint8_t state_version = 1;
+constexpr std::uint8_t state_version = 2;
 
 }  // namespace
 
@@ -24,14 +25,17 @@ std::string encode_state(const SavedState& state) {
     put_sized(peer.address.bytes(), out);
     out.u16(peer.port);
   }
-  out.u64(hash_bytes(out.written(), 0));
   CHECK(out.ok());
-  return std::string(as_text(out.written()));
+  std::string bytes(as_text(out.written()));
+  append_fields(state.cursors, bytes);
+  append_fields(hash_bytes(as_bytes(bytes), 0), bytes);
+  return bytes;
 }
 
 std::optional<SavedState> decode_state(Bytes bytes) {
   Reader in(bytes);
-  if (in.u8() != state_version) return std::nullopt;
+  const std::uint8_t version = in.u8();
+  if (version == 0 || version > state_version) return std::nullopt;
   SavedState state{.incarnation = in.u32(),
                    .member_time = in.u64(),
                    .event_time = in.u64(),
@@ -47,6 +51,7 @@ std::optional<SavedState> decode_state(Bytes bytes) {
     }
     state.peers.push_back({IpAddress(address), in.u16()});
   }
+  if (version > 1) field::List{node::snapshot_cursors_max}.read(in, state.cursors);
   const std::uint64_t hash = hash_bytes(bytes.first(bytes.size() - in.left()), 0);
   if (in.u64() != hash || !in.ok() || in.left() != 0) return std::nullopt;
   return state;

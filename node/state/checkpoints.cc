@@ -22,6 +22,8 @@ constexpr std::string_view place_prefix = "log:", head_prefix = "head:";
 constexpr std::uint64_t timeline_span_ms = std::uint64_t{1} << 40;
 // A second copy of a packet can appear younger by its time in transit.
 constexpr std::uint64_t transit_ms_max = 1'000;
+// Replaces the snapshot's tick.
+constexpr Duration advance_interval_max = milliseconds(500);
 
 // Returns how long ago `then_ms` was.
 Duration timeline_age(std::uint64_t now_ms, std::uint64_t then_ms) {
@@ -78,10 +80,13 @@ void resume_events(const Recovered& earlier, EngineOptions& options) {
   std::ranges::stable_sort(options.events.places, {}, &LogPlace::appended_at);
 }
 
-Checkpoints::Checkpoints(member::Member& member, Snapshot& snapshot)
+Checkpoints::Checkpoints(member::Member& member, const Recovered& earlier, Snapshot* snapshot)
     : member_(member), snapshot_(snapshot), start_(member.context().host.now()) {
   member_.engine().events().track_places();
-  const Recovered& earlier = snapshot_.recovered();
+  if (snapshot_ == nullptr) {
+    cursors_ = earlier.cursors;
+    timer_.after(advance_interval_max);
+  }
   const std::optional<SavedTimeline> timeline = saved_timeline(earlier, member_.name());
   start_ms_ = timeline ? timeline->now_ms : timeline_span_ms;
   if (timeline) {
@@ -95,13 +100,13 @@ Checkpoints::Checkpoints(member::Member& member, Snapshot& snapshot)
   for (const auto& [key, value] : earlier.cursors) {
     if (key.contains(':') && !key.starts_with(signed_prefix)) obsolete[key];
   }
-  snapshot_.set_cursors(obsolete);
+  store(obsolete);
 }
 
 std::map<std::string, std::vector<std::uint64_t>> Checkpoints::saved(
     std::string_view prefix) const {
   std::map<std::string, std::vector<std::uint64_t>> values;
-  for (const auto& [key, value] : snapshot_.recovered().cursors) {
+  for (const auto& [key, value] : cursors()) {
     if (resumed_ && key.starts_with(prefix))
       values.emplace(key.substr(prefix.size()), numbers_in(value, ' '));
   }
@@ -124,9 +129,9 @@ void Checkpoints::note_activity(const std::string& key, std::uint64_t ms) {
   if (active_at_.size() <= places_max) return;
   const auto [active_ms, oldest] = std::move(by_activity_.extract(by_activity_.begin()).value());
   active_at_.erase(oldest);
-  snapshot_.set_cursors({{head_key_of(oldest), ""}});
+  store({{head_key_of(oldest), ""}});
   dropped_until_ms_ = std::max(dropped_until_ms_, active_ms + transit_ms_max);
-  if (snapshot_.has_cursor(oldest) || (pending_ && pending_->changes.contains(oldest))) {
+  if (cursors().contains(oldest) || (pending_ && pending_->changes.contains(oldest))) {
     moved_[oldest].clear();
   } else {
     moved_.erase(oldest);
@@ -161,18 +166,30 @@ bool Checkpoints::passes(Pending& pending) {
   return true;
 }
 
+// Returns true if a cursor has changed.
+bool Checkpoints::store(const Cursors& changes) {
+  if (snapshot_ != nullptr) return snapshot_->set_cursors(changes);
+  bool changed = false;
+  for (const auto& [key, value] : changes) {
+    changed |= std::exchange(cursors_[key], value) != value;
+    if (value.empty()) cursors_.erase(key);
+  }
+  return changed;
+}
+
 void Checkpoints::write(const Cursors& changes) {
-  if (!snapshot_.set_cursors(changes) && snapshot_.has_cursor(timeline_key)) return;
+  if (!store(changes) && cursors().contains(timeline_key)) return;
   member::Host& host = member_.context().host;
   // This line is the last, so a torn write of the first checkpoint leaves none.
   const std::string times =
       member::format_text("{} {} {} {}", to_number(hash_name(member_.name())),
                           host.wall_us() / 1'000, to_timeline(host.now()),
                           std::max(to_timeline(member_.engine().joined_at()), dropped_until_ms_));
-  snapshot_.set_cursors({{timeline_key, times}});
+  store({{timeline_key, times}});
 }
 
 void Checkpoints::advance() {
+  if (snapshot_ == nullptr) timer_.after(advance_interval_max);
   const Cursors heads = take_places();
   // A member that has always been alone may yet join a cluster, whose past is not its own. In a
   // fleet, the bridges repeat events under other places.
@@ -195,7 +212,7 @@ void Checkpoints::complete() {
     if (key.starts_with(place_prefix) && !moved_.contains(key)) heads[head_key_of(key)];
   }
   write(changes);
-  snapshot_.set_cursors(heads);
+  store(heads);
 }
 
 }  // namespace starling::node

@@ -46,8 +46,11 @@ class Checkpoints {
   // Beyond this, the place of the least recently active log is dropped.
   static constexpr std::size_t places_max = 16'384;
 
-  // Both references must outlive this object. Create it before the first poll of the member.
-  Checkpoints(member::Member& member, Snapshot& snapshot);
+  // `member` and `snapshot` must outlive this object. Create it before the first poll of the
+  // member. Without a snapshot, the host saves cursors() itself.
+  Checkpoints(member::Member& member, const Recovered& earlier, Snapshot* snapshot);
+  // Includes the last complete checkpoint.
+  const Cursors& cursors() const { return snapshot_ != nullptr ? snapshot_->cursors() : cursors_; }
 
   // The functions must stay valid while the member is polled, and during advance().
   void watch(Stage stage, Buffer buffer) {
@@ -65,7 +68,7 @@ class Checkpoints {
   };
   const std::optional<Resumed>& resumed() const { return resumed_; }
   // Returns the values of each key with `prefix` that the earlier run saved, by the rest of the
-  // key.
+  // key. Call before the first poll.
   std::map<std::string, std::vector<std::uint64_t>> saved(std::string_view prefix) const;
   // Convert between the member's clock and the timeline.
   std::uint64_t to_timeline(Instant time) const;
@@ -82,9 +85,11 @@ class Checkpoints {
   bool passes(Pending& pending);
   void complete();
   void write(const Cursors& changes);
+  bool store(const Cursors& changes);
 
   member::Member& member_;
-  Snapshot& snapshot_;
+  Snapshot* const snapshot_;
+  Cursors cursors_;  // without a snapshot
   std::array<Buffer, 3> buffers_;
   const Instant start_;
   std::uint64_t start_ms_ = 0;

@@ -141,7 +141,7 @@ bool Snapshot::change_cursor(const std::string& key, const std::string& cursor) 
 
 void Snapshot::set_cursor(const std::string& key, const std::string& cursor) {
   // Losing a later cursor only repeats events, but losing the first one would skip them.
-  const bool is_first = !has_cursor(key);
+  const bool is_first = !cursors_.contains(key);
   if (change_cursor(key, cursor)) write_pending(is_first);
 }
 

@@ -71,7 +71,7 @@ class Snapshot {
   void set_cursor(const std::string& key, const std::string& cursor);
   // The same for several cursors, in one write and without a sync. Returns true if one has changed.
   bool set_cursors(const Cursors& changes);
-  bool has_cursor(const std::string& key) const { return cursors_.contains(key); }
+  const Cursors& cursors() const { return cursors_; }
   void on_numbers(const Numbers& numbers);
   // Cumulative counts and durations. A compaction is timed from begin to finish.
   struct Timings {

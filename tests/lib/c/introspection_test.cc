@@ -34,5 +34,26 @@ TEST_F(Cluster, RestoredNodeRejoinsWithItsKeysAndAHigherIncarnation) {
   EXPECT_GT(std::stoi(known["incarnation"]), 64);
 }
 
+TEST_F(Cluster, RestoredNodeReceivesExactlyTheEventsAfterItsSavedState) {
+  Program &a = start("a", 1), &b = start("b", 2);
+  join(b, 1);
+  const auto send = [&](const char* name) {
+    const std::string payload(5'000, 'x');
+    finish(a, starling_broadcast(a.node, name, payload.data(), payload.size(), nullptr));
+    run(1000);
+  };
+  send("read");
+  finish(b, starling_leave(b.node));
+  const std::string state = finish(b, starling_save_state(b.node)).text;
+  b.reached = false;
+  send("downtime");
+  const Config again = config("b", 3, {});
+  ASSERT_EQ(starling_config_restore(again.get(), state.data(), state.size()), STARLING_OK);
+  const Program& restored = start(3, again);
+  run(10'000);
+  EXPECT_EQ(names(restored, STARLING_USER_EVENT), std::set<std::string>{"downtime"});
+  EXPECT_TRUE(all(restored, STARLING_USER_EVENT_GAP).empty());
+}
+
 }  // namespace
 }  // namespace starling::test

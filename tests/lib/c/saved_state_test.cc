@@ -6,7 +6,7 @@ namespace starling::test {
 namespace {
 
 TEST(SavedStates, RoundTripAndRejectAnyDamagedByte) {
-  capi::SavedState state{.incarnation = 7, .event_time = 9};
+  capi::SavedState state{.incarnation = 7, .event_time = 9, .cursors = {{"log:1:2", "3"}}};
   for (std::uint8_t i = 0; i < Keyring::keys_max; ++i) {
     ASSERT_TRUE(state.keyring.add(*AesKey::from(std::array<std::byte, 32>{std::byte{i}})));
   }
