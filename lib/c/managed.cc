@@ -257,13 +257,15 @@ Instant ManagedNode::senders_wait_until() {
 
 // Key changes, votes and member events never wait for the application.
 Instant ManagedNode::poll_member() {
-  if (pending.bytes() >= settings().event_queue_bytes) pending.enforce_limit();
   // Small steps, so that large events cannot pass the limit before the backpressure applies.
   std::size_t drained = 0;
   Instant resume_at{};
   for (std::size_t step = 1; step > 0 && drained < events_per_poll; drained += step) {
+    if (pending.bytes() >= settings().event_queue_bytes) pending.enforce_limit();
     resume_at = senders_wait_until();
-    engine().events().pause_logs(resume_at != Instant::max());
+    // The retained logs can be the application's backlog only if it is their only reader.
+    const bool waits = resume_at != Instant::max();
+    kv || ordering ? engine().set_consumer_lag(waits) : engine().events().pause_logs(waits);
     step = member().drain(2);
   }
   if (storage_) storage_->complete();

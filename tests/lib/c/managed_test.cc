@@ -11,9 +11,10 @@ namespace {
 constexpr int wait_ms = 60'000;
 
 struct Managed {
-  Managed(const std::string& name, const Options& more) {
+  Managed(const std::string& name, const Options& more, bool ordering = false) {
     const Config config =
         config_of({{"node_name", name}, {"bind", "127.0.0.1:0"}, {"encrypt_key", first_key}}, more);
+    if (ordering) starling_config_enable_ordering(config.get());
     result = starling_start(config.get(), &node);
   }
   ~Managed() { starling_stop(node, 0); }
@@ -128,6 +129,20 @@ TEST(ManagedNode, SlowReaderWithAFullQueueStillTakesKeys) {
   });
   EXPECT_EQ(b.next(STARLING_COMPLETE, starling_keys(b.node, STARLING_KEYS_LIST, nullptr)).count,
             2u);
+}
+
+TEST(ManagedNode, OrderingContinuesWhileTheApplicationHoldsTheSenders) {
+  const Managed slow("a", {}, true), b("b", {{"start_join", slow.address()}}, true);
+  slow.wait_for_peer();
+  const starling_request subscription = starling_subscribe(slow.node, nullptr);
+  starling_hold_senders(slow.node, 1'000);
+  const std::jthread holder([&](std::stop_token stop) {
+    for (; !stop.stop_requested(); std::this_thread::sleep_for(std::chrono::milliseconds(10)))
+      starling_hold_senders(slow.node, 1'000);
+  });
+  const starling_publish_options options{.size = sizeof options, .order = STARLING_ORDER_FIFO};
+  starling_publish(b.node, "e", nullptr, 0, &options);
+  EXPECT_EQ(slow.next(STARLING_ORDERED_EVENT, subscription).name, "e");
 }
 
 }  // namespace
