@@ -3,7 +3,7 @@
 namespace starling::node {
 
 // The cursors form a ring. Each has the number of a command, its issue time, its id and
-// CommandHistory::latest_us.
+// CommandHistory::forgotten_us.
 member::CommandHistory command_history(Snapshot& snapshot) {
   member::CommandHistory history{.events_from_us = snapshot.recovered().events_from_us};
   std::uint64_t last = 0;
@@ -12,15 +12,20 @@ member::CommandHistory command_history(Snapshot& snapshot) {
     const std::vector<std::uint64_t> numbers = numbers_in(value, ' ');
     if (numbers.size() != 4) continue;
     history.recent.emplace(numbers[1], numbers[2]);
-    if (numbers[0] > last) history.latest_us = numbers[3];
+    if (numbers[0] > last) history.forgotten_us = numbers[3];
     last = std::max(last, numbers[0]);
   }
-  history.save = [&snapshot, last](const member::CommandValidity& command,
-                                   std::uint64_t latest_us) mutable {
-    ++last;
-    snapshot.set_cursors(
-        {{member::format_text("{}{}", signed_prefix, last % saved_commands_max),
-          member::format_text("{} {} {} {}", last, command.issued_us, command.id, latest_us)}});
+  history.save = [&snapshot, last, forgotten_us = history.forgotten_us](
+                     const member::CommandValidity& command) mutable {
+    const std::string key = member::format_text("{}{}", signed_prefix, ++last % saved_commands_max);
+    // A time that is this far ahead stems from a wrong clock, and would hide the true ones.
+    if (forgotten_us > command.expires_us + member::Verifier::skew_us_max) forgotten_us = 0;
+    if (const auto oldest = snapshot.cursors().find(key); oldest != snapshot.cursors().end()) {
+      const std::vector<std::uint64_t> numbers = numbers_in(oldest->second, ' ');
+      if (numbers.size() == 4) forgotten_us = std::max(forgotten_us, numbers[1]);
+    }
+    snapshot.set_cursors({{key, member::format_text("{} {} {} {}", last, command.issued_us,
+                                                    command.id, forgotten_us)}});
   };
   return history;
 }

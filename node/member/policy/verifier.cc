@@ -65,8 +65,8 @@ Verifier::Result Verifier::check(std::uint64_t now_us, const CommandParts& comma
     return std::unexpected(*denial);
   // A time from the future would deny all commands.
   if (earlier_.events_from_us > now_us + skew_us_max) earlier_.events_from_us.reset();
-  if (earlier_.latest_us > now_us + skew_us_max) earlier_.latest_us = 0;
-  if (issued_us < start_of(command.kind) || issued_us <= earlier_.latest_us ||
+  if (earlier_.forgotten_us > now_us + skew_us_max) earlier_.forgotten_us = 0;
+  if (issued_us < start_of(command.kind) || issued_us <= earlier_.forgotten_us ||
       earlier_.recent.contains({issued_us, id}))
     return std::unexpected(Denial::issued_before_start);
   SeenIds& seen = seen_[result->signer->key.public_key()];
@@ -84,9 +84,8 @@ Verifier::Result Verifier::check(std::uint64_t now_us, const CommandParts& comma
 Verifier::Result Verifier::admit(std::uint64_t now_us, const CommandParts& command) {
   const Result result = check(now_us, command);
   if (result && result->signer != nullptr) {
-    if (admitted_us_ > now_us + skew_us_max) admitted_us_ = 0;
     admitted_us_ = std::max(admitted_us_, result->validity.issued_us);
-    if (earlier_.save) earlier_.save(result->validity, admitted_us_);
+    if (earlier_.save) earlier_.save(result->validity);
     seen_[result->signer->key.public_key()].ids.emplace(result->validity.expires_us,
                                                         result->validity.id);
   }

@@ -34,14 +34,14 @@ struct VerifiedCommand {
 
 // What a member's earlier runs have admitted, and how this run tells the next.
 struct CommandHistory {
-  std::uint64_t latest_us = 0;  // the highest issue time
   // The issue times and ids of the last commands. They stay valid when the clock is set back.
   std::set<std::pair<std::uint64_t, std::uint64_t>> recent = {};
+  std::uint64_t forgotten_us = 0;  // the highest issue time of the others
   // After a graceful exit: Verifier::unused_from_us(). Events, but no other commands, are accepted
   // from that time on, although it precedes the start.
   std::optional<std::uint64_t> events_from_us = {};
-  // If set, receives each admitted command and the new value of `latest_us`.
-  std::function<void(const CommandValidity&, std::uint64_t latest_us)> save = {};
+  // If set, receives each admitted command.
+  std::function<void(const CommandValidity&)> save = {};
 };
 
 class Verifier {
@@ -68,11 +68,8 @@ class Verifier {
     options_.started_us = std::max(options_.started_us, now_us - std::min(now_us, uptime_us));
   }
   // Call before the first command.
-  void resume(CommandHistory earlier) {
-    admitted_us_ = earlier.latest_us;
-    earlier_ = std::move(earlier);
-  }
-  // Returns an issue time from which neither this run nor an earlier one has admitted an event.
+  void resume(CommandHistory earlier) { earlier_ = std::move(earlier); }
+  // Returns an issue time from which this run has admitted no event.
   std::uint64_t unused_from_us() const {
     return std::max(start_of(CommandKind::event), admitted_us_ + 1);
   }

@@ -1,5 +1,6 @@
 #include "node/state/command_history.h"
 
+#include "node/member/base/go_text.h"
 #include "tests/node/node_cluster.h"
 
 namespace starling::node {
@@ -65,6 +66,14 @@ TEST_F(SignedRestarts, EventOfTheDowntimeRunsOnceDespiteAFullDiskAndACrash) {
     start(2);
     EXPECT_EQ(admits(CommandKind::event, event), first);
   }
+}
+
+TEST_F(SignedRestarts, FastClientDoesNotBlockOthersAfterACrash) {
+  ASSERT_TRUE(admits(CommandKind::query, sign(CommandKind::query, 25s)));
+  run_for(1s);
+  start(2);
+  run_for(1s);
+  EXPECT_TRUE(admits(CommandKind::query, sign(CommandKind::query)));
 }
 
 }  // namespace
