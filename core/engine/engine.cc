@@ -114,6 +114,11 @@ std::uint32_t Engine::run() const {
   return impls_.front()->view().logs.run.load(std::memory_order_relaxed);
 }
 
+std::uint64_t Engine::log_events() const {
+  // Pairs with the store in close_packet().
+  return impls_.front()->view().logs.own_events.load(std::memory_order_relaxed);
+}
+
 Instant Engine::joined_at() const {
   // Pairs with the store in SenderLogs::on_join().
   return Instant(Duration(impls_.front()->view().logs.joined_at.load(std::memory_order_relaxed)));

@@ -55,6 +55,8 @@ void close_packet(LogState& state, Instant now) {
     log.reporting.busy_until = now + log_busy_time;
   }
   state.store(log, header, own.buffer.first(header.size), now < log.reporting.busy_until);
+  // Pairs with the load in Engine::log_events().
+  state.shared().own_events.store(log.head.event, std::memory_order_relaxed);
   begin_relay(state, now, log, 0, header.position.packet);
   if (const std::uint64_t rate = state.shard.options.events.bytes_per_second_max; rate != 0) {
     const auto cost = static_cast<Duration::rep>(header.size * std::uint64_t{1'000'000'000} / rate);

@@ -101,7 +101,8 @@ void Member::route(const Event& event) {
     if (direct_.take(*message)) return;
     // Without the ordering service, this member has sent no ordered event.
     if (const auto request = read_message<order::TopicsRequest>(message->content)) {
-      const order::TopicsResponse none{request->id, is_own_log(request->run)};
+      const order::TopicsResponse none{request->id,
+                                       is_own_log(request->run, request->first + request->count)};
       return direct_.reply({.at = message->at, .cookie = message->cookie},
                            as_bytes(encode_fields(none)));
     }
@@ -131,8 +132,9 @@ void Member::route_without_fleet(Instant at, events::User user) {
   if ((flags & fleet_flag_resent) == 0) route({at, user});
 }
 
-bool Member::is_own_log(std::uint32_t run) const {
-  return context_.fleet == nullptr && run == first_run_ && run == engine_.run();
+bool Member::is_own_log(std::uint32_t run, std::uint64_t events) const {
+  return context_.fleet == nullptr && run == first_run_ && run == engine_.run() &&
+         events <= engine_.log_events();
 }
 
 void Member::set_policy(Policy policy) {

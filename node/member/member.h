@@ -126,9 +126,9 @@ class Member {
   // Sets or replaces the policy of signed commands. The first call must precede the creation of
   // services and the first poll().
   void set_policy(Policy policy);
-  // Returns true if the log with this run has only this member's events, under the numbers of their
-  // completions. That is not so after a revert, or in a cell.
-  bool is_own_log(std::uint32_t run) const;
+  // Returns true if the log with this run has at least `events` events, all of this member and
+  // under the numbers of their completions. That is not so after a revert, or in a cell.
+  bool is_own_log(std::uint32_t run, std::uint64_t events) const;
 
   // If set, they receive the Lamport time of each user event and query that gossip could repeat.
   std::function<void(LamportTime)> on_event_time, on_query_time;

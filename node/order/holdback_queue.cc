@@ -16,7 +16,8 @@ constexpr auto clock_error_us = static_cast<std::uint64_t>(clock_tolerance.count
 // may precede it, so it is awaited only this long, and its absence is no gap.
 constexpr Duration join_margin = milliseconds(2'000);
 constexpr std::uint64_t dependency_age_max_ms = std::uint64_t{1} << 40;
-constexpr Duration topics_retry_interval = milliseconds(250), topics_timeout = milliseconds(2'000);
+// Shorter than the hold of time order events, which must not overtake their sender's gap.
+constexpr Duration topics_timeout = milliseconds(1'000), topics_retry_interval = milliseconds(250);
 
 LocalEventPtr gap_event(std::string_view sender, std::uint64_t missed) {
   Delivery gap;
@@ -147,8 +148,10 @@ void HoldbackQueue::on_topics(const TopicsResponse& response) {
 // Returns like wait_for_dependencies().
 Instant HoldbackQueue::wait_for_topics(Held& held) {
   const Instant now = state_.now.at;
-  if (now >= held.received_at + topics_timeout || is_full()) return Instant::min();
+  if (is_full()) return Instant::min();
   if (now < held.request_at) return held.request_at;
+  // A gap that has waited behind a causal event still gets one attempt.
+  if (held.request_at >= held.received_at + topics_timeout) return Instant::min();
   state_.send(held.event->delivery.sender, as_bytes(encode_fields(*held.request)));
   return held.request_at = now + topics_retry_interval;
 }

@@ -25,8 +25,9 @@ class Host : public DirectSender {
   virtual Error admit() { return {}; }
   // Returns false if the broadcasts of `sender` reach fewer members than those of this member.
   virtual bool reaches_all_members(std::string_view /*sender*/) { return true; }
-  // Returns true if the engine's log with this run has only the ordered events of this Ordering.
-  virtual bool is_own_log(std::uint32_t /*run*/) { return false; }
+  // Returns true if the engine's log with this run has at least `events` events, and only this
+  // Ordering has sent ordered ones.
+  virtual bool is_own_log(std::uint32_t /*run*/, std::uint64_t /*events*/) { return false; }
   // Sets `sequencer_tag` to `topics`, and `since_tag` to `since` unless that is 0. Removes both
   // tags if `topics` is empty.
   virtual void advertise(std::string_view topics, std::uint64_t since) = 0;

@@ -210,7 +210,7 @@ void Publisher::on_broadcast_done(const events::Done& done) {
 }
 
 TopicsResponse Publisher::topics_for(const TopicsRequest& request) const {
-  if (!state_.host.is_own_log(request.run)) return {request.id};
+  if (!state_.host.is_own_log(request.run, request.first + request.count)) return {request.id};
   const TopicHistory::Range events{request.first, request.first + request.count};
   LostTopics topics = history_.topics_in(events);
   if (!topics) return {request.id};

@@ -79,7 +79,9 @@ class OrderService final : private Service, private order::Host {
   bool reaches_all_members(std::string_view sender) override {
     return context_.fleet == nullptr || !context_.fleet->is_cell_only(sender);
   }
-  bool is_own_log(std::uint32_t run) override { return member_.is_own_log(run); }
+  bool is_own_log(std::uint32_t run, std::uint64_t events) override {
+    return member_.is_own_log(run, events);
+  }
   void advertise(std::string_view topics, std::uint64_t since) override;
   void deliver(const order::Delivery& delivery) override;
   void warn(std::string_view leader, const channel::Connection::Warning& warning) override;
