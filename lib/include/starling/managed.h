@@ -23,7 +23,8 @@ STARLING_API int starling_event_fd(starling_node* node);
 
 /* Slows down the senders of user events and rejects messages for the next `milliseconds`, 0 to
    1000. Each call replaces the last. It is for an application that buffers events while it reads on
-   to find a completion, and whose own buffer is filling. Returns STARLING_OK or STARLING_EINVAL. */
+   to find a completion, and whose own buffer is filling. See starling_next_event() for the limits
+   of this backpressure. Returns STARLING_OK or STARLING_EINVAL. */
 STARLING_API int starling_hold_senders(starling_node* node, int milliseconds);
 
 /* Leaves the cluster and frees `node`, which may be NULL. Blocks for at most `leave_timeout_ms`
