@@ -24,9 +24,9 @@ bool LocalEvent::concerns(std::string_view topic) const {
 void LocalLog::push(LocalEventPtr event) {
   event->arrival = ++state_.arrivals;
   if (event->delivery.kind == Delivery::Kind::event)
-    had_.raise(hash_topic(event->delivery.topic), 1);
+    had_.raise(hash_topic(event->delivery.topic), end() + 1);
   if (event->lost_topics) {
-    for (const TopicHash topic : *event->lost_topics) had_.raise(topic, 1);
+    for (const TopicHash topic : *event->lost_topics) had_.raise(topic, end() + 1);
   }
   bytes_ += event->bytes();
   entries_.push_back(std::move(event));

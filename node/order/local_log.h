@@ -64,8 +64,11 @@ class LocalLog {
   bool has_dropped(std::uint64_t index, std::string_view topic) const {
     return dropped_.of_subscription(topic) > index;
   }
-  // Returns true if the log has had an event of the subscription's topic, or a gap that names it.
-  bool has_had(std::string_view topic) const { return had_.of_subscription(topic) != 0; }
+  // Returns true if the log has had an event of the subscription's topic, or a gap that names it,
+  // from `index` on.
+  bool has_had(std::uint64_t index, std::string_view topic) const {
+    return had_.of_subscription(topic) > index;
+  }
 
  private:
   using CopyKey = std::pair<std::uint64_t, std::uint64_t>;  // run and timestamp

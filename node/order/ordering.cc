@@ -374,8 +374,10 @@ std::expected<void, Error> Ordering::commit(Now now, std::string_view name,
                                             const std::optional<Cursor>& cursor,
                                             std::shared_ptr<OutcomeListener> listener,
                                             std::uint64_t tag) {
-  return impl_->accept(
+  auto accepted = impl_->accept(
       now, [&] { return impl_->publisher.commit(name, cursor, std::move(listener), tag); });
+  if (accepted && cursor) impl_->subscribers.on_commit(name, *cursor);
+  return accepted;
 }
 
 std::expected<std::unique_ptr<Consumer>, std::string> Ordering::subscribe(

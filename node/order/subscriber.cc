@@ -12,6 +12,8 @@ constexpr Duration progress_interval = std::chrono::seconds(1);
 constexpr Duration fetch_retry_interval = std::chrono::milliseconds(100);
 constexpr Duration registration_retry_interval = std::chrono::seconds(1);
 constexpr Duration name_warning_delay = std::chrono::seconds(5);
+// As many as a journal stores. A name that is forgotten only receives a needless gap.
+constexpr std::size_t committed_names_max = 1'024;
 
 }  // namespace
 
@@ -130,6 +132,15 @@ bool Subscribers::skip_unknown_groups(std::string_view topic) {
   return skipped;
 }
 
+void Subscribers::on_commit(std::string_view name, const Cursor& cursor) {
+  const auto local = cursor.find(GroupId::local);
+  if (local == cursor.end() || local->second.epoch != local_epoch()) return;
+  committed_[std::string(name)] = std::min(local->second.counter, log_.end());
+  if (committed_.size() > committed_names_max)
+    committed_.erase(
+        std::ranges::min_element(committed_, {}, [](const auto& each) { return each.second; }));
+}
+
 void Subscribers::add_status(OrderStatus& status) const {
   for (const auto& [number, subscriber] : all_) {
     status.waiting += !subscriber->unknown_.empty() ||
@@ -159,14 +170,20 @@ Subscriber::Subscriber(Subscribers& owner, Subscription subscription, Role role)
     const auto local = subscription_.after->find(GroupId::local);
     if (local != subscription_.after->end()) {
       local_in_cursor_ = true;
-      local_lost_ = local->second.epoch != local_epoch() || local->second.counter > local_index_;
+      local_lost_ =
+          local->second.epoch != owner.local_epoch() || local->second.counter > local_index_;
       if (!local_lost_) local_index_ = local->second.counter;
     }
   }
-  // A name stores no local position, and a cursor has one only after its topic's first local event.
-  if (!local_in_cursor_ && !subscription_.total_only && owner.log_.has_had(subscription_.topic)) {
+  // A journal stores no local position, and a cursor has one only after its topic's first local
+  // event.
+  if (!local_in_cursor_ && !subscription_.total_only &&
+      owner.log_.has_had(0, subscription_.topic)) {
     local_in_cursor_ = true;
-    local_lost_ = subscription_.after || !subscription_.name.empty();
+    const auto read = owner.committed_.find(subscription_.name);
+    local_lost_ = read != owner.committed_.end()
+                      ? owner.log_.has_had(read->second, subscription_.topic)
+                      : subscription_.after || !subscription_.name.empty();
   }
   unknown_ = subscription_.after.value_or(Cursor());
   unknown_.erase(GroupId::local);
@@ -518,7 +535,7 @@ Cursor Subscriber::cursor() const {
   if (!local_in_cursor_) {
     cursor.erase(GroupId::local);
   } else if (!local_lost_) {
-    cursor[GroupId::local] = {local_epoch(), local_index_};
+    cursor[GroupId::local] = {owner_.local_epoch(), local_index_};
   }
   return cursor;
 }

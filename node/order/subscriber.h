@@ -26,18 +26,22 @@ class Subscribers {
   // See Ordering::skip.
   bool skip(GroupId group);
   bool skip_unknown_groups(std::string_view topic);
+  // Records how far a named consumer has read the local log.
+  void on_commit(std::string_view name, const Cursor& cursor);
   void add_status(OrderStatus& status) const;
 
  private:
   friend class Subscriber;
   void on_fetched(GroupId group, std::uint64_t number, const Client::Call& call,
                   const Response& response);
+  std::uint64_t local_epoch() const { return state_.run >> 32; }
 
   OrderState& state_;
   LocalLog& log_;
   std::map<std::uint64_t, Subscriber*> all_;
   std::map<GroupId, Client> clients_;
-  std::uint64_t last_number_ = 0;  // of subscribers and fetches
+  std::map<std::string, std::uint64_t> committed_;  // see on_commit()
+  std::uint64_t last_number_ = 0;                   // of subscribers and fetches
 };
 
 class Subscriber final : public Consumer {
@@ -93,7 +97,6 @@ class Subscriber final : public Consumer {
   bool matches(std::string_view topic) const {
     return subscription_.topic.empty() || topic == subscription_.topic;
   }
-  std::uint64_t local_epoch() const { return state_.run >> 32; }
   bool waits_for(GroupId id) const;
   bool has_progress() const;
 

@@ -225,6 +225,7 @@ TEST_F(OrderedNodes, LossInASendersLogIsAGapOnlyForTheTopicsOfTheLostEvents) {
         if (delivery->kind == order::Delivery::Kind::gap) with_gaps.push_back(topic);
       }
     }
+    with_gaps.erase(std::ranges::unique(with_gaps).begin(), with_gaps.end());
     return with_gaps;
   };
   ASSERT_TRUE(publish(1, "received", Order::time));
