@@ -136,9 +136,10 @@ void OrderChecker::on_local_event(Reader& reader, std::size_t call,
   }
   for (const std::size_t earlier : calls_[call].predecessors) {
     // A stamp names only direct dependencies, so those of an event that is missing, or that
-    // precedes the join, are unknown.
+    // precedes the join, are unknown. After a gap, timestamps stand in for them.
     const bool own = calls_[earlier].publisher == calls_[call].publisher;
-    if (own || (!local.has_gap && earlier >= local.first_due_call)) local.overtaken.insert(earlier);
+    if (own || ((checks_time_order || !local.has_gap) && earlier >= local.first_due_call))
+      local.overtaken.insert(earlier);
   }
   if (by_time) timestamp = std::max(timestamp, delivery.timestamp);
 }
