@@ -24,8 +24,8 @@ member::CommandHistory command_history(Snapshot& snapshot) {
       const std::vector<std::uint64_t> numbers = numbers_in(oldest->second, ' ');
       if (numbers.size() == 4) forgotten_us = std::max(forgotten_us, numbers[1]);
     }
-    snapshot.set_cursors({{key, member::format_text("{} {} {} {}", last, command.issued_us,
-                                                    command.id, forgotten_us)}});
+    snapshot.set_cursor_when_idle(
+        key, member::format_text("{} {} {} {}", last, command.issued_us, command.id, forgotten_us));
   };
   return history;
 }

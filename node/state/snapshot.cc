@@ -152,6 +152,10 @@ bool Snapshot::set_cursors(const Cursors& changes) {
   return changed;
 }
 
+void Snapshot::set_cursor_when_idle(const std::string& key, const std::string& cursor) {
+  if (change_cursor(key, cursor) && operations_ == 0) write_pending();
+}
+
 void Snapshot::on_numbers(const Numbers& numbers) {
   members_alive_ = numbers.members_alive;
   // A Lamport clock is one ahead of the last time seen.

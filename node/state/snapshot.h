@@ -71,6 +71,8 @@ class Snapshot {
   void set_cursor(const std::string& key, const std::string& cursor);
   // The same for several cursors, in one write and without a sync. Returns true if one has changed.
   bool set_cursors(const Cursors& changes);
+  // For a frequent change: while the disk is busy, the line waits for the next write or tick.
+  void set_cursor_when_idle(const std::string& key, const std::string& cursor);
   const Cursors& cursors() const { return cursors_; }
   void on_numbers(const Numbers& numbers);
   // Cumulative counts and durations. A compaction is timed from begin to finish.

@@ -33,7 +33,6 @@ class SignedRestarts : public testing::Test, protected NodeCluster, private sim:
 };
 
 TEST_F(SignedRestarts, CommandOfAFastClientIsDeniedAfterACrash) {
-  disk(2).latency = 100us;
   const std::string command = sign(CommandKind::query, 25s);
   ASSERT_TRUE(admits(CommandKind::query, command));
   for (std::uint64_t i = 0; i < saved_commands_max; ++i)
