@@ -27,7 +27,8 @@ std::uint64_t move_packets(LogState& state, Instant now, SenderLog& old, SenderL
     StoredPacket header = *stored;
     header.log = log.key;
     header.position = log.head;
-    header.previous_nonce = std::max<std::uint16_t>(header.previous_nonce, 1);
+    // Never 0, so that packet 0 shows that it is resent.
+    header.previous_nonce = std::max<std::uint16_t>(log.fork.nonce, 1);
     const MutableBytes bytes = state.own.buffer.first(header.size);
     std::ranges::copy(stored->bytes(), bytes.begin());
     state.store(log, header, bytes, old.head.packet - first > flow_window_min);
@@ -84,7 +85,12 @@ bool has_conflict(LogState& state, SenderLog& log, const LogData& data) {
   const StoredPacket* const known = state.packet(log, number);
   if (known == nullptr && number < fork.end && number < log.complete)
     fork.unverified = std::min(fork.unverified, number);
+  // A packet that fills a hole must fit both of its neighbors.
+  const StoredPacket* const before = number < fork.end ? state.packet(log, number - 1) : nullptr;
+  const StoredPacket* const after = state.packet(log, number + 1);
   if ((known != nullptr && differ(known->nonce, data.nonce)) ||
+      (before != nullptr && differ(before->nonce, data.previous_nonce)) ||
+      (after != nullptr && differ(after->previous_nonce, data.nonce)) ||
       (number + 1 == fork.end && differ(fork.nonce, data.nonce)) ||
       (number == fork.end && differ(fork.nonce, data.previous_nonce))) {
     fork.conflict = std::min({number, fork.unverified, fork.conflict.value_or(number)});

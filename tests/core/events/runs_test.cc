@@ -114,5 +114,19 @@ TEST(Runs, MemberThatMissedTheForgottenPacketGetsAGapInsteadOfARepeat) {
   }
 }
 
+TEST(Runs, ReorderedPacketsOfTwoVersionsAreNotMixed) {
+  for (const std::uint64_t first_of_other : {1u, 2u}) {
+    LogCluster cluster({.nodes = 1});
+    std::string record;
+    for (const std::uint64_t number : {0u, 2u, 1u}) {
+      LogData packet = test::one_event_packet({7, 1}, 0, number, "e", record);
+      packet.nonce = packet.previous_nonce = number < first_of_other ? 10 : 11;
+      cluster.receive(0, packet, 9);
+    }
+    cluster.run(1s);
+    EXPECT_EQ(cluster.missed(0), 2u);
+  }
+}
+
 }  // namespace
 }  // namespace starling
