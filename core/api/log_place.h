@@ -19,4 +19,18 @@ struct LogPlace {
   std::uint16_t nonce = 0;    // LogData::nonce of the previous packet
 };
 
+// The time between two runs, by the wall clock. It is part of the age of each resumed place.
+struct Downtime {
+  Duration length{};
+  std::uint64_t end_us = 0;  // the cluster time at the start, if `length` is right
+
+  // Returns by how much `length` is too high if the cluster time is `now_us` at `uptime`.
+  Duration excess(std::uint64_t now_us, Duration uptime) const {
+    using std::chrono::microseconds;
+    const std::uint64_t expected_us = end_us + static_cast<std::uint64_t>(uptime / microseconds(1));
+    return microseconds(std::min(expected_us - std::min(expected_us, now_us),
+                                 static_cast<std::uint64_t>(length / microseconds(1))));
+  }
+};
+
 }  // namespace starling

@@ -149,6 +149,7 @@ struct EventOptions {
   // `places`, and delivers the events of other logs from that time on. All count time as if this
   // engine started at Instant{}, so the times are negative.
   std::optional<Instant> joined_at = {};
+  Downtime downtime = {};
   std::vector<LogPlace> places = {};
   // The earlier run has received these logs up to here, so their events are due even if no peer
   // knows them any more.

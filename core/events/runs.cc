@@ -69,6 +69,22 @@ void resume_logs(LogState& state, Instant start) {
   }
 }
 
+void correct_downtime(LogState& state, Instant now) {
+  const ShardState& shard = state.shard;
+  const Duration excess = shard.options.events.downtime.excess(
+      time_us_at(now, shard.view->clock.lead()), now - shard.created);
+  if (excess <= state.downtime_excess + ClusterClock::following_max) return;
+  const Duration step = excess - std::exchange(state.downtime_excess, excess);
+  for (std::uint32_t index = 0; index < state.logs.size(); ++index) {
+    SenderLog& log = state.logs.at(index);
+    for (Instant* const at : {&log.head_at, &log.mark_at}) {
+      if (*at + step <= shard.created) *at += step;
+    }
+    state.comparison.publish(log, log.checksum);
+    state.mark_ready(log);
+  }
+}
+
 bool check_own_log(LogState& state, const LogId& log, std::uint64_t end, const Endpoint& from) {
   if (log != state.own_id) return false;
   OwnLog& own = state.own;

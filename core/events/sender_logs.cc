@@ -190,6 +190,7 @@ Instant SenderLogs::serve(Instant now, SenderLog& log) {
 SenderLogs::PollEnd SenderLogs::end_poll(Instant now) {
   if (!enabled()) return {};
   ShardState& shard = state_.shard;
+  correct_downtime(state_, now);
   PollEnd end{.next_due = replace_reverted_run(state_, now)};
   end.next_due = std::min(end.next_due, raise_epoch(state_, now));
   if (maintain_tree(state_)) end.next_due = now + std::chrono::milliseconds(1);

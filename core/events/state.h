@@ -173,6 +173,7 @@ struct LogState {
   // Busy logs have their own store, so that a burst does not evict the events of other senders.
   PacketStore quiet_store, busy_store;
   Instant evicted_until = Instant::min();  // the last activity of any evicted log
+  Duration downtime_excess{};              // removed by correct_downtime()
   std::uint32_t runs_version = 1;  // changes when the order among a sender's runs may change
 
   // A FIFO queue of the indexes of logs that have work to do.

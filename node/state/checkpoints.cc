@@ -13,13 +13,13 @@ namespace {
 
 using std::chrono::milliseconds;
 
-// "time:" has the member's name hash, the wall clock and the timeline at the last checkpoint, and
-// the join. "log:SENDER:RUN" has the other fields of a LogPlace. "head:SENDER:RUN" has those of
-// the reader's place while the checkpoint trails it.
+// "time:" has the member's name hash, the wall clock and the timeline at the last checkpoint, the
+// join, and the cluster time. "log:SENDER:RUN" has the other fields of a LogPlace.
+// "head:SENDER:RUN" has those of the reader's place while the checkpoint trails it.
 constexpr const char* timeline_key = "time:";
 constexpr std::string_view place_prefix = "log:", head_prefix = "head:";
-// The timeline's first value, and the longest time that it represents: 35 years.
-constexpr std::uint64_t timeline_span_ms = std::uint64_t{1} << 40;
+// The timeline's first value, and the longest time that it represents: 139 years.
+constexpr std::uint64_t timeline_span_ms = std::uint64_t{1} << 42;
 // A second copy of a packet can appear younger by its time in transit.
 constexpr std::uint64_t transit_ms_max = 1'000;
 // Replaces the snapshot's tick.
@@ -36,6 +36,7 @@ std::string head_key_of(const std::string& place_key) {
 
 struct SavedTimeline {
   std::uint64_t now_ms = 0, saved_ms = 0, joined_ms = 0;
+  Downtime downtime = {};
 };
 
 std::optional<SavedTimeline> saved_timeline(const Recovered& earlier, std::string_view name) {
@@ -43,13 +44,17 @@ std::optional<SavedTimeline> saved_timeline(const Recovered& earlier, std::strin
   if (line == earlier.cursors.end() || !earlier.cell.empty()) return std::nullopt;
   const std::vector<std::uint64_t> numbers = numbers_in(line->second, ' ');
   // A disk image may have been copied to another member.
-  if (numbers.size() != 4 || numbers[0] != to_number(hash_name(name)) ||
+  if (numbers.size() != 5 || numbers[0] != to_number(hash_name(name)) ||
       numbers[2] > timeline_span_ms << 16)
     return std::nullopt;
   const std::uint64_t wall_ms = earlier.wall_us / 1'000;
   // With a clock that was set back, the downtime is unknown, and may cover any unknown log.
   if (wall_ms < numbers[1]) return SavedTimeline{numbers[2], numbers[2], 0};
-  return SavedTimeline{numbers[2] + (wall_ms - numbers[1]), numbers[2], numbers[3]};
+  const std::uint64_t down_ms = std::min(wall_ms - numbers[1], timeline_span_ms);
+  return SavedTimeline{numbers[2] + down_ms,
+                       numbers[2],
+                       numbers[3],
+                       {milliseconds(down_ms), (numbers[4] + down_ms) * 1'000}};
 }
 
 }  // namespace
@@ -61,6 +66,7 @@ void resume_events(const Recovered& earlier, EngineOptions& options) {
     return Instant{} - timeline_age(timeline->now_ms, ms);
   };
   options.events.joined_at = before_start(timeline->joined_ms);
+  options.events.downtime = timeline->downtime;
   for (const auto& [key, value] : earlier.cursors) {
     const bool is_head = key.starts_with(head_prefix);
     if (!is_head && !key.starts_with(place_prefix)) continue;
@@ -92,6 +98,7 @@ Checkpoints::Checkpoints(member::Member& member, const Recovered& earlier, Snaps
   if (timeline) {
     resumed_ = {member_.engine().joined_at(), from_timeline(timeline->saved_ms)};
     has_had_peers_ = true;
+    downtime_ = timeline->downtime;
     for (const auto& [id, at] : saved(place_prefix))
       note_activity(std::string(place_prefix) + id, at.empty() ? 0 : at.back());
     return;
@@ -178,18 +185,36 @@ bool Checkpoints::store(const Cursors& changes) {
 }
 
 void Checkpoints::write(const Cursors& changes) {
-  if (!store(changes) && cursors().contains(timeline_key)) return;
+  // The times come last, so a torn write of the first checkpoint leaves none.
+  if (store(changes) || !cursors().contains(timeline_key)) write_times();
+}
+
+void Checkpoints::write_times() {
   member::Host& host = member_.context().host;
-  // This line is the last, so a torn write of the first checkpoint leaves none.
-  const std::string times =
-      member::format_text("{} {} {} {}", to_number(hash_name(member_.name())),
-                          host.wall_us() / 1'000, to_timeline(host.now()),
-                          std::max(to_timeline(member_.engine().joined_at()), dropped_until_ms_));
+  const Instant joined_at = resumed_ ? resumed_->joined_at : member_.engine().joined_at();
+  const std::string times = member::format_text(
+      "{} {} {} {} {}", to_number(hash_name(member_.name())), host.wall_us() / 1'000,
+      to_timeline(host.now()), std::max(to_timeline(joined_at), dropped_until_ms_),
+      member_.context().time().us / 1'000);
   store({{timeline_key, times}});
+}
+
+// As the engine does, so that the error does not pass to the next run.
+void Checkpoints::correct_downtime() {
+  member::Context& context = member_.context();
+  const Duration uptime = context.host.now() - start_;
+  const auto excess = std::chrono::floor<milliseconds>(downtime_.excess(context.time().us, uptime));
+  if (excess <= clock_tolerance / 2) return;
+  const auto excess_ms = static_cast<std::uint64_t>(excess.count());
+  downtime_ = {downtime_.length - excess, downtime_.end_us - excess_ms * 1'000};
+  start_ms_ -= excess_ms;
+  resumed_->joined_at += excess;
+  write_times();
 }
 
 void Checkpoints::advance() {
   if (snapshot_ == nullptr) timer_.after(advance_interval_max);
+  correct_downtime();
   const Cursors heads = take_places();
   // A member that has always been alone may yet join a cluster, whose past is not its own. In a
   // fleet, the bridges repeat events under other places.

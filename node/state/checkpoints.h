@@ -8,7 +8,7 @@
 // so the last checkpoint is exact.
 //
 // Times are saved on a timeline of milliseconds that continues across runs. Only the downtime comes
-// from the wall clock, and it affects only the logs that the earlier run did not know.
+// from the wall clock, and the cluster time corrects it if it is too long.
 //
 // Owned by Node; control thread only.
 #pragma once
@@ -85,6 +85,8 @@ class Checkpoints {
   bool passes(Pending& pending);
   void complete();
   void write(const Cursors& changes);
+  void write_times();
+  void correct_downtime();
   bool store(const Cursors& changes);
 
   member::Member& member_;
@@ -93,6 +95,7 @@ class Checkpoints {
   std::array<Buffer, 3> buffers_;
   const Instant start_;
   std::uint64_t start_ms_ = 0;
+  Downtime downtime_;
   std::optional<Resumed> resumed_;
   bool has_had_peers_ = false;
   Cursors moved_;  // for the next checkpoint

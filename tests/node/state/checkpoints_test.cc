@@ -134,5 +134,27 @@ TEST(Checkpoints, MemberThatWasAlwaysAloneDoesNotReceiveThePastOfItsFirstCluster
   EXPECT_EQ(cluster.seen, EventNames{});
 }
 
+TEST(Checkpoints, FastClockAtARestartDoesNotMakeAPeerSkipEvents) {
+  for (const int restarts : {1, 2}) {
+    RestartedConsumer cluster;
+    for (const std::size_t machine : {0, 1, 2, 3}) cluster.start(machine);
+    cluster.run_for(1min);
+    cluster.isolate(2);
+    cluster.send(0, "missed", 5'000);
+    cluster.run_for(1min);
+    for (int i = 0; i < restarts; ++i) {
+      cluster.exit(0, Exit::stop);
+      cluster.world.clock_error(sim::node_id(0)) = 8h;
+      cluster.start(0);
+      cluster.run_for(20s);
+    }
+    cluster.world.clock_error(sim::node_id(0)) = {};
+    for (const std::size_t machine : {1, 3}) cluster.crash(machine);
+    cluster.world.links().heal_all();
+    cluster.run_for(3min);
+    EXPECT_EQ(cluster.seen, EventNames{"gap 1"});
+  }
+}
+
 }  // namespace
 }  // namespace starling::node
