@@ -75,6 +75,7 @@ bool write_packet(LogState& state, Instant now, SenderLog& log, const StoredPack
   state.shard.counters.log_events_delivered += record.starts;
   log.offset = log.taken = 0;
   log.events_accounted = stored.end().event;
+  log.written_end = stored.end().packet;
   // An age omits the time in transit, so a delayed packet can appear younger than the head.
   if (log.started_at == Instant::min()) log.started_at = std::min(stored.appended_at, log.head_at);
   return true;

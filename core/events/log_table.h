@@ -113,8 +113,9 @@ struct SenderLog {
   Instant blocked_since = Instant::max();  // since when the log ring has been full
   // Packets in this range may have events whose Serf copies are not yet in Serf's buffer.
   std::uint64_t copied = 0, copies_end = 0;
-  std::uint64_t checksum = 0;  // the term of its head; 0 once it has expired
-  std::uint64_t custody = 0;   // this node has given a receipt for the packets before this one
+  std::uint64_t checksum = 0;     // the term of its head; 0 once it has expired
+  std::uint64_t custody = 0;      // this node has given a receipt for the packets before this one
+  std::uint64_t written_end = 0;  // follows the last packet that was delivered, and not skipped
 
   LogFork fork;
   LogRelay relay;

@@ -36,6 +36,7 @@ std::uint64_t move_packets(LogState& state, Instant now, SenderLog& old, SenderL
   }
   log.events_accounted = log.head.event - undelivered;
   log.copied = log.complete;
+  log.skipped = log.delivered > 0;  // tells the reader its place, which a restart needs
   if (log.complete > 0) begin_relay(state, now, log, 0, log.oldest);
   // The rest of an event that the application has begun to read has another log id.
   const bool cut_off = delivered < old.head.packet || state.own.event_written > 0;
@@ -117,7 +118,10 @@ bool has_conflict(LogState& state, SenderLog& log, const LogData& data) {
 
 bool was_delivered_before(LogState& state, SenderLog& log, const StoredPacket& stored) {
   const auto is_original = [&](const SenderLog& old, std::uint64_t number) {
-    const StoredPacket* const other = number < old.delivered ? state.packet(old, number) : nullptr;
+    if (number >= old.written_end) return false;
+    // The stores still have the packets that a gap has made the log discard.
+    const StoredPacket* other = state.quiet_store.find(old.key, number);
+    if (other == nullptr) other = state.busy_store.find(old.key, number);
     return other != nullptr && other->nonce == stored.nonce &&
            std::ranges::equal(other->bytes(), stored.bytes());
   };
@@ -125,7 +129,7 @@ bool was_delivered_before(LogState& state, SenderLog& log, const StoredPacket& s
   if (stored.position.packet == 0 && stored.previous_nonce != 0) {
     std::uint32_t left = flow_window_total;  // the sender had no more packets in flight
     state.logs.for_each_run(log.id.sender, [&](const SenderLog& old) {
-      for (std::uint64_t end = old.delivered; end > old.oldest && left > 0; --end, --left) {
+      for (std::uint64_t end = old.written_end; end > 0 && left > 0; --end, --left) {
         if (is_original(old, end - 1)) original = {old.key, end - 1};
       }
     });
