@@ -37,8 +37,9 @@ std::size_t Engine::footprint(const EngineOptions& options) {
               KnownAlives::footprint(options.capacity.members_max) +
               shard_queues_footprint(options.shards, options.capacity.shard_queue_bytes);
   }
-  // Slack for aligning a block that does not start on a cache line.
-  return options.shards * one + shared + 4 * cache_line_bytes;
+  // Slack for aligning a block that does not start on a cache line. The arena's small allocations
+  // are at the end, and touch the fewest pages if that is a page boundary.
+  return round_up(options.shards * one + shared + 4 * cache_line_bytes, small_page_bytes);
 }
 
 std::uint32_t Engine::member_index_limit(const EngineOptions& options) {

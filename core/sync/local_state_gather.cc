@@ -10,7 +10,7 @@ bool start_gathering(SyncState& sync, Instant now) {
   ShardState& shard = sync.shard;
   if (shard.alone()) return false;
   if (request_pending(shard, Purpose::local_state)) return true;
-  sync.local_state_gather.parts = {};
+  std::ranges::fill(sync.local_state_gather.parts, LocalStatePart{});
   request_from_shards(shard, now, Purpose::local_state, other_shards(shard),
                       [](ShardState& requester, ShardId shard_id, std::uint64_t number) {
                         post(requester, shard_id,

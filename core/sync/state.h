@@ -38,9 +38,9 @@ struct LocalStatePart {
 // Assembles the local state from the parts of all shards.
 struct LocalStateGather {
   MutableBytes part_buffer;
-  LocalStatePart part;                           // this shard's part, as last requested by shard 0
-  std::uint64_t request = 0;                     // the number of that request
-  std::array<LocalStatePart, shards_max> parts;  // shard 0 only
+  LocalStatePart part;              // this shard's part, as last requested by shard 0
+  std::uint64_t request = 0;        // the number of that request
+  std::span<LocalStatePart> parts;  // by shard, if there are several; shard 0 only
 };
 
 // The transfer of a table that is too large for one push/pull; see join_evidence.h.

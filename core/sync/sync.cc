@@ -100,6 +100,7 @@ SyncState::SyncState(const ComponentSetup& setup, MembershipState& its_membershi
   if (!shard.alone()) {
     local_state_gather.part_buffer =
         setup.arena.bytes(Sessions::local_state_bytes_max(shard.options));
+    local_state_gather.parts = setup.arena.make<LocalStatePart>(shard.shards);
   }
   if (shard.digests) digest_sync.emplace(setup.given, setup.start);
 }
@@ -109,7 +110,10 @@ ComponentNeeds sync_needs(const EngineOptions& options) {
   need.add(Sessions::footprint(options));
   need.add(LeftListed::footprint());
   need.make<std::uint32_t>(options.capacity.members_max);
-  if (options.shards > 1) need.bytes(Sessions::local_state_bytes_max(options));
+  if (options.shards > 1) {
+    need.bytes(Sessions::local_state_bytes_max(options));
+    need.make<LocalStatePart>(options.shards);
+  }
   return {.timers = ComponentTimers<SyncTimer>::fixed_count + options.capacity.streams_max,
           .arena_bytes = need.total()};
 }
