@@ -218,7 +218,8 @@ TEST(Repair, RestartedSenderAloneDoesNotCauseAGap) {
 TEST(Repair, RestartedSenderThatIsTheOnlyKnownPeerLeavesTimeForOthersToReturn) {
   LogCluster cluster({.nodes = 2});
   const LogId earlier{LogCluster::sender_of(0), 1};
-  cluster.run(1s);
+  cluster.run(10s);
+  cluster.start(0);
   cluster.receive(1, LogNotice{{.log = earlier, .head = {1, 1}}}, 0);
   cluster.receive(0, LogNotice{{.log = earlier, .head = {1, 1}, .age_ms = 5'000}}, 9);
   cluster.run(3s);

@@ -134,7 +134,8 @@ TEST(ManagedNode, SlowReaderWithAFullQueueStillTakesKeys) {
 TEST(ManagedNode, OrderingContinuesWhileTheApplicationHoldsTheSenders) {
   const Managed slow("a", {}, true), b("b", {{"start_join", slow.address()}}, true);
   slow.wait_for_peer();
-  const starling_request subscription = starling_subscribe(slow.node, nullptr);
+  const starling_subscription all{.size = sizeof all};
+  const starling_request subscription = starling_subscribe(slow.node, &all);
   starling_hold_senders(slow.node, 1'000);
   const std::jthread holder([&](std::stop_token stop) {
     for (; !stop.stop_requested(); std::this_thread::sleep_for(std::chrono::milliseconds(10)))

@@ -42,5 +42,15 @@ TEST(Operators, FeatureNamesRoundTrip) {
   EXPECT_FALSE(Features::from("cells,unknown"));
 }
 
+TEST(Operators, RevertRepeatsNoEventAfterAPartitionOrAFurtherRestart) {
+  using enum Feature;
+  const Features features{
+      data_dir,  rejoin,     steps_in_faults, events,          large_events, handlers,
+      partition, pause,      slow_consumer,   rolling_restart, power_cut,    disk_fault,
+      crash,     crash_loop, wrong_clock,     restored_disk,   reverted_vm};
+  for (const std::uint64_t seed : {328u, 514u})
+    EXPECT_TRUE(run_operators(seed, features).ok()) << seed;
+}
+
 }  // namespace
 }  // namespace starling::sim
