@@ -40,6 +40,7 @@ struct LogRepair {
   Endpoint source;  // the first peer to ask; has no port if none is known
   Endpoint asked;
   std::uint16_t request = 0;
+  std::uint16_t answered = 0;  // the last request that has had its response
   std::uint64_t coming = 0;    // of the last LogStatus
   std::uint32_t attempts = 0;  // since the last progress
   std::uint32_t gone_responses = 0;

@@ -26,7 +26,7 @@ constexpr std::uint32_t repair_round_attempts = 4, repair_gone_responses = 3;
 // Limit on the packet numbers that one request, or one search for a stored packet, examines. The
 // request then passes a narrow path.
 constexpr std::uint64_t repair_span = Path::small_bytes_max * 8;
-// After this many attempts, a request without a response is reported.
+// After this many attempts, each request that the sender does not answer is reported.
 constexpr std::uint32_t stalled_repair_attempts = 12;
 
 Duration repair_timeout(const LogState& state, const LogRepair& repair,
@@ -70,7 +70,7 @@ std::optional<Endpoint> choose_repair_peer(LogState& state, Instant now, const S
 void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t end) {
   LogRepair& repair = log.repair;
   const std::optional<Endpoint> peer = choose_repair_peer(state, now, log);
-  if (repair.pending && repair.asked_sender && repair.attempts == stalled_repair_attempts)
+  if (repair.pending && repair.asked_sender && repair.attempts >= stalled_repair_attempts)
     state.report_stall(now, repair.asked, stall_without_acks);
   if (!repair.cookie_retry) ++repair.attempts;
   repair.repeated = repair.cookie_retry;
@@ -216,12 +216,14 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
   LogRepair& repair = log.repair;
   if (!repair.pending) return;
   if (status.request != repair.request) {
+    if (status.request == repair.answered) return;  // a duplicate is no sign of a slow link
     // Without a longer wait, a slow link would never yield a response in time, or a round trip.
     repair.due = std::max(repair.due,
                           repair.asked_at + repair_timeout(state, repair, slow_repair_timeout_max));
     return;
   }
   repair.pending = false;
+  repair.answered = status.request;
   state.mark_ready(log);
   LogPeer& peer = state.peer(repair.asked);
   // A response long after the timeout has waited in the socket while this process was paused.

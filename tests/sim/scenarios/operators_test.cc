@@ -52,5 +52,12 @@ TEST(Operators, RevertRepeatsNoEventAfterAPartitionOrAFurtherRestart) {
     EXPECT_TRUE(run_operators(seed, features).ok()) << seed;
 }
 
+TEST(Operators, DuplicatedStatusDoesNotStallARepair) {
+  using enum Feature;
+  EXPECT_TRUE(run_operators(2164, Features{events, large_events, queries, kv, detect, loss, jitter,
+                                           competing_traffic, small_mtu, partition, udp_blocked})
+                  .ok());
+}
+
 }  // namespace
 }  // namespace starling::sim
