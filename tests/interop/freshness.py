@@ -44,7 +44,7 @@ def replay_after_the_window_has_no_effect(stage):
     expect_equal(counter(one, "serf_envelopes_out"), 0, "messages in Serf's envelope")
     one.kill()
     later = stage.started("starling", "later", **options)
-    time.sleep(window + 1.1)  # envelope times are whole seconds
+    time.sleep(window + 2.1)  # envelope times are whole seconds, and so is the allowance for an open stream
 
     with socket.socket(type=socket.SOCK_DGRAM) as udp:
         udp.sendto(datagram, (later.address, PORT))
