@@ -224,8 +224,7 @@ bool retry_link(LogState& state, Instant now, const SenderLog& log, TreeLink& li
       (link.attempts > 1 && now - link.flight.waiting_since() > link_silence_max)) {
     state.shard.counters.log_children_abandoned += !link.repair;
     if (link.repair || is_candidate(state, link))  // otherwise the child has failed or left
-      state.report_stall(now, link.child.at,
-                         link.heard_at > link.retried_at ? stall_with_acks : stall_without_acks);
+      state.report_stall(now, link.child.at, link.heard_at > link.retried_at);
     return false;
   }
   // A child that has just acked has probably lost a packet.

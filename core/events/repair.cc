@@ -71,7 +71,7 @@ void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t
   LogRepair& repair = log.repair;
   const std::optional<Endpoint> peer = choose_repair_peer(state, now, log);
   if (repair.pending && repair.asked_sender && repair.attempts >= stalled_repair_attempts)
-    state.report_stall(now, repair.asked, stall_without_acks);
+    state.report_stall(now, repair.asked, false);
   if (!repair.cookie_retry) ++repair.attempts;
   repair.repeated = repair.cookie_retry;
   repair.due = now + repair_timeout_max;

@@ -233,7 +233,8 @@ void LogState::send(const Endpoint& to, const LogMessage& message, bool narrow) 
   send_to_peer(shard, to, out.written(), {.narrow = narrow, .with_crc = !is_encrypting(shard)});
 }
 
-void LogState::report_stall(Instant now, const Endpoint& with, std::string_view cause) {
+void LogState::report_stall(Instant now, const Endpoint& with, bool acks_probes) {
+  const std::string_view cause = stall_cause(peer(with).path, acks_probes);
   ++shard.counters.log_transfers_stalled;
   shard.report.trace(now, TraceKind::transfer_stalled, {.endpoint = with, .text = cause},
                      shard.counters);

@@ -156,7 +156,7 @@ struct LogState {
   LogData data_of(const SenderLog& log, const StoredPacket& stored, Instant now) const;
   void send(const Endpoint& to, const LogMessage& message, bool narrow = false);
   // Counts and traces a transfer that has made no progress despite all retries.
-  void report_stall(Instant now, const Endpoint& with, std::string_view cause);
+  void report_stall(Instant now, const Endpoint& with, bool acks_probes);
   // Returns the smoothed round trip to a peer, or `estimate` if it is unknown.
   Duration round_trip(const Endpoint& to, Duration estimate) const;
 

@@ -106,7 +106,14 @@ class Arrivals {
 // The likely causes of a stalled transfer, for warnings.
 inline constexpr std::string_view
     stall_without_acks =
-        "the peer sends no acks; check that it runs, and that UDP passes both ways",
+        "the peer sends no acks; check that it runs, that UDP passes both ways, and the link's "
+        "load",
+    stall_in_queue = "round trips had grown before the stall; check the link's rate and load",
     stall_with_acks = "the peer acks probes but no data; check the path's MTU and packet loss";
+// `acks_probes`: the peer has responded during the stall.
+inline std::string_view stall_cause(const Path& path, bool acks_probes) {
+  if (path.is_above_ceiling()) return stall_in_queue;
+  return acks_probes ? stall_with_acks : stall_without_acks;
+}
 
 }  // namespace starling

@@ -53,6 +53,7 @@ class Path {
   Duration loss_delay(Instant now, std::uint64_t distance) const;
   std::uint32_t window() const { return static_cast<std::uint32_t>(window_); }
   bool has_queue() const;
+  bool is_above_ceiling() const { return has_queue() && latest_ > ceiling_; }
   bool is_narrow(Instant now) const { return now < narrow_until_; }
 
   // Several streams can share a path. In these functions, `own` is the number of packets that the

@@ -239,7 +239,7 @@ Instant Connection::check_stall(Instant now) {
   if (since == Instant::max() || since == reported_stall_) return Instant::max();
   if (now < since + stall_time) return since + stall_time;
   reported_stall_ = since;
-  warning_ = {peer_.at, heard_at_ > since + stall_time / 2 ? stall_with_acks : stall_without_acks};
+  warning_ = {peer_.at, stall_cause(path_, heard_at_ > since + stall_time / 2)};
   return Instant::max();
 }
 

@@ -68,5 +68,13 @@ TEST_F(FlightTest, AckCoversExactlyItsSpan) {
     EXPECT_EQ(ack.has(each), each == 489 || each == 1'000) << each;
 }
 
+TEST(StallCause, IsTheQueueOnlyAfterRoundTripsHaveGrown) {
+  Path path;
+  path.on_round_trip({}, 2 * Path::ceiling_max);  // a long route
+  EXPECT_EQ(stall_cause(path, false), stall_without_acks);
+  path.on_round_trip({}, 4 * Path::ceiling_max);
+  for (const bool acks : {false, true}) EXPECT_EQ(stall_cause(path, acks), stall_in_queue);
+}
+
 }  // namespace
 }  // namespace starling
