@@ -121,7 +121,7 @@ std::span<const LimitRow> limit_table() {
        .counter = &LimitInputs::kv_tombstones_evicted},
       {.name = "sequencer_connections",
        .bound = "4,096",
-       .policy = "The oldest unfinished handshake is dropped; without one, further members wait"},
+       .policy = "A handshake or a host with more connections makes room; otherwise members wait"},
       {.name = "order_senders",
        .bound = "16,384 runs of senders of FIFO and causal events",
        .policy = "The older half is forgotten, and their effects may wait and follow a gap"},

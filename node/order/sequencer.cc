@@ -59,6 +59,7 @@ void Sequencer::close() {
   durable_.clear();
   serf_members_missed_.clear();
   peers_.clear();
+  addresses_.clear();
   holder_ = {};
   error_.clear();
   last_ = {};
@@ -283,19 +284,39 @@ void Sequencer::on_frame(const ReplyTo& from, const Frame& frame) {
   const auto found = peers_.find(frame.connection);
   if (found != peers_.end() && found->second.connection.receive(state_.now.at, from, frame)) return;
   if (found != peers_.end() || !may_accept(from, frame)) return refuse(from, frame, send_);
-  if (peers_.size() >= connections_max) {
-    state_.host.log(Host::Severity::warning, "limit:sequencer_connections",
-                    "Sequencer has too many connections; further members may wait: limit=" +
-                        std::to_string(connections_max));
-    // The oldest unfinished handshake makes room, as in a SYN cache (RFC 4987).
-    const auto oldest = std::ranges::min_element(peers_, {}, [](const auto& each) {
-      return std::pair(each.second.connection.is_open(), each.second.connection.heard_at());
-    });
-    if (oldest->second.connection.is_open()) return;
-    peers_.erase(oldest);
-  }
+  const std::string address(as_text(from.at.address.bytes()));
+  if (peers_.size() >= connections_max && !evict_for(address)) return;
+  const Addresses::iterator host = addresses_.try_emplace(address).first;
+  ++host->second;
   peers_.try_emplace(frame.connection, state_.now.at, state_.server_budget,
-                     channel::Connection::Options{from, frame.connection, state_.rng.next() | 1});
+                     channel::Connection::Options{from, frame.connection, state_.rng.next() | 1},
+                     host);
+}
+
+// The address with the most connections makes room, so that one host cannot keep the others out.
+// Within a fair share, only an unfinished handshake does, as in a SYN cache (RFC 4987).
+bool Sequencer::evict_for(const std::string& address) {
+  state_.host.log(Host::Severity::warning, "limit:sequencer_connections",
+                  "Sequencer has too many connections; further members may wait: limit=" +
+                      std::to_string(connections_max));
+  const auto own = addresses_.find(address);
+  const std::size_t held = own == addresses_.end() ? 0 : own->second;
+  const auto may_evict = [held](const Peer& peer) {
+    return peer.host->second >= held + (peer.connection.is_open() ? 2 : 0);
+  };
+  const auto first = std::ranges::min_element(peers_, {}, [&](const auto& each) {
+    const Peer& peer = each.second;
+    return std::tuple(!may_evict(peer), connections_max - peer.host->second,
+                      peer.connection.is_open(), peer.connection.heard_at());
+  });
+  if (!may_evict(first->second)) return false;
+  disconnect(first);
+  return true;
+}
+
+Sequencer::Peers::iterator Sequencer::disconnect(Peers::iterator peer) {
+  if (--peer->second.host->second == 0) addresses_.erase(peer->second.host);
+  return peers_.erase(peer);
 }
 
 bool Sequencer::has_space() const {
@@ -509,7 +530,7 @@ Instant Sequencer::flush_peers() {
     Peer& peer = at->second;
     const Instant silent_at = peer.connection.heard_at() + peer_silence_max;
     if (peer.connection.broken() || now >= silent_at) {
-      at = peers_.erase(at);
+      at = disconnect(at);
       continue;
     }
     const bool was_full = peer.connection.unsent_bytes() >= turn_bytes;

@@ -46,14 +46,18 @@ class Sequencer final : private Journal::User {
   void add_status(OrderStatus& status) const;
 
  private:
+  using Addresses = std::map<std::string, std::size_t>;  // the connections of each IP address
   struct Peer {
-    Peer(Instant now, channel::Budget& budget, const channel::Connection::Options& options)
-        : connection(now, budget, options) {}
+    Peer(Instant now, channel::Budget& budget, const channel::Connection::Options& options,
+         Addresses::iterator its_host)
+        : connection(now, budget, options), host(its_host) {}
     channel::Connection connection;
+    Addresses::iterator host;
     bool fetching = false;                   // one of its fetches waits for an append
     std::optional<std::uint64_t> stale_run;  // its further events are refused, to keep their order
     Instant notice_at = Instant::max();      // while its requests wait
   };
+  using Peers = std::map<std::uint64_t, Peer>;  // by connection
   struct Reply {
     std::uint64_t connection = 0;
     Response response;
@@ -82,6 +86,8 @@ class Sequencer final : private Journal::User {
   void begin_epoch_above(std::uint64_t epoch);
   void witness(Position head);
   Pending& pending_with_space(std::size_t bytes);
+  bool evict_for(const std::string& address);
+  Peers::iterator disconnect(Peers::iterator peer);
   bool has_space() const;
   bool is_full() const { return is_serving() && !error_.empty(); }
   void serve_readers();
@@ -124,7 +130,8 @@ class Sequencer final : private Journal::User {
   Instant copies_spent_until_{};
   Instant broadcast_at_{}, heartbeat_at_ = Instant::max();
 
-  std::map<std::uint64_t, Peer> peers_;  // by connection
+  Addresses addresses_;
+  Peers peers_;
   std::uint64_t last_read_ = 0;          // the connection that had the last turn
   Instant delayed_at_ = Instant::min();  // the last notice to any waiting client
   const channel::SendFrame send_ = [this](const ReplyTo& to, const Frame& frame) {

@@ -132,6 +132,7 @@ class OrderCluster : public testing::Test {
     const std::uint16_t number;
     const std::string name = "n" + std::to_string(number);
     // Set by the test.
+    Endpoint endpoint;  // its port is ignored
     Duration clock_error{};
     int side = 0;                           // of a partition
     std::uint64_t serf_members_missed = 0;  // by each of its broadcasts
@@ -220,7 +221,7 @@ class OrderCluster : public testing::Test {
     const auto chance = [this] { return rng.next() % 100 < loss_percent; };
     if (!connected(from, to) || to.drops_messages || chance()) return;
     if (from.unreachable.contains(to.number) || to.unreachable.contains(from.number)) return;
-    ReplyTo address{.proven = is_reply};
+    ReplyTo address{.at = from.endpoint, .proven = is_reply};
     address.at.port = static_cast<std::uint16_t>(from.number + 1);
     for (int copies = 1 + chance(); copies > 0; --copies) {
       messages.emplace(time + (chance() ? 5 : 1) * latency,

@@ -1,5 +1,6 @@
 #include "node/order/sequencer.h"
 
+#include "node/member/base/address_text.h"
 #include "tests/node/order/order_cluster.h"
 
 namespace starling::order {
@@ -207,7 +208,7 @@ TEST_F(Sequencing, RandomFailoversUnderLossKeepOneOrderWithoutLossOrRepetition) 
 
 // Sends a client's frame from `from` to `to`.
 void inject(OrderCluster::Node& from, OrderCluster::Node& to, const Frame& frame) {
-  ReplyTo source{.proven = true};
+  ReplyTo source{.at = from.endpoint, .proven = true};
   source.at.port = static_cast<std::uint16_t>(from.number + 1);
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
@@ -224,7 +225,7 @@ TEST_F(Sequencing, UnfinishedHandshakesDoNotBlockAPublisher) {
   EXPECT_TRUE(outcome->ok());
 }
 
-TEST_F(Sequencing, PublisherBeyondTheConnectionLimitWaitsUntilIdleOnesExpire) {
+TEST_F(Sequencing, ConnectionLimitDelaysOnlyTheHostThatHasReachedIt) {
   Node &a = add(), &leader = add_sequencer(), &other = add();
   other.intercept = [&](Bytes message) {
     const Decoded<Frame> frame = read_message<Frame>(message);
@@ -238,6 +239,11 @@ TEST_F(Sequencing, PublisherBeyondTheConnectionLimitWaitsUntilIdleOnesExpire) {
   run(2s);
   EXPECT_FALSE(outcome->done);
   EXPECT_TRUE(leader.logged.contains("too many connections")) << leader.logged;
+  Node& elsewhere = add();
+  elsewhere.endpoint.address = member::numeric_endpoint("10.0.0.9:1")->address;
+  const auto prompt = elsewhere.total("b");
+  run(1s);
+  EXPECT_TRUE(prompt->ok());
   run(15s);
   EXPECT_TRUE(outcome->ok());
 }
