@@ -84,9 +84,11 @@ bool Archive::has_passed(const BatchEntry& entry) const {
   return run != runs_.end() && entry.number < run->second.back().number + run->second.back().count;
 }
 
-bool Archive::has_skipped(const BatchEntry& entry) const {
-  return has_passed(entry) && entry.number > runs_.at(entry.run).front().number &&
-         !position_of(entry);
+std::uint64_t Archive::overtaken_by(const BatchEntry& entry) const {
+  if (!has_passed(entry) || position_of(entry)) return 0;
+  const std::deque<Range>& ranges = runs_.at(entry.run);
+  const auto next = std::ranges::upper_bound(ranges, entry.number, {}, &Range::number);
+  return next == ranges.begin() || next == ranges.end() ? 0 : next->number;
 }
 
 std::optional<Position> Archive::position_of(const BatchEntry& entry) const {

@@ -40,8 +40,8 @@ class Archive {
   std::optional<Response> find(const BatchEntry& entry, std::optional<Position> retry_after) const;
   // Returns true if this number of the entry's run, or a later one, is retained.
   bool has_passed(const BatchEntry& entry) const;
-  // Returns true if earlier and later numbers are retained, but not this one.
-  bool has_skipped(const BatchEntry& entry) const;
+  // If earlier and later numbers are retained, but not this one, returns the next. Otherwise 0.
+  std::uint64_t overtaken_by(const BatchEntry& entry) const;
   void remember(const BatchEntry& entry, Position position);
 
   struct Committed {

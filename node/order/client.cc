@@ -30,6 +30,7 @@ void Client::add(std::uint64_t number, Call call) {
 }
 
 Client::Call Client::extract(Calls::iterator call) {
+  last_ended_ = std::max(last_ended_, call->first);
   if (call->first <= written_) written_bytes_ -= call->second.body.size();
   return std::move(calls_.extract(call).mapped());
 }

@@ -41,6 +41,10 @@ class Client {
   void add(std::uint64_t number, Call call);
   void cancel(std::uint64_t number);
   std::size_t size() const { return calls_.size(); }
+  // Returns false if this client has certainly had no call with this number.
+  bool may_have_had(std::uint64_t number) const {
+    return number <= last_ended_ || calls_.contains(number);
+  }
   // True if the client has neither a call nor a connection.
   bool idle() const { return calls_.empty() && !connection_; }
 
@@ -61,6 +65,7 @@ class Client {
   OrderState& state_;
   const GroupId group_;
   Calls calls_;
+  std::uint64_t last_ended_ = 0;            // the highest number
   Instant next_deadline_ = Instant::max();  // may be too early
 
   Instant progress_at_ = Instant::min();

@@ -142,8 +142,10 @@ struct Response {
     too_many_consumers,
     denied,            // by OrderOptions::authorize
     unknown_consumer,  // see Fetch::Start::stored
-    stale_run,         // a new event has a used number, so its publisher's memory was reverted
-    journal_full,      // and earlier writes fill the sequencer's queue
+    // The run has passed the event's number, after a revert or a refusal. For a retry,
+    // `position.counter` is the next number that was sequenced, or 0.
+    stale_run,
+    journal_full,  // and earlier writes fill the sequencer's queue
   };
   std::uint64_t number = 0;  // 0: the client's requests are waiting for their turn
   Status status = Status::ok;

@@ -302,8 +302,10 @@ std::string Publisher::error_of(GroupId id, const Client::Call& call,
       return "the sequencer has too many durable consumers; delete unused ones";
     case Response::Status::journal_full:
       return "the journal is full; see the log of the sequencer";
-    case Response::Status::unknown_consumer:
     case Response::Status::stale_run:
+      return "the first attempt was not stored, and later events have been sequenced; publish the "
+             "event again";
+    case Response::Status::unknown_consumer:
       return "invalid response from the sequencer";
   }
   std::unreachable();
@@ -313,8 +315,13 @@ std::string Publisher::error_of(GroupId id, const Client::Call& call,
 void Publisher::on_end(GroupId group, Client::Call& call, const Response* response) {
   state_.publication_bytes -= call.body.size() + call_overhead_bytes;
   const bool is_commit = call.kind == Request::Kind::commit;
-  if (!is_commit && response != nullptr && response->status == Response::Status::stale_run)
-    return submit_again(group, std::move(call));
+  if (!is_commit && response != nullptr && response->status == Response::Status::stale_run) {
+    // If the later event is this publisher's own, there was no revert: the response to the first
+    // attempt was lost. The event must not follow its successor.
+    const std::uint64_t later = response->position.counter;
+    if (later == 0 || !clients_.at(group).may_have_had(later))
+      return submit_again(group, std::move(call));
+  }
   const std::string error =
       is_commit && group == GroupId::local ? "" : error_of(group, call, response);
   Outcome outcome{.error = error, .order = Order::total, .group = group};

@@ -418,10 +418,12 @@ Response Sequencer::submit(Peer& peer, const Request& request, const BatchEntry&
   }
   // A connection ends when the journal closes, and a request on a later one is marked as a retry.
   // An event that is certainly new cannot keep a number that its run has passed.
-  if (archive_->has_passed(entry) ? !request.retry_after || archive_->has_skipped(entry)
+  const std::uint64_t later = archive_->overtaken_by(entry);
+  if (archive_->has_passed(entry) ? !request.retry_after || later != 0
                                   : peer.stale_run == entry.run) {
     peer.stale_run = entry.run;
-    return {.status = Response::Status::stale_run};
+    return {.status = Response::Status::stale_run,
+            .position = {.counter = request.retry_after ? later : 0}};
   }
   if (const std::optional<Response> known = archive_->find(entry, request.retry_after)) {
     state_.counters.duplicates += known->status != Response::Status::expired;

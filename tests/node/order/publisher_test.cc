@@ -75,5 +75,24 @@ TEST_F(Publishing, OutcomeCountsTheSerfMembersThatMissASequencedEvent) {
   EXPECT_TRUE(held->ok());
 }
 
+TEST_F(Publishing, EventWhoseRefusalWasLostDoesNotFollowItsSuccessor) {
+  bool refuses = true;
+  Node &a = add(), &leader = add_sequencer({.authorize = [&](auto&, Delivery&event) {
+    return event.name == "second" && std::exchange(refuses, false) ? "refused" : "";
+  }});
+  a.total("first");
+  run(1s);
+  a.drops_messages = true;
+  const auto second = a.total("second"), third = a.total("third");
+  run(100ms);
+  leader.ordering->on_revert();  // the new epoch ends the connection
+  run(100ms);
+  a.drops_messages = false;
+  run(2s);
+  EXPECT_TRUE(second->error.contains("publish the event again") && !second->uncertain);
+  EXPECT_TRUE(third->ok());
+  EXPECT_EQ(a.got.names, (Texts{"first", "third"}));
+}
+
 }  // namespace
 }  // namespace starling::order
