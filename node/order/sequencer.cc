@@ -206,6 +206,7 @@ Instant Sequencer::send_durable_replies() {
       if (!copy->second && state_.now.at < due) return due;
       response.serf_members_missed =
           serf_members_missed_.extract(copy).mapped().value_or(state_.live_serf_peers);
+      if (response.serf_members_missed > 0) last_missed_by_serf_ = response.position;
     }
     send_reply(reply);
   }
@@ -361,7 +362,9 @@ bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
   if (request->kind == Request::Kind::submit) {
     const BatchEntry entry = read_entry(in);
     if (!in.ok() || in.left() > 0) return false;
+    const Position before = last_;
     reply.response = submit(peer, *request, entry);
+    reply.repeated = reply.response.status <= Response::Status::duplicate && last_ == before;
   } else if (request->kind == Request::Kind::commit) {
     const Commit commit = read_fields<Commit>(in);
     if (!in.ok() || commit.name.empty()) return false;
@@ -489,7 +492,10 @@ void Sequencer::send_reply(const Reply& reply) {
   }
   std::array<std::byte, message_header_bytes_max> buffer;
   Writer header(buffer);
-  write_fields(reply.response, header);
+  Response response = reply.response;
+  if (reply.repeated && response.position <= last_missed_by_serf_)
+    response.serf_members_missed = state_.live_serf_peers;
+  write_fields(response, header);
   found->second.connection.write(header.written(), body);
 }
 
@@ -553,7 +559,7 @@ Instant Sequencer::poll() {
     // members would then fetch that batch.
     const StoredBatch* const last = archive_->last_events();
     if (last != nullptr) broadcast(last->bytes, true);
-    last_ = archive_->head();
+    last_missed_by_serf_ = last_ = archive_->head();
     heads_ = {{now, last_}};
     inherited_timestamp_ = last == nullptr ? UINT64_MAX : last->batch.timestamp;
     const Group* const seen = state_.find_group(group_);

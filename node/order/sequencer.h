@@ -64,6 +64,7 @@ class Sequencer final : private Journal::User {
     Buffer fetch = {};        // if not empty, the fetch to execute instead
     bool reads_only = false;  // it waits for its record only to confirm the leader
     Instant subscribed_at{};  // for Fetch::Start::age
+    bool repeated = false;    // an earlier submission has stored the event
   };
   // A record that is not durable yet, and the replies that wait for it.
   struct Pending {
@@ -124,6 +125,7 @@ class Sequencer final : private Journal::User {
   // reported how many of them miss it. The later replies wait too, to keep their order.
   std::deque<std::pair<Instant, Reply>> durable_;  // with the end of the wait
   std::map<Position, std::optional<std::uint32_t>> serf_members_missed_;
+  Position last_missed_by_serf_;  // or the last event of an earlier leader
   std::size_t pending_bytes_ = 0;
   enum class Append : std::uint8_t { idle, running, durable } append_ = Append::idle;
   Instant append_at_{};  // when the append began, or may be retried

@@ -94,5 +94,17 @@ TEST_F(Publishing, EventWhoseRefusalWasLostDoesNotFollowItsSuccessor) {
   EXPECT_EQ(a.got.names, (Texts{"first", "third"}));
 }
 
+TEST_F(Publishing, RepeatedSubmissionRepeatsTheWarningAboutSerfMembers) {
+  Node &a = add(), &serf = add(), &leader = add_sequencer();
+  serf.is_serf = true;
+  report(serf, MemberStatus::alive);
+  for (const std::uint64_t missed : {1u, 1u, 0u, 0u}) {
+    leader.serf_members_missed = missed;
+    const auto outcome = a.publish({.order = Order::total, .client_id = std::to_string(missed)});
+    run(1s);
+    EXPECT_EQ(outcome->serf_members_missed, missed);
+  }
+}
+
 }  // namespace
 }  // namespace starling::order
