@@ -158,6 +158,7 @@ Instant HoldbackQueue::wait_for_topics(Held& held) {
 
 void HoldbackQueue::hold(std::uint64_t sender, Held held) {
   held.arrival = ++accepted_;
+  held.sender = sender;
   if (held.dependencies.empty() && !held.request && !queues_.contains(sender)) return deliver(held);
   held_bytes_ += held.bytes();
   ++held_count_;
@@ -185,6 +186,25 @@ HoldbackQueue::Run& HoldbackQueue::run_for(std::uint64_t id) {
   return run;
 }
 
+void HoldbackQueue::note_loss(const Held& gap) {
+  if (losses_.size() >= runs_max) losses_.erase(losses_.begin());
+  Loss& loss = losses_[sender_in(gap.sender)];
+  loss = {gap.sender, loss.events + gap.event->delivery.missed, gap.received_at};
+}
+
+// Returns true if a delivered gap covers the event. At the end of a log, no later event shows that.
+bool HoldbackQueue::is_lost(const Dependency& dependency, const Run& run,
+                            Instant sent_before) const {
+  const auto found = losses_.find(sender_in(dependency.run));
+  if (found == losses_.end()) return false;
+  const Loss& loss = found->second;
+  const auto held = queues_.find(loss.sender);
+  return sent_before <= loss.at &&
+         dependency.number - run.delivered <=
+             loss.events - std::min(loss.events, run.lost_before) &&
+         (held == queues_.end() || held->second.front().event->run != dependency.run);
+}
+
 // Returns Instant::min() if the event may be delivered, and otherwise the end of its wait.
 Instant HoldbackQueue::wait_for_dependencies(Held& held) {
   for (; held.satisfied < held.dependencies.size(); ++held.satisfied) {
@@ -195,6 +215,11 @@ Instant HoldbackQueue::wait_for_dependencies(Held& held) {
     if (dependency.number <= std::max(run.delivered, run.skipped)) continue;
     if (sent_before < joined_at_) {
       run.skipped = dependency.number;  // the engine may have joined earlier, and still deliver it
+      continue;
+    }
+    if (is_lost(dependency, run, sent_before)) {
+      run.skipped = dependency.number;
+      raise_timestamp(after_missing_, held);
       continue;
     }
     const bool may_precede_join = run.delivered == 0 && sent_before < joined_at_ + join_margin;
@@ -217,13 +242,15 @@ void HoldbackQueue::raise_timestamp(std::uint64_t& highest, const Held& held) co
 // The sender's log is in order, so its earlier events will not arrive any more.
 void HoldbackQueue::pass_earlier(const Held& held) {
   const std::uint64_t last = std::exchange(run_for(held.event->run).delivered, held.number - 1);
-  if (has_lost_events_ && last != held.number - 1) raise_timestamp(after_missing_, held);
+  // Without a loss, a missing event precedes the join.
+  if (!losses_.empty() && last != held.number - 1) raise_timestamp(after_missing_, held);
 }
 
 void HoldbackQueue::deliver(const Held& held) {
   if (held.event->lost_topics && held.event->lost_topics->empty()) return;
-  has_lost_events_ |= held.number == 0;
-  if (held.number != 0) {
+  if (held.number == 0) {
+    note_loss(held);
+  } else {
     pass_earlier(held);
     Run& run = run_for(held.event->run);
     Delivery& delivery = held.event->delivery;
@@ -231,6 +258,8 @@ void HoldbackQueue::deliver(const Held& held) {
         held.number <= run.skipped || delivery.timestamp < std::min(after_missing_, last_causal_);
     if (delivery.order == Order::causal) raise_timestamp(last_causal_, held);
     run.delivered = held.number;
+    if (const auto loss = losses_.find(sender_in(held.sender)); loss != losses_.end())
+      run.lost_before = loss->second.events;
     note_change(held.event->run);
   }
   // Members that never receive the event must not wait for it as a dependency.

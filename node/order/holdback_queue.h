@@ -59,13 +59,23 @@ class HoldbackQueue {
     std::size_t satisfied = 0;  // the leading dependencies that need no further check
     std::optional<TopicsRequest> request = {};  // for a gap, until its sender responds
     Instant request_at{};
+    std::uint64_t sender = 0;
     std::size_t bytes() const { return event->bytes() + dependencies.size() * sizeof(Dependency); }
   };
   struct Run {
-    std::uint64_t delivered = 0;  // events up to this number are delivered or missed
-    std::uint64_t skipped = 0;    // events up to this number are no longer awaited
+    std::uint64_t delivered = 0;    // events up to this number are delivered or missed
+    std::uint64_t skipped = 0;      // events up to this number are no longer awaited
+    std::uint64_t lost_before = 0;  // Loss::events at its last event
     Instant used_at{};
   };
+  // The sum of the gaps in a sender's logs, and the time of the last.
+  struct Loss {
+    std::uint64_t sender = 0;
+    std::uint64_t events = 0;
+    Instant at{};
+  };
+  void note_loss(const Held& gap);
+  bool is_lost(const Dependency& dependency, const Run& run, Instant sent_before) const;
   Run& run_for(std::uint64_t id);
   Instant wait_for_dependencies(Held& held);
   Instant wait_for_topics(Held& held);
@@ -86,7 +96,6 @@ class HoldbackQueue {
   // The causes of a missing event are unknown, but have lower timestamps than the events that
   // follow it. These are the highest timestamps of such a follower, and of a causal event.
   std::uint64_t after_missing_ = 0, last_causal_ = 0;
-  bool has_lost_events_ = false;  // otherwise, a missing event precedes the join
   std::uint64_t accepted_ = 0;
   bool released_ = false;
   // The runs that take_changes() reports, and those that it has reported and not as forgotten.
@@ -95,6 +104,7 @@ class HoldbackQueue {
 
   std::map<std::uint64_t, std::deque<Held>> queues_;  // by sender; none is empty
   std::map<std::uint64_t, Run> runs_;
+  std::map<RunSender, Loss> losses_;  // at most runs_max
   // By run, the newest delivered event that no other one follows, and the time of its delivery.
   std::map<std::uint64_t, std::pair<std::uint64_t, Instant>> frontier_;
 

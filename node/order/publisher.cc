@@ -232,7 +232,8 @@ void Publisher::add_call(std::optional<GroupId> group, std::uint64_t number, Cli
 
 // The random numbers were reverted too, but the time was not, to the nanosecond.
 void Publisher::begin_run() {
-  state_.run = Rng(state_.rng.next() ^ nanoseconds_of(state_.now.at)).next();
+  state_.run =
+      make_run(state_.options.self, Rng(state_.rng.next() ^ nanoseconds_of(state_.now.at)).next());
   last_fifo_number_ = 0;
 }
 

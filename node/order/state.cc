@@ -16,7 +16,7 @@ OrderState::OrderState(OrderOptions given, const Keyring& keyring, Host& given_h
       host(given_host),
       now(start),
       rng(options.seed),
-      run(rng.next()),
+      run(make_run(options.self, rng.next())),
       keys(keyring) {
   CHECK(options.self.size() <= sender_bytes_max &&
         options.sequencer_topics.size() <= topic_list_bytes_max);

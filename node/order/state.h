@@ -95,6 +95,16 @@ struct OrderState {
   std::size_t sequencer_bytes = 0;    // of the sequencer's broadcasts
 };
 
+// The low half of a Stamp::run is that of its sender's name hash, which ties it to the sender's
+// log.
+enum class RunSender : std::uint32_t {};
+constexpr RunSender sender_in(std::uint64_t run_or_name_hash) {
+  return RunSender{static_cast<std::uint32_t>(run_or_name_hash)};
+}
+inline std::uint64_t make_run(std::string_view sender, std::uint64_t random) {
+  return random >> 32 << 32 | std::to_underlying(sender_in(to_number(hash_name(sender))));
+}
+
 // Returns `text` in quotes, with bytes that are not printable replaced, for errors and log lines.
 std::string in_quotes(std::string_view text);
 

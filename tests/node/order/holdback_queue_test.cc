@@ -118,5 +118,13 @@ TEST_F(Holdback, CauseOfALostEventIsLateAfterItsIndirectEffect) {
   EXPECT_EQ(std::ranges::count(d.got.all, true, &Delivery::late), 1);
 }
 
+TEST_F(Holdback, EffectsDoNotWaitForCausesThatAGapAtTheEndOfALogCovers) {
+  run(3s);
+  for (int i = 0; i < 3; ++i) publish_cause_and_effect();
+  c.ordering->on_gap(time, {.count = 2, .sender = to_number(hash_name(a.name))});
+  run(10ms);
+  EXPECT_EQ(c.got.names, (Texts{"gap", "effect", "next", "effect", "next"}));
+}
+
 }  // namespace
 }  // namespace starling::order
