@@ -21,8 +21,9 @@ order::OrderOptions order_options(const Options& shared, const EngineOptions& en
 
 // "run:ID" has the number of a SavedOrder::Run, and its time while it is in the frontier.
 // "group:HIGH" has a GroupId and its position. "order:" shows that the earlier run had ordering.
-constexpr const char *order_run_prefix = "run:", *order_group_prefix = "group:",
-                     *order_key = "order:";
+// "topic:HASH" is one of SavedOrder::local_topics.
+constexpr const char *order_topic_prefix = "topic:", *order_run_prefix = "run:",
+                     *order_group_prefix = "group:", *order_key = "order:";
 
 std::optional<order::SavedOrder> saved_order(const Checkpoints& checkpoints) {
   if (checkpoints.saved(order_key).empty()) return std::nullopt;
@@ -36,6 +37,10 @@ std::optional<order::SavedOrder> saved_order(const Checkpoints& checkpoints) {
   }
   for (const auto& [key, values] : checkpoints.saved(order_group_prefix)) {
     if (values.size() == 4) saved.cursor[{values[0], values[1]}] = {values[2], values[3]};
+  }
+  for (const auto& [key, values] : checkpoints.saved(order_topic_prefix)) {
+    if (const auto hash = number_from<std::uint32_t>(key))
+      saved.local_topics.push_back(order::TopicHash{*hash});
   }
   return saved;
 }
@@ -84,6 +89,8 @@ void OrderedEvents::save(Cursors& changes) {
     changes[order_group_prefix + std::to_string(group.high)] =
         member::format_text("{} {} {} {}", group.high, group.low, position.epoch, position.counter);
   }
+  for (const order::TopicHash topic : state.local_topics)
+    changes[order_topic_prefix + std::to_string(std::to_underlying(topic))] = "1";
   changes[order_key] = "1";
 }
 

@@ -10,6 +10,7 @@
 
 #include "core/base/time.h"
 #include "node/order/cursor.h"
+#include "node/order/topic_marks.h"
 
 namespace starling::order {
 
@@ -164,6 +165,8 @@ struct SavedOrder {
   };
   std::vector<Run> runs = {};
   Cursor cursor = {};  // in the logs of the sequencers
+  // The topics that have had FIFO, causal or time order events, one for each mark.
+  std::vector<TopicHash> local_topics = {};
   // When the earlier run joined, and when it saved this state.
   Instant joined_at{}, saved_at{};
 };

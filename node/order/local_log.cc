@@ -21,12 +21,21 @@ bool LocalEvent::concerns(std::string_view topic) const {
   return !lost_topics || std::ranges::count(*lost_topics, hash_topic(topic)) > 0;
 }
 
+LocalLog::LocalLog(OrderState& state) : state_(state) {
+  if (!state.options.resumed) return;
+  for (const TopicHash topic : state.options.resumed->local_topics) had_.raise(topic, earlier_run);
+}
+
+void LocalLog::mark(TopicHash topic) {
+  if (had_.of(topic) == 0) new_topics_.push_back(topic);
+  had_.raise(topic, earlier_run + end() + 1);
+}
+
 void LocalLog::push(LocalEventPtr event) {
   event->arrival = ++state_.arrivals;
-  if (event->delivery.kind == Delivery::Kind::event)
-    had_.raise(hash_topic(event->delivery.topic), end() + 1);
+  if (event->delivery.kind == Delivery::Kind::event) mark(hash_topic(event->delivery.topic));
   if (event->lost_topics) {
-    for (const TopicHash topic : *event->lost_topics) had_.raise(topic, end() + 1);
+    for (const TopicHash topic : *event->lost_topics) mark(topic);
   }
   bytes_ += event->bytes();
   entries_.push_back(std::move(event));

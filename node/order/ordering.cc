@@ -421,7 +421,9 @@ void Ordering::release_held() {
 SavedOrder Ordering::take_changes() {
   Cursor cursor = impl_->own.cursor();
   cursor.erase(GroupId::local);
-  return {.runs = impl_->holdback.take_changes(), .cursor = std::move(cursor)};
+  return {.runs = impl_->holdback.take_changes(),
+          .cursor = std::move(cursor),
+          .local_topics = impl_->log.take_new_topics()};
 }
 
 SequencerState Ordering::sequencer_state() const {

@@ -107,7 +107,7 @@ class Ordering {
   std::uint64_t passed() const;
   // Ends all waits, so that the next poll() delivers the held events.
   void release_held();
-  // Returns the member's cursor, and the runs that have changed since the last call.
+  // Returns the member's cursor, and the runs and topics that have changed since the last call.
   SavedOrder take_changes();
 
   OrderStatus status(Instant now) const;

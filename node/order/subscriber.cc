@@ -178,7 +178,7 @@ Subscriber::Subscriber(Subscribers& owner, Subscription subscription, Role role)
   // A journal stores no local position, and a cursor has one only after its topic's first local
   // event.
   if (!local_in_cursor_ && !subscription_.total_only &&
-      owner.log_.has_had(0, subscription_.topic)) {
+      owner.log_.has_had(std::nullopt, subscription_.topic)) {
     local_in_cursor_ = true;
     const auto read = owner.committed_.find(subscription_.name);
     local_lost_ = read != owner.committed_.end()

@@ -101,5 +101,19 @@ TEST_F(LocalEvents, EventThatFellBackIsVoidedForAConsumerOfTotalOrderOnly) {
   EXPECT_EQ(reader.names, (Texts{"?a", "!a"}));
 }
 
+using ResumedMember = OrderCluster;
+
+TEST_F(ResumedMember, ConsumerGetsAGapForTheUnsequencedEventsOfAnEarlierRun) {
+  Node& before = add();
+  const Cursor cursor = before.subscribe({.topic = "t"}).consumer->cursor();
+  before.publish({.topic = "t", .name = "missed"});
+  run(10ms);
+  Node& after = add(nullptr, {.resumed = before.ordering->take_changes()});
+  EXPECT_EQ(after.subscribe({.topic = "t", .after = cursor}).names, Texts{"gap"});
+  EXPECT_EQ(after.subscribe({.topic = "t", .name = "named"}).names, Texts{"gap"});
+  EXPECT_EQ(after.subscribe({.topic = "t"}).names, Texts{});
+  EXPECT_EQ(after.subscribe({.topic = "other", .after = cursor}).names, Texts{});
+}
+
 }  // namespace
 }  // namespace starling::order
