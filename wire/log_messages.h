@@ -165,6 +165,7 @@ struct LogStatus {
   LogPosition head;          // follows the last packet that the peer knows of
   bool own = false;          // the peer is the run that writes the log, so no later packet exists
   std::uint64_t coming = 0;  // the peer is sending all requested packets before this one
+  bool forked = false;       // its sender was reverted, so the log can have two versions
 
   static constexpr const char* label = "status";
   static void fields(auto& self, auto&& field) {
@@ -174,7 +175,7 @@ struct LogStatus {
     field("oldest", self.oldest, field::u48);
     field("start", self.start);
     field("head", self.head);
-    field("own", self.own);
+    field("own|forked", std::tie(self.own, self.forked), field::Flags{});
     field("coming", self.coming, field::u48);
   }
 };

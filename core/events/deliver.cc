@@ -44,10 +44,12 @@ bool write_skipped(LogState& state, Instant now, const SenderLog& log, const Log
 
 // Reports the events before `position` as missing. Returns false if the ring is full.
 bool write_gap(LogState& state, Instant now, SenderLog& log, const LogPosition& position) {
-  const std::uint64_t missed = position.event - std::min(position.event, log.events_accounted);
+  const std::uint64_t missed = position.event - std::min(position.event, log.events_accounted) +
+                               overwritten_events(state, log);
   if (!write_skipped(state, now, log, position, log.head_at, missed)) return false;
   state.shard.counters.log_events_missed += missed;
   log.events_accounted = position.event;
+  if (log.fork.conflict) log.fork.ahead_at = Instant::max();
   log.skipped = false;
   log.reporting.quiet_until = now + quiet_after_gap;
   return true;
@@ -76,6 +78,7 @@ bool write_packet(LogState& state, Instant now, SenderLog& log, const StoredPack
   log.offset = log.taken = 0;
   log.events_accounted = stored.end().event;
   log.written_end = stored.end().packet;
+  log.fork.ahead_at = log.head_at;
   // An age omits the time in transit, so a delayed packet can appear younger than the head.
   if (log.started_at == Instant::min()) log.started_at = std::min(stored.appended_at, log.head_at);
   return true;

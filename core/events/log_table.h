@@ -88,6 +88,9 @@ struct LogFork {
     std::uint64_t packet;
   };
   std::optional<Original> original = {};
+  bool resent = false;                // the next packet to deliver may be such a repetition
+  bool reverted = false;              // see LogStatus::forked
+  Instant ahead_at = Instant::max();  // the earliest append of a packet beyond the delivered ones
 };
 
 // Packet numbers satisfy oldest <= delivered <= complete <= received_end <= head.packet.

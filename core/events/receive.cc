@@ -11,8 +11,6 @@ namespace starling {
 
 namespace {
 
-// A packet's age omits the time in transit, so a second copy may appear younger by up to this much.
-constexpr Duration age_error_max = std::chrono::seconds(1);
 // How much a peer's packets may exceed this node's own. They then still fit in a tx buffer.
 constexpr std::size_t foreign_packet_margin_bytes = 256;
 

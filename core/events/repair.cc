@@ -174,7 +174,9 @@ Instant repair_log(LogState& state, Instant now, SenderLog& log) {
   // Packets before the hole are delivered first, because giving up discards them.
   const auto resume = log.delivered == log.complete ? give_up_until(state, now, log) : std::nullopt;
   if (resume && *resume > log.complete) {
-    state.discard_before(log, *resume);
+    // Nothing shows that the packets on both sides of a hole belong to one version.
+    if (log.fork.reverted && log.started) log.fork.conflict = log.complete;
+    state.discard_before(log, log.fork.conflict ? log.head.packet : *resume);
     reset_attempts(repair);
     repair.pending = false;
     repair.source = {};  // if it is unreachable, each further hole would wait for its timeouts
@@ -202,6 +204,7 @@ void apply_log_request(LogState& state, Instant now, const Endpoint& from,
     status.oldest = log->oldest;
     status.head = log->head;
     status.own = log == state.own.log;
+    status.forked = log->fork.reverted || log->fork.conflict;
     if (request.since_ms != LogRequest::any_age) {
       status.start = first_since(state, *log, now - milliseconds(request.since_ms));
     }
@@ -224,6 +227,7 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
   }
   repair.pending = false;
   repair.answered = status.request;
+  log.fork.reverted |= status.forked;
   state.mark_ready(log);
   LogPeer& peer = state.peer(repair.asked);
   // A response long after the timeout has waited in the socket while this process was paused.

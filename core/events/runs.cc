@@ -16,6 +16,13 @@ void note_revert(OwnLog& own, const Endpoint& witness, std::uint64_t packet) {
   own.revert = {witness, std::min(packet, own.acked)};
 }
 
+// The stores still have the packets that a gap has made the log discard.
+const StoredPacket* written_packet(const LogState& state, const SenderLog& log,
+                                   std::uint64_t number) {
+  const StoredPacket* const quiet = state.quiet_store.find(log.key, number);
+  return quiet != nullptr ? quiet : state.busy_store.find(log.key, number);
+}
+
 // Copies the packets from `first` on to the empty log, and returns the number of their events.
 std::uint64_t move_packets(LogState& state, Instant now, SenderLog& old, SenderLog& log,
                            std::uint64_t first) {
@@ -119,25 +126,43 @@ bool has_conflict(LogState& state, SenderLog& log, const LogData& data) {
 bool was_delivered_before(LogState& state, SenderLog& log, const StoredPacket& stored) {
   const auto is_original = [&](const SenderLog& old, std::uint64_t number) {
     if (number >= old.written_end) return false;
-    // The stores still have the packets that a gap has made the log discard.
-    const StoredPacket* other = state.quiet_store.find(old.key, number);
-    if (other == nullptr) other = state.busy_store.find(old.key, number);
+    const StoredPacket* const other = written_packet(state, old, number);
     return other != nullptr && other->nonce == stored.nonce &&
            std::ranges::equal(other->bytes(), stored.bytes());
   };
   auto& original = log.fork.original;
-  if (stored.position.packet == 0 && stored.previous_nonce != 0) {
+  log.fork.resent |= stored.position.packet == 0 && stored.previous_nonce != 0;
+  if (!log.fork.resent) return false;
+  // After a restart or an eviction, only the time shows that this member cannot have had the
+  // packet.
+  bool unverifiable = false;
+  state.logs.for_each_run(log.id.sender, [&](const SenderLog& old) {
+    unverifiable |=
+        &old != &log && old.started && old.mark_at + age_error_max >= stored.appended_at;
+  });
+  if (unverifiable) return true;
+  if (!original) {
     std::uint32_t left = flow_window_total;  // the sender had no more packets in flight
     state.logs.for_each_run(log.id.sender, [&](const SenderLog& old) {
       for (std::uint64_t end = old.written_end; end > 0 && left > 0; --end, --left) {
-        if (is_original(old, end - 1)) original = {old.key, end - 1};
+        if (is_original(old, end - 1)) original = {old.key, end - 1 - stored.position.packet};
       }
     });
   }
   const SenderLog* const old = original ? state.logs.find(original->log) : nullptr;
-  if (old == nullptr || !is_original(*old, original->packet + stored.position.packet))
-    original.reset();
-  return original.has_value();
+  return log.fork.resent =
+             old != nullptr && is_original(*old, original->packet + stored.position.packet);
+}
+
+std::uint64_t overwritten_events(const LogState& state, const SenderLog& log) {
+  std::uint64_t events = 0;
+  for (std::uint64_t end = log.written_end;
+       log.fork.conflict && end > 0 && log.written_end - end < flow_window_total; --end) {
+    const StoredPacket* const stored = written_packet(state, log, end - 1);
+    if (stored == nullptr || stored->appended_at - age_error_max <= log.fork.ahead_at) break;
+    events += stored->starts;
+  }
+  return events;
 }
 
 void apply_log_conflict(LogState& state, const Endpoint& from, const LogConflict& conflict) {
@@ -160,6 +185,7 @@ Instant replace_reverted_run(LogState& state, Instant now) {
   std::uint64_t resent = 0;
   if (SenderLog* const old = std::exchange(own.log, nullptr)) {
     end_relay(state, *old);
+    old->fork.reverted = true;
     state.logs.touch(*old);  // a full table must evict another log
     own.epoch_min = std::max({own.epoch_min, old->epoch, old->epoch + 1});  // saturates
     resent = move_packets(state, now, *old, own_log(state, now), revert.packet);

@@ -25,9 +25,12 @@ void correct_downtime(LogState& state, Instant now);
 bool check_own_log(LogState& state, const LogId& log, std::uint64_t end, const Endpoint& from);
 // Compares a received packet with those of its log. Returns true if the log has two versions.
 bool has_conflict(LogState& state, SenderLog& log, const LogData& data);
-// Returns true if the next packet to deliver is resent, and this member has delivered it from the
-// reverted log. It took the place of a forgotten packet there, so it becomes a gap.
+// Returns true if the next packet to deliver is resent, and this member may have delivered it from
+// the reverted log. It took the place of a forgotten packet there, so it becomes a gap.
 bool was_delivered_before(LogState& state, SenderLog& log, const StoredPacket& stored);
+// Counts the delivered events of a conflicting log that are younger than later packets. They have
+// taken the numbers of forgotten events, so a gap must count them too.
+std::uint64_t overwritten_events(const LogState& state, const SenderLog& log);
 void apply_log_conflict(LogState& state, const Endpoint& from, const LogConflict& conflict);
 
 // Begins a new run if a peer has shown a revert. Returns when to call it again. Call between

@@ -122,9 +122,11 @@ void LogState::store(SenderLog& log, const StoredPacket& header, Bytes bytes, bo
     discard_before(*loser, keep_from);
   });
   log.received_end = std::max(log.received_end, header.position.packet + 1);
-  if (header.position.packet >= log.fork.end)
-    log.fork = {
-        .end = header.position.packet + 1, .nonce = header.nonce, .original = log.fork.original};
+  if (header.position.packet >= log.fork.end) {
+    log.fork.end = header.position.packet + 1;
+    log.fork.nonce = header.nonce;
+    log.fork.unverified = UINT64_MAX;
+  }
   if (header.serf_copies) log.copies_end = std::max(log.copies_end, header.position.packet + 1);
   if (header.position.packet == log.complete) ++log.complete;
   while (packet(log, log.complete) != nullptr) ++log.complete;
@@ -156,6 +158,7 @@ void LogState::skip_old(SenderLog& log, const LogPosition& position, Instant app
 }
 
 bool LogState::extend(SenderLog& log, const LogPosition& head, Instant appended_at) {
+  if (head.packet > log.written_end) log.fork.ahead_at = std::min(log.fork.ahead_at, appended_at);
   if (head.packet <= log.head.packet) return false;
   log.head = head;
   log.head_at = appended_at;

@@ -202,6 +202,9 @@ struct LogState {
   CustodySearch custodian;
 };
 
+// A packet's age omits the time in transit, so a second copy may appear younger by up to this much.
+inline constexpr Duration age_error_max = std::chrono::seconds(1);
+
 // Returns the age to put into a message. Saturates.
 std::uint32_t age_ms_of(Instant now, Instant then);
 

@@ -128,5 +128,39 @@ TEST(Runs, ReorderedPacketsOfTwoVersionsAreNotMixed) {
   }
 }
 
+TEST(Runs, RestartedMemberDoesNotRepeatAResentPacketThatItCannotVerify) {
+  LogCluster cluster({.nodes = 1, .configure = [](int, EngineOptions& options) {
+                        options.events.joined_at = Instant{-1h};
+                        options.events.places = {
+                            {.log = {7, 1}, .position = {5, 5}, .appended_at = Instant{-1min}}};
+                      }});
+  std::string record;
+  for (const std::uint64_t number : {0u, 1u}) {
+    LogData packet = test::one_event_packet({7, 2}, 1, number, std::to_string(number), record);
+    packet.previous_nonce = 1;
+    packet.age_ms = number == 0 ? 90'000 : 0;
+    cluster.receive(0, packet, 9);
+  }
+  cluster.run(1s);
+  EXPECT_EQ(cluster.missed(0), 1u);
+  EXPECT_EQ(cluster.delivered(0).back().payload, "1");
+}
+
+TEST(Runs, GapCountsTheForgottenEventsWhoseNumbersNewOnesHaveTaken) {
+  LogCluster cluster({.nodes = 1});
+  cluster.run(1min);
+  std::string record;
+  for (const std::uint64_t number : {0u, 2u, 1u}) {
+    LogData packet = test::one_event_packet({7, 1}, 0, number, "e", record);
+    packet.nonce = number == 0 ? 10 : 11;
+    packet.previous_nonce = number == 0 ? 0 : 11;
+    packet.age_ms = number == 0 ? 0 : 30'000;
+    cluster.receive(0, packet, 9);
+    cluster.run(10ms);
+  }
+  cluster.run(1s);
+  EXPECT_EQ(cluster.missed(0), 3u);
+}
+
 }  // namespace
 }  // namespace starling
