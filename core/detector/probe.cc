@@ -347,7 +347,10 @@ void apply_ping(DetectorState& detector, Instant now, const Ping& ping, const Pi
     Writer(run).u32(shard.view->logs.run.load(std::memory_order_relaxed));
     // Only a new run needs to announce itself, so heartbeats usually cost nothing more.
     constexpr Duration new_run_time = std::chrono::seconds(10);
-    const Bytes payload = now < shard.created + new_run_time ? Bytes(run) : Bytes();
+    // Pairs with the store in replace_reverted_run().
+    const Instant began = shard.view->logs.run_began.load(std::memory_order_relaxed);
+    const Bytes payload =
+        now < std::max(shard.created, began) + new_run_time ? Bytes(run) : Bytes();
     return send_message(shard, to, Ack{.sequence = ping.sequence, .payload = payload}, 0);
   }
   // The ack carries a digest summary only if the ping did. A ping without a source address is not a

@@ -178,8 +178,9 @@ Instant replace_reverted_run(LogState& state, Instant now) {
 
   // Two reverts to one snapshot have the same random numbers, but not the same nanosecond.
   state.own_id.run += 1 + packet_nonce(now, state.own_id.run) % (UINT32_MAX - 1);
-  // Pairs with the load in apply_ping().
+  // These pair with the loads in apply_ping().
   state.shared().run.store(state.own_id.run, std::memory_order_relaxed);
+  state.shared().run_began.store(now, std::memory_order_relaxed);
   own.acked = own.transferred = own.period_first = own.quiet_head = 0;
   own.flow = {};
   std::uint64_t resent = 0;

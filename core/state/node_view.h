@@ -72,7 +72,8 @@ struct alignas(cache_line_bytes) SharedLogView {
   std::atomic<std::uint64_t> own_events{0};  // see Engine::log_events()
   std::atomic<Instant::rep> joined_at{0};    // earlier events are not delivered
   std::atomic<std::uint32_t> run{0};         // this node's LogId::run
-  std::atomic<std::uint64_t> position{0};    // this node's TreePosition
+  std::atomic<Instant> run_began{};
+  std::atomic<std::uint64_t> position{0};  // this node's TreePosition
   std::atomic<std::int32_t> busy_logs{0};
   std::atomic<bool> consumer_lags{false};  // written by Engine::set_consumer_lag()
   // See core/events/custody.h.
