@@ -86,8 +86,10 @@ void begin_event(LogState& state, Instant now, const commands::UserEvent& comman
                .auxiliary = command.auxiliary};
   own.not_for_serf = {};
   if (command.benchmark || (command.auxiliary && !command.for_serf)) return;
-  const bool queue_is_long =
-      shard.event_queue.size() >= serf_copy_burst && shard.peers_without_logs() > 0;
+  // This node may gossip faster than Serf members do, so its own queue is not the only measure.
+  const bool queue_is_long = shard.peers_without_logs() > 0 &&
+                             (shard.event_queue.size() >= serf_copy_burst ||
+                              own.gossip_spent_until > now + serf_copy_burst * serf_copy_interval);
   if (own.copies_spent_until > now + (serf_copy_burst - 1) * serf_copy_interval ||
       (queue_is_long &&
        own.long_queue_spent_until > now + (long_queue_burst - 1) * long_queue_interval)) {

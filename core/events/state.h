@@ -94,7 +94,8 @@ struct OwnLog {
   // algorithm).
   Instant bytes_spent_until = Instant::min(), copies_spent_until = Instant::min();
   Instant long_queue_spent_until = Instant::min();
-  Instant period_end = Instant::min();  // the log is busy if it grows enough in one period
+  Instant gossip_spent_until = Instant::min();  // by the Serf copies of all senders
+  Instant period_end = Instant::min();          // the log is busy if it grows enough in one period
   std::uint64_t period_first = 0;
   // When and where the log was last seen to be not busy.
   Instant quiet_at{};

@@ -136,5 +136,18 @@ TEST(Append, BurstOfAnotherSenderDoesNotKeepAnEventFromSerfMembers) {
   EXPECT_EQ(cluster.completions(1).back().number(), 0u);
 }
 
+TEST(Append, SendersShareTheBudgetForSerfCopies) {
+  LogCluster cluster;
+  constexpr std::uint64_t rounds = 200;
+  for (const int node : {0, 1, 2}) cluster.add_serf_peer(node, 9);
+  for (std::uint64_t round = 0; round < rounds; ++round) {
+    for (const int node : {0, 1, 2}) cluster.send(node, std::to_string(node));
+    cluster.run(serf_copy_interval);
+  }
+  std::uint64_t copies = 3 * rounds;
+  for (const int node : {0, 1, 2}) copies -= cluster.counters(node).log_events_not_for_serf;
+  EXPECT_LE(copies, serf_copy_burst + rounds + 40);  // each sender keeps a small budget
+}
+
 }  // namespace
 }  // namespace starling
