@@ -9,6 +9,9 @@
 
 namespace starling {
 
+// Peers announce a log for this long after its last packet.
+inline constexpr std::chrono::days log_head_lifetime{30};
+
 struct LogPlace {
   LogId log;
   std::uint64_t epoch = 0;

@@ -20,7 +20,7 @@ struct PublishedHead {
 
 class HeadComparison final : public Comparison {
  public:
-  static constexpr Duration lifetime = std::chrono::hours(24);
+  static constexpr Duration lifetime = log_head_lifetime;
 
   // Takes one PublishedHead from `arena` for each entry of the log table.
   HeadComparison(Arena& arena, LogState& state, TimerId timer);

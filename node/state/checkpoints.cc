@@ -99,6 +99,12 @@ Checkpoints::Checkpoints(member::Member& member, const Recovered& earlier, Snaps
     resumed_ = {member_.engine().joined_at(), from_timeline(timeline->saved_ms)};
     has_had_peers_ = true;
     downtime_ = timeline->downtime;
+    if (downtime_.length > log_head_lifetime) {
+      member_.context().log.warn(
+          "agent: Last checkpoint is older than {} days; if this member was down for that long, it "
+          "misses the older events without a gap",
+          log_head_lifetime.count());
+    }
     for (const auto& [id, at] : saved(place_prefix))
       note_activity(std::string(place_prefix) + id, at.empty() ? 0 : at.back());
     return;
