@@ -113,6 +113,7 @@ void Snapshot::on_member(const events::Member& event) {
   switch (*event.change) {
     case MemberEventKind::join:
       add_alive(pending_, event.name, member::format_endpoint(event.endpoint));
+      needs_sync_ = true;  // the next run is ready once it has found the saved members
       break;
     case MemberEventKind::leave:
     case MemberEventKind::failed:
@@ -153,7 +154,9 @@ bool Snapshot::set_cursors(const Cursors& changes) {
 }
 
 void Snapshot::set_cursor_when_idle(const std::string& key, const std::string& cursor) {
-  if (change_cursor(key, cursor) && operations_ == 0) write_pending();
+  if (!change_cursor(key, cursor)) return;
+  needs_sync_ = true;
+  if (operations_ == 0) write_pending();
 }
 
 void Snapshot::on_numbers(const Numbers& numbers) {
@@ -206,6 +209,7 @@ void Snapshot::write_pending(bool sync) {
     timings_.lines += static_cast<std::uint64_t>(count);
     timings_.appending += context_.host.now() - start;
   };
+  sync |= std::exchange(needs_sync_, false);
   submit(sync ? FileOp::append_and_sync : FileOp::append, std::move(lines), done);
 }
 

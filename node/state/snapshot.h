@@ -71,7 +71,8 @@ class Snapshot {
   void set_cursor(const std::string& key, const std::string& cursor);
   // The same for several cursors, in one write and without a sync. Returns true if one has changed.
   bool set_cursors(const Cursors& changes);
-  // For a frequent change: while the disk is busy, the line waits for the next write or tick.
+  // For a frequent change, with a sync: while the disk is busy, the line waits for the next write
+  // or tick.
   void set_cursor_when_idle(const std::string& key, const std::string& cursor);
   const Cursors& cursors() const { return cursors_; }
   void on_numbers(const Numbers& numbers);
@@ -127,6 +128,7 @@ class Snapshot {
   std::uint32_t incarnation_bound_ = 0;
   Cursors cursors_;
   std::uint32_t members_alive_ = 0;
+  bool needs_sync_ = false;  // a pending line must survive a power cut
   bool left_ = false;
   bool incomplete_ = false;  // lines were lost, so a compaction is needed
   std::optional<Instant> last_failure_;
