@@ -69,6 +69,8 @@ void apply_unconfirmed_death(MembershipState& membership, Instant now, const Dea
 bool apply_leave_intent(MembershipState& membership, Instant now, const LeaveIntent& intent,
                         bool wins_tie = false);
 bool apply_join_intent(MembershipState& membership, Instant now, const JoinIntent& intent);
+// Creates a join intent for a hosted member, applies it locally and queues it for gossip.
+void announce_join(MembershipState& membership, Instant now, Hosted& member);
 // Announces a join for every hosted member. If there are more than 256, announces only
 // HostedMembers::representative(), because the alive messages of the others are sufficient.
 void announce_joins(MembershipState& membership, Instant now);

@@ -150,7 +150,14 @@ void announce_own_joins(MembershipState& membership, Instant now) {
 void announce_join(MembershipState& membership, Instant now, Hosted& member) {
   ShardState& shard = membership.shard;
   if (shard.options.plain_memberlist()) return;
-  const JoinIntent intent{.time = shard.member_time(), .node = shard.hosted.name(member)};
+  JoinIntent intent{.time = shard.member_time(), .node = shard.hosted.name(member)};
+  // A Serf peer that receives a join before the alive message lists it as a leave, and each
+  // push/pull adds 1. A further join must not tie with that.
+  constexpr std::uint64_t listed_leave_margin = 8;
+  const std::uint64_t last =
+      member.slot == no_slot ? 0 : to_number(shard.serf.status_time(member.slot));
+  if (last != 0 && shard.peers_without_logs() > 0)
+    intent.time = std::max(intent.time, LamportTime{last + listed_leave_margin});
   apply_join_intent(membership, now, intent);
   std::array<std::byte, 1536> buffer;
   Writer out(buffer);

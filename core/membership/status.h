@@ -14,8 +14,6 @@ void serf_joined(MembershipState& membership, Instant now, Slot slot);
 void serf_updated(MembershipState& membership, Instant now, Slot slot);
 void serf_gone(MembershipState& membership, Instant now, Slot slot);
 
-// Creates a join intent for a hosted member, applies it locally and queues it for gossip.
-void announce_join(MembershipState& membership, Instant now, Hosted& member);
 // Like announce_joins(), but only for the members whose home is this shard.
 void announce_own_joins(MembershipState& membership, Instant now);
 

@@ -239,11 +239,16 @@ void apply_listed_status(SyncState& sync, Instant now, std::uint32_t epoch,
   const std::optional<Slot> slot = sync.shard.members.find(status.hash, status.name);
   const bool left = slot ? sync.merging.left[index_of(*slot)] == epoch
                          : sync.merging.left_unknown.contains(epoch, status.hash);
-  if (!left) {
-    apply_join_intent(sync.membership, now, {.time = status.time, .node = status.name});
-    return;
-  }
-  apply_listed_leave(sync, now, status);
+  if (left) return apply_listed_leave(sync, now, status);
+  Hosted* const own = slot ? sync.shard.hosted.of(*slot) : nullptr;
+  const bool has_announced = own != nullptr && own->leave == LeaveStage::none &&
+                             sync.shard.serf.status_time(*slot) != LamportTime{};
+  const bool is_new =
+      apply_join_intent(sync.membership, now, {.time = status.time, .node = status.name});
+  // A state does not mark leaving members. A time that the member has not announced is the only
+  // sign of a Serf peer that has taken a stale state for a leave.
+  if (has_announced && is_new && sync.shard.peers_without_logs() > 0)
+    announce_join(sync.membership, now, *own);
 }
 
 void apply_listed_leave(SyncState& sync, Instant now, const ListedStatus& status) {

@@ -179,5 +179,16 @@ TEST_F(Merging, DropsMalformedUserStateAndIgnoresRest) {
   EXPECT_EQ(node_.counters.messages_dropped, 1u);
 }
 
+TEST_F(Merging, RefutesAStatusTimeThatTheLocalMemberHasNotAnnounced) {
+  MergeSink sink(shard_.sync(), Instant{}, session_);
+  sink.on_push_pull_header({.nodes = 1});
+  sink.on_node(state_of({.name = "serf", .host = 2}, 0));
+  for (int repeat = 0; repeat < 2; ++repeat) sink.on_status("me", LamportTime{5});
+  EXPECT_EQ(node_.intent_queue.size(), 0u);
+  sink.on_status("me", LamportTime{6});
+  EXPECT_EQ(node_.intent_queue.size(), 1u);
+  EXPECT_GT(node_.serf.status_time(node_.hosted.at(0).slot), LamportTime{7});
+}
+
 }  // namespace
 }  // namespace starling::test
