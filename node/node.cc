@@ -18,6 +18,7 @@ constexpr Duration push_pull_time = std::chrono::seconds(1);
 constexpr Duration probe_check_interval = std::chrono::milliseconds(250);
 constexpr Duration drain_check_interval = std::chrono::milliseconds(10);
 constexpr Duration limit_check_interval = std::chrono::seconds(1);
+constexpr const char* unacknowledged = "they were not acknowledged in time";
 
 }  // namespace
 
@@ -263,10 +264,16 @@ std::string Node::service_fault() const {
 
 // ---- leaving and stopping -----------------------------------------------------------------------
 
-void Node::drain(Instant until, std::function<void(bool drained)> then) {
+void Node::drain(Instant until, std::function<void(const char* obstacle)> then) {
   const bool drained = member_.user_events().drained() &&
                        std::ranges::all_of(member_.services(), &member::Service::drained);
-  if (drained || context_.host.now() >= until) return then(drained);
+  if (drained) return then(nullptr);
+  if (context_.host.now() >= until) {
+    for (const member::Service* service : member_.services()) {
+      if (const char* const obstacle = service->drain_obstacle()) return then(obstacle);
+    }
+    return then(unacknowledged);
+  }
   context_.timers.after(drain_check_interval, [=, this] { drain(until, then); });
 }
 
@@ -282,7 +289,7 @@ void Node::leave(Patience patience, Done done) {
   member_.begin_departure(member::Member::Course::leaves);
   leave_result_ = {ErrorCode::timeout, "this member stopped before its leave was broadcast"};
   if (snapshot_) snapshot_->leave();
-  drain(context_.host.now() + patience.leave_after, [this, patience](bool) {
+  drain(context_.host.now() + patience.leave_after, [this, patience](const char*) {
     phase_ = std::max(phase_, Phase::leaving);
     member_.leave([this, patience](const events::Done& answer) {
       leave_result_ = member::command_error(answer, "timeout while waiting for graceful leave");
@@ -296,17 +303,17 @@ void Node::stop(Duration drain_max, Done done) {
   awaiting_stop_.push_back(std::move(done));
   if (std::exchange(phase_, Phase::stopping) == Phase::stopping) return;
   member_.begin_departure(member::Member::Course::stops);
-  drain(context_.host.now() + drain_max, [this](bool drained) {
+  drain(context_.host.now() + drain_max, [this](const char* obstacle) {
     // Each engine has a time limit of its own, unless a shard hangs.
     stop_timeout_.after(4 * options_.broadcast_timeout + std::chrono::seconds(1));
-    member_.finish_events([this, drained](member::Handover cell) {
-      fleet_ != nullptr ? fleet_->finish_events(cell, std::bind_front(&Node::end, this, drained))
-                        : end(drained, cell);
+    member_.finish_events([this, obstacle](member::Handover cell) {
+      fleet_ != nullptr ? fleet_->finish_events(cell, std::bind_front(&Node::end, this, obstacle))
+                        : end(obstacle, cell);
     });
   });
 }
 
-void Node::end(bool drained, member::Handover handover) {
+void Node::end(const char* obstacle, member::Handover handover) {
   using enum member::Handover;
   if (std::exchange(handed_over_, true)) return;
   // The last member of a cluster has no peer that could miss its data.
@@ -314,7 +321,8 @@ void Node::end(bool drained, member::Handover handover) {
       fleet_ != nullptr && fleet_->is_expected() && !member_.join_monitor().has_table()
           ? !fleet_->is_joined()
           : expects_peers();
-  const char* const cause = !drained || handover == unacked ? "they were not acknowledged in time"
+  const char* const cause = obstacle != nullptr        ? obstacle
+                            : handover == unacked      ? unacknowledged
                             : handover == peers_failed ? "its peers have failed, or it is cut off"
                             : handover == no_peer && misses_cluster
                                 ? "it has not joined its cluster"

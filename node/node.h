@@ -176,8 +176,9 @@ class Node final : private member::Service {
   void on_search_timeout();
   bool lacks_cluster() const;
   bool is_first_member() const;
-  void drain(Instant until, std::function<void(bool drained)> then);
-  void end(bool drained, member::Handover handover);
+  // `obstacle` is why operations are still pending, or nullptr.
+  void drain(Instant until, std::function<void(const char* obstacle)> then);
+  void end(const char* obstacle, member::Handover handover);
 
   member::Member& member_;
   member::Context& context_;
@@ -199,7 +200,7 @@ class Node final : private member::Service {
   bool sampling_ = false, handed_over_ = false;
   member::Timer search_timeout_{context_, [this] { on_search_timeout(); }};
   member::Timer probe_check_{context_, [this] { check_while_waiting(); }};
-  member::Timer stop_timeout_{context_, [this] { end(false, member::Handover::unacked); }};
+  member::Timer stop_timeout_{context_, [this] { end(nullptr, member::Handover::unacked); }};
   member::Timer limit_check_{context_, [this] { sample_engine(); }};
 };
 

@@ -71,6 +71,8 @@ class Service {
   virtual std::string fault() const { return {}; }
   // Returns true if the engine has taken all operations that the service has accepted.
   virtual bool drained() const { return true; }
+  // Returns what those operations wait for, if that is not the engine. Otherwise nullptr.
+  virtual const char* drain_obstacle() const { return nullptr; }
   // Returns whether peers have the data that the service has accepted, if they have the member's
   // log.
   virtual Handover handover() const { return Handover::acked; }

@@ -357,6 +357,10 @@ bool Ordering::drained() const {
   return impl_->state.publication_bytes == 0;
 }
 
+bool Ordering::awaits_sequencer() const {
+  return impl_->publisher.size() > 0;
+}
+
 bool Ordering::has_space() {
   const bool full = impl_->state.publication_bytes >= publication_bytes_max;
   impl_->refused_for_space |= full;

@@ -83,6 +83,8 @@ class Ordering {
   bool has_space();
   // Returns true if every publication and commit of this member has its outcome.
   bool drained() const;
+  // Returns true if one of them waits for a sequencer.
+  bool awaits_sequencer() const;
   // Accepts an event, or returns why it is invalid or refused. Call only if has_space() is true.
   // One member's total order events of one group keep the order of these calls.
   std::expected<void, Error> publish(Now now, const Publication& publication,

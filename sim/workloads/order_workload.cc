@@ -211,7 +211,9 @@ void OrderWorkload::inject_journal_fault(Instant end) {
   if (kind >= 5) journal.restore(kind == 5 ? random_.below(journal.size() + 1) : 0);
   group.restored |= kind >= 5;
   const Duration length = random_.across(std::chrono::seconds(1), std::chrono::seconds(40));
-  world_.at_instant(std::min(end, world_.now() + length), [&journal] { journal.faults = {}; });
+  const Instant until = std::min(end, world_.now() + length);
+  journal_faults_until_ = std::max(journal_faults_until_, until + journal.faults.append_time_max);
+  world_.at_instant(until, [&journal] { journal.faults = {}; });
 }
 
 void OrderWorkload::publish_burst() {

@@ -34,6 +34,8 @@ class OrderWorkload final : private Client {
   // Waits for the last events, publishes further ones, checks the whole run, and stops the
   // workload. Call once, after the cluster has converged.
   void expect_all();
+  // The end of the latest fault of a journal, which may be in the future.
+  Instant journal_faults_until() const { return journal_faults_until_; }
 
  private:
   struct Member;
@@ -74,6 +76,7 @@ class OrderWorkload final : private Client {
   std::size_t journal_retention_bytes_ = order::OrderOptions().journal_retention_bytes;
   int retention_bytes_ = node::Options().order_retention;
   bool shared_, restores_;
+  Instant journal_faults_until_ = Instant::min();
   Instant faults_until_{};
   bool stopped_ = false;
   OrderChecker checker_;

@@ -54,6 +54,10 @@ class OrderService final : private Service, private order::Host {
   void on_policy() override;
   std::string fault() const override;
   bool drained() const override { return ordering_->drained(); }
+  const char* drain_obstacle() const override {
+    return ordering_->awaits_sequencer() ? "the sequencer or its journal has not acknowledged them"
+                                         : nullptr;
+  }
   // `is_peer` is true if the member counts in elections.
   void add_member(const events::Member& event, bool is_peer);
   // Passes the event to the Ordering, without its tags if the policy denies their claim.

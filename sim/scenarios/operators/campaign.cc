@@ -31,6 +31,7 @@ class OperatorRun {
                        .wrong_clocks = site_.has(Feature::wrong_clock),
                        .steps_clocks = false,
                        .signing_key = site_.has(Feature::policy) ? Site::signing_key() : ""});
+    site_.journal_faults_until = [this] { return order_->journal_faults_until(); };
   }
 
   RunResult run() {

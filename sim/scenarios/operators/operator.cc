@@ -119,6 +119,7 @@ void Operator::exit(const Nodes& nodes, Exit how) {
     world_.begin_exit(node, how, [=, this, began = world_.now()](const Error& error) {
       if (error.empty()) return;
       note("an error ends", {node});
+      if (error.text.contains("journal") && site_.journal_faults_until() >= began) return;
       if (must_succeed && site_.calm(began)) world_.violate(Rule::exit_failed, node, error.text);
     });
     site_.departures.notify(node);

@@ -82,6 +82,7 @@ class Site final : private Client {
   // The side of the latest partition of a settled flat site, if it is a minority, and its start.
   std::set<NodeId> minority;
   Instant minority_since{};
+  std::function<Instant()> journal_faults_until = Instant::min;
   std::optional<NodeId> unseeded;  // starts without join targets, and has no clients
   std::set<NodeId> pruned;         // by a forced leave
   member::CallbackList<> checks;   // called once per check_interval
