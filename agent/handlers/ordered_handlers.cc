@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/hash.h"
+#include "wire/base/number.h"
 
 namespace starling::agent {
 namespace {
@@ -43,6 +44,14 @@ struct OrderedHandlers::Handler {
   std::string cursor;  // after the last finished delivery; empty until the first subscription
   std::unique_ptr<order::Consumer> consumer;
   std::shared_ptr<const HandlerEvent> running;
+  // The wall clock at the first subscription. It follows `cursor` while that has no group.
+  std::optional<std::uint64_t> since_us;
+
+  void update_cursor() {
+    const order::Cursor current = consumer->cursor();
+    if (current.size() > current.count(order::GroupId::local)) since_us.reset();
+    cursor = order::to_text(current) + (since_us ? " " + std::to_string(*since_us) : "");
+  }
 
   bool runs_for(const order::Delivery& delivery) const {
     using enum order::Delivery::Kind;
@@ -105,9 +114,21 @@ void OrderedHandlers::subscribe(const std::shared_ptr<Handler>& handler) {
   // Always optimistic, because a reload can add that filter to a running handler.
   order::Subscription subscription{.topic = definition.topic, .optimistic = true};
   subscription.on_ready = [this, weak = std::weak_ptr(handler)] { pull(weak.lock()); };
-  if (auto after = order::parse_cursor(handler->cursor); after && !handler->cursor.empty()) {
+  const std::uint64_t now_us = order_now().wall_us;
+  const std::string_view saved = handler->cursor;
+  const std::size_t space = saved.find(' ');
+  if (saved.empty()) {
+    handler->since_us = now_us;
+  } else if (auto after = order::parse_cursor(saved.substr(0, space))) {
+    if (space != saved.npos)
+      handler->since_us = number_from<std::uint64_t>(saved.substr(space + 1));
+    // After a clock was set back, a replay is the safe choice.
+    if (handler->since_us && *handler->since_us <= now_us) {
+      subscription.age = std::chrono::microseconds(now_us - *handler->since_us);
+      after->erase(order::GroupId::all);  // the text of an empty cursor
+    }
     subscription.after = std::move(*after);
-  } else if (!handler->cursor.empty()) {
+  } else {
     parts_.log.warn("agent: Invalid handler cursor, starting at the oldest event: filter={}",
                     definition.filter);
     subscription.oldest = true;
@@ -118,7 +139,7 @@ void OrderedHandlers::subscribe(const std::shared_ptr<Handler>& handler) {
                           consumer.error());
   }
   handler->consumer = std::move(*consumer);
-  if (handler->cursor.empty()) handler->cursor = order::to_text(handler->consumer->cursor());
+  if (handler->cursor.empty()) handler->update_cursor();
 }
 
 void OrderedHandlers::pull(const std::shared_ptr<Handler>& handler) {
@@ -126,7 +147,7 @@ void OrderedHandlers::pull(const std::shared_ptr<Handler>& handler) {
   for (int skipped = 0; skipped < skipped_deliveries_max; ++skipped) {
     const order::Delivery* const delivery = handler->consumer->next();
     if (delivery != nullptr && !handler->runs_for(*delivery)) {
-      handler->cursor = order::to_text(handler->consumer->cursor());
+      handler->update_cursor();
       continue;
     }
     parts_.store(handler->definition.key, handler->cursor);
@@ -161,7 +182,7 @@ void OrderedHandlers::on_end(const std::shared_ptr<Handler>& handler, const Scri
     ++dropped_;
   }
   handler->running.reset();
-  handler->cursor = order::to_text(handler->consumer->cursor());
+  handler->update_cursor();
   parts_.store(handler->definition.key, handler->cursor);
   pull(handler);
 }

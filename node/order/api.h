@@ -136,6 +136,9 @@ struct Subscription {
   // Called from Ordering::poll() when next() has returned nullptr and may now return more. It may
   // call next(), and may create and destroy consumers.
   std::function<void()> on_ready = {};
+  // For a consumer that resumes before it had a position in any group: the time since its first
+  // subscription. It starts at that time, where `after` would start at the beginning.
+  std::optional<Duration> age = {};
 };
 
 // A reader of one subscription. It reads at its own pace: from the member's recent events, or else

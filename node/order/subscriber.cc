@@ -161,8 +161,9 @@ Subscriber::Subscriber(Subscribers& owner, Subscription subscription, Role role)
       subscription_(std::move(subscription)),
       role_(role),
       number_(++owner.last_number_),
-      started_at_(role == Role::member && state_.options.resumed ? state_.options.resumed->saved_at
-                                                                 : state_.now.at),
+      started_at_(role == Role::member && state_.options.resumed
+                      ? state_.options.resumed->saved_at
+                      : state_.now.at - subscription_.age.value_or(Duration::zero())),
       local_index_(subscription_.oldest && subscription_.name.empty() ? owner.log_.begin()
                                                                       : owner.log_.end()) {
   owner_.all_.emplace(number_, this);
@@ -217,6 +218,9 @@ void Subscriber::add_places(bool at_start) {
       if (resumed && group.first.counter > 0) place.start = Fetch::Start::age;
     } else if (subscription_.oldest) {
       place.start = Fetch::Start::oldest;
+    } else if (subscription_.age) {
+      place.position = group.first;
+      place.start = Fetch::Start::age;
     } else if (!subscription_.after) {
       // The leader's clock may be wrong, so it can only move the start back.
       place.position = at_start ? group.head : group.first;

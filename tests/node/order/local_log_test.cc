@@ -115,5 +115,16 @@ TEST_F(ResumedMember, ConsumerGetsAGapForTheUnsequencedEventsOfAnEarlierRun) {
   EXPECT_EQ(after.subscribe({.topic = "other", .after = cursor}).names, Texts{});
 }
 
+TEST_F(ResumedMember, ConsumerWithoutAPositionStartsAtItsFirstSubscription) {
+  Node& leader = add_sequencer();
+  for (const char* name : {"earlier", "later"}) {
+    leader.total(name);
+    run(10s);
+  }
+  TestReader& reader = add().subscribe({.after = Cursor(), .age = 15s});
+  run(2s);
+  EXPECT_EQ(reader.names, Texts{"later"});
+}
+
 }  // namespace
 }  // namespace starling::order
