@@ -24,10 +24,12 @@ std::string handler_key(std::string_view filter, std::string_view command) {
 
 // Returns the keys of `handlers` that have the same filter as `key`.
 template <class Map>
-std::vector<std::string> keys_with_filter_of(const std::string& key, const Map& handlers) {
+std::vector<std::string> keys_with_filter_of(const std::string& key, const Map& handlers,
+                                             const Map& except) {
   std::vector<std::string> keys;
   for (const auto& [other, handler] : handlers) {
-    if (other.starts_with(key.substr(0, key.find('-')))) keys.push_back(other);
+    if (other.starts_with(key.substr(0, key.find('-'))) && !except.contains(other))
+      keys.push_back(other);
   }
   return keys;
 }
@@ -93,8 +95,9 @@ OrderedHandlers::Handlers OrderedHandlers::handlers_of(const std::vector<EventSc
 void OrderedHandlers::set_scripts(const std::vector<EventScript>& scripts) {
   const Handlers before = std::exchange(handlers_, handlers_of(scripts));
   for (auto& [key, handler] : handlers_) {
-    const std::vector<std::string> earlier = keys_with_filter_of(key, before);
-    const bool is_only = earlier.size() == 1 && keys_with_filter_of(key, handlers_).size() == 1;
+    const std::vector<std::string> earlier = keys_with_filter_of(key, before, handlers_);
+    const bool is_only =
+        earlier.size() == 1 && keys_with_filter_of(key, handlers_, before) == std::vector{key};
     if (const auto kept = before.find(is_only ? earlier.front() : key); kept != before.end()) {
       std::swap(kept->second->definition, handler->definition);
       handler = kept->second;

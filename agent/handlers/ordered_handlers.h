@@ -42,7 +42,7 @@ class OrderedHandlers {
   OrderedHandlers(Parts parts, const std::map<std::string, std::string>& cursors);
 
   // Replaces the handlers with those of `scripts` that have an `ordered` or `optimistic` filter. A
-  // new handler starts at the next event. If the only handler of a filter has a new command, it
+  // new handler starts at the next event. If only one handler of a filter has a new command, it
   // keeps its cursor.
   void set_scripts(const std::vector<EventScript>& scripts);
   // Starts no more scripts, and runs the event loop until the running ones have exited, for at most

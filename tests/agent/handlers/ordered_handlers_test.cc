@@ -125,5 +125,13 @@ TEST_F(OrderedHandlersTest, OptimisticHandlerSkipsOrderedEvents) {
   EXPECT_EQ(stored_cursors().size(), 2U) << "two filters with one command form one handler";
 }
 
+TEST_F(OrderedHandlersTest, EditedHandlerKeepsCursorBesideAnUnchangedOne) {
+  set({"ordered:t=" + blocked, "ordered:t=true"});
+  for (const char* payload : {"1", "2"}) publish("t", payload);
+  set({"ordered:t=cat >>seen", "ordered:t=true"});
+  release();
+  EXPECT_TRUE(file_becomes("seen", "2\n"));
+}
+
 }  // namespace
 }  // namespace starling::agent
