@@ -252,6 +252,7 @@ void EventRouter::take(Instant at, const events::User& event) {
   if (user_event_.name != event.name) user_event_.name = event.name;
   user_event_.time = event.time;
   user_event_.past = event.past;
+  user_event_.place = event.place;
   user_event_.payload = as_text(event.payload);
   pipeline_.user(user_event_, event.coalesce, event.sender);
   if (event.payload.size() > reused_payload_bytes_max) std::string().swap(user_event_.payload);

@@ -68,7 +68,8 @@ struct HandlerEvent {
   std::uint64_t missed = 0;
   Kind missed_kind = Kind::user;
   std::string missed_by = {};
-  bool past = false;  // an earlier run may have delivered it; see events::User::past
+  bool past = false;        // an earlier run may have delivered it; see events::User::past
+  std::uint64_t place = 0;  // see events::User::place
 
   // set for ordered user events, their gaps, and tentative and void events
   std::optional<EventPosition> position;

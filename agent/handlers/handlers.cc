@@ -228,7 +228,7 @@ void EventHandlers::dispatch() {
 
 // The id omits the member's tags, which may differ in the next run.
 std::uint64_t EventHandlers::Work::id_for(const std::string& command) const {
-  std::uint64_t id = hash_bytes(as_bytes(input()), hash_bytes(as_bytes(command), 0));
+  std::uint64_t id = hash_bytes(as_bytes(input()), hash_bytes(as_bytes(command), event->place));
   for (const std::string& variable : variables()) {
     // A sequenced event that is read from the journal has no Lamport time.
     if (variable.starts_with("SERF_USER_EVENT=") || variable.starts_with("SERF_EVENT=") ||

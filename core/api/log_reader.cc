@@ -146,6 +146,8 @@ const Event* LogReader::user(const LogEvent& event) {
   result->log_only = !event.serf_copy;
   result->past = packet_.past;
   result->sender = packet_.log.sender;
+  result->place = packet_.log.sender + (std::uint64_t{packet_.log.run} << 32) +
+                  (packet_.place.position.packet << 16) + rest_.size();
   return &event_;
 }
 
