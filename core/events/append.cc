@@ -158,7 +158,9 @@ SenderLog& own_log(LogState& state, Instant now) {
   if (own.log == nullptr) {
     const std::uint64_t epoch = std::max(own.epoch_min, to_number(state.shard.events.time()));
     own.log = &find_or_add_log(state, now, state.own_id, epoch);
-    own.log->started = true;
+    // A resumed member first delivers the rest of its earlier runs.
+    own.log->started =
+        !state.shard.options.events.joined_at || state.shard.counters.runs_reverted > 0;
     own.began_alone = event_clock_at_join(state.event_gossip) == LamportTime{};
   }
   return *own.log;

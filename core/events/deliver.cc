@@ -149,9 +149,10 @@ Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
   }
   const bool ends_in_gap = log.skipped && log.delivered == log.head.packet;
   if (log.delivered == log.complete && !ends_in_gap) return Instant::max();
-  if (log.ordering.checked_version != state.runs_version && &log != state.own.log) {
+  const bool own = &log == state.own.log;
+  if (log.ordering.checked_version != state.runs_version && !(own && log.started)) {
     const RunOrder order = order_among_runs(state, log);
-    if (order.superseded_by != nullptr)
+    if (order.superseded_by != nullptr && !own)
       return handle_late_log(state, now, log, *order.superseded_by);
     if (order.has_earlier && !log.started && waits_for_comparison(state, now, log)) {
       return log.ordering.compared_until;

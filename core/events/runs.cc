@@ -182,6 +182,7 @@ Instant replace_reverted_run(LogState& state, Instant now) {
   state.shared().run.store(state.own_id.run, std::memory_order_relaxed);
   state.shared().run_began.store(now, std::memory_order_relaxed);
   own.acked = own.transferred = own.period_first = own.quiet_head = 0;
+  ++state.shard.counters.runs_reverted;
   own.flow = {};
   std::uint64_t resent = 0;
   if (SenderLog* const old = std::exchange(own.log, nullptr)) {
@@ -192,7 +193,6 @@ Instant replace_reverted_run(LogState& state, Instant now) {
     resent = move_packets(state, now, *old, own_log(state, now), revert.packet);
   }
   ShardState& shard = state.shard;
-  ++shard.counters.runs_reverted;
   shard.report.trace(now, TraceKind::run_reverted, {.endpoint = revert.witness, .number = resent},
                      shard.counters);
   return Instant::max();
