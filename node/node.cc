@@ -347,6 +347,7 @@ void Node::end(const char* obstacle, member::Handover handover) {
 
 void Node::on_member(const events::Member& event) {
   if (snapshot_) snapshot_->on_member(event);
+  if (checkpoints_) checkpoints_->on_member();
   if (std::cmp_greater_equal(member_.mirror().living(), options_.members_max))
     limit_check_.after(limit_check_interval);
 }

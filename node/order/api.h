@@ -170,8 +170,9 @@ struct SavedOrder {
   Cursor cursor = {};  // in the logs of the sequencers
   // The topics that have had FIFO, causal or time order events, one for each mark.
   std::vector<TopicHash> local_topics = {};
-  // When the earlier run joined, and when it saved this state.
-  Instant joined_at{}, saved_at{};
+  // When the earlier run joined, unless it was always alone, and when it saved this state.
+  std::optional<Instant> joined_at = {};
+  Instant saved_at{};
 };
 
 enum class SequencerState : std::uint8_t {

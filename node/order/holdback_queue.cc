@@ -33,7 +33,7 @@ LocalEventPtr gap_event(std::string_view sender, std::uint64_t missed) {
 HoldbackQueue::HoldbackQueue(OrderState& state, LocalLog& log)
     : state_(state), log_(log), joined_at_(state.now.at) {
   if (!state.options.resumed) return;
-  joined_at_ = state.options.resumed->joined_at;
+  joined_at_ = state.options.resumed->joined_at.value_or(joined_at_);
   for (const SavedOrder::Run& run : state.options.resumed->runs) {
     run_for(run.id).delivered = run.number;
     if (run.in_frontier) frontier_[run.id] = {run.number, *run.in_frontier};

@@ -92,7 +92,7 @@ class Ordering::Impl {
 
   enum class Peer : std::uint8_t { none, live, live_serf, failed };
   std::vector<Peer> peers;  // by events::Member::number
-  bool joined = state.options.resumed.has_value();
+  bool joined = state.options.resumed && state.options.resumed->joined_at;
   std::uint64_t passed = 0;
   bool refused_for_space = false;
 

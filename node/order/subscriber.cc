@@ -215,7 +215,8 @@ void Subscriber::add_places(bool at_start) {
     } else if (role_ == Role::member) {
       place.position = group.first;
       // The group may have begun during the downtime.
-      if (resumed && group.first.counter > 0) place.start = Fetch::Start::age;
+      if (resumed && (resumed->joined_at || state_.live_peers == 0) && group.first.counter > 0)
+        place.start = Fetch::Start::age;
     } else if (subscription_.oldest) {
       place.start = Fetch::Start::oldest;
     } else if (subscription_.age) {

@@ -20,6 +20,9 @@ constexpr const char* timeline_key = "time:";
 constexpr std::string_view place_prefix = "log:", head_prefix = "head:";
 // The timeline's first value, and the longest time that it represents: 139 years.
 constexpr std::uint64_t timeline_span_ms = std::uint64_t{1} << 42;
+// The join of a member that has always been alone. It may yet join a cluster, whose past is not its
+// own.
+constexpr std::uint64_t never_joined_ms = UINT64_MAX;
 // A second copy of a packet can appear younger by its time in transit.
 constexpr std::uint64_t transit_ms_max = 1'000;
 // Replaces the snapshot's tick.
@@ -49,7 +52,9 @@ std::optional<SavedTimeline> saved_timeline(const Recovered& earlier, std::strin
     return std::nullopt;
   const std::uint64_t wall_ms = earlier.wall_us / 1'000;
   // With a clock that was set back, the downtime is unknown, and may cover any unknown log.
-  if (wall_ms < numbers[1]) return SavedTimeline{numbers[2], numbers[2], 0};
+  if (wall_ms < numbers[1])
+    return SavedTimeline{numbers[2], numbers[2],
+                         numbers[3] == never_joined_ms ? never_joined_ms : 0};
   const std::uint64_t down_ms = std::min(wall_ms - numbers[1], timeline_span_ms);
   return SavedTimeline{numbers[2] + down_ms,
                        numbers[2],
@@ -65,7 +70,8 @@ void resume_events(const Recovered& earlier, EngineOptions& options) {
   const auto before_start = [&](std::uint64_t ms) {
     return Instant{} - timeline_age(timeline->now_ms, ms);
   };
-  options.events.joined_at = before_start(timeline->joined_ms);
+  if (timeline->joined_ms != never_joined_ms)
+    options.events.joined_at = before_start(timeline->joined_ms);
   options.events.downtime = timeline->downtime;
   for (const auto& [key, value] : earlier.cursors) {
     const bool is_head = key.starts_with(head_prefix);
@@ -96,10 +102,11 @@ Checkpoints::Checkpoints(member::Member& member, const Recovered& earlier, Snaps
   const std::optional<SavedTimeline> timeline = saved_timeline(earlier, member_.name());
   start_ms_ = timeline ? timeline->now_ms : timeline_span_ms;
   if (timeline) {
-    resumed_ = {member_.engine().joined_at(), from_timeline(timeline->saved_ms)};
-    has_had_peers_ = true;
+    has_had_peers_ = timeline->joined_ms != never_joined_ms;
+    resumed_ = {.saved_at = from_timeline(timeline->saved_ms)};
+    if (has_had_peers_) resumed_->joined_at = member_.engine().joined_at();
     downtime_ = timeline->downtime;
-    if (downtime_.length > log_head_lifetime) {
+    if (has_had_peers_ && downtime_.length > log_head_lifetime) {
       member_.context().log.warn(
           "agent: Last checkpoint is older than {} days; if this member was down for that long, it "
           "misses the older events without a gap",
@@ -197,10 +204,12 @@ void Checkpoints::write(const Cursors& changes) {
 
 void Checkpoints::write_times() {
   member::Host& host = member_.context().host;
-  const Instant joined_at = resumed_ ? resumed_->joined_at : member_.engine().joined_at();
+  const Instant joined_at =
+      resumed_ && resumed_->joined_at ? *resumed_->joined_at : member_.engine().joined_at();
   const std::string times = member::format_text(
       "{} {} {} {} {}", to_number(hash_name(member_.name())), host.wall_us() / 1'000,
-      to_timeline(host.now()), std::max(to_timeline(joined_at), dropped_until_ms_),
+      to_timeline(host.now()),
+      has_had_peers_ ? std::max(to_timeline(joined_at), dropped_until_ms_) : never_joined_ms,
       member_.context().time().us / 1'000);
   store({{timeline_key, times}});
 }
@@ -214,7 +223,7 @@ void Checkpoints::correct_downtime() {
   const auto excess_ms = static_cast<std::uint64_t>(excess.count());
   downtime_ = {downtime_.length - excess, downtime_.end_us - excess_ms * 1'000};
   start_ms_ -= excess_ms;
-  resumed_->joined_at += excess;
+  if (resumed_->joined_at) *resumed_->joined_at += excess;
   write_times();
 }
 
@@ -222,10 +231,11 @@ void Checkpoints::advance() {
   if (snapshot_ == nullptr) timer_.after(advance_interval_max);
   correct_downtime();
   const Cursors heads = take_places();
-  // A member that has always been alone may yet join a cluster, whose past is not its own. In a
-  // fleet, the bridges repeat events under other places.
-  has_had_peers_ |= member_.mirror().size() > 1 + member_.context().host.hosted_count();
-  if (!has_had_peers_ || member_.context().fleet != nullptr) return;
+  const bool joins =
+      !has_had_peers_ && member_.mirror().size() > 1 + member_.context().host.hosted_count();
+  has_had_peers_ |= joins;
+  // In a fleet, the bridges repeat events under other places.
+  if (member_.context().fleet != nullptr || (!has_had_peers_ && active_at_.empty())) return;
   if (pending_) complete();
   if (!pending_) {
     pending_ = Pending{std::exchange(moved_, {})};
@@ -233,6 +243,7 @@ void Checkpoints::advance() {
   }
   // If all members crash, the heads turn the events that were still queued into a gap.
   if (pending_) write(heads);
+  if (joins) write_times();
 }
 
 void Checkpoints::complete() {

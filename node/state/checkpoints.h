@@ -60,11 +60,16 @@ class Checkpoints {
   void advance();
   // Calls advance() after the current input, because a consumer has taken an event.
   void advance_soon() { timer_.after({}); }
+  // Call for each member event, so that the first join is saved before the member is ready.
+  void on_member() {
+    if (!has_had_peers_) advance_soon();
+  }
 
   // Returns when the earlier run joined, and when it wrote its last checkpoint, if this one
   // resumes.
   struct Resumed {
-    Instant joined_at, saved_at;
+    std::optional<Instant> joined_at = {};
+    Instant saved_at{};
   };
   const std::optional<Resumed>& resumed() const { return resumed_; }
   // Returns the values of each key with `prefix` that the earlier run saved, by the rest of the
