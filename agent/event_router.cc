@@ -124,6 +124,7 @@ EventRouter::EventRouter(Parts parts)
 void EventRouter::start_checkpoints() {
   using enum node::Checkpoints::Stage;
   node::Checkpoints& checkpoints = *parts_.node.checkpoints();
+  checkpoints.watch(ordered_consumers, {[this] { return ordered_handlers_.progress(); }});
   checkpoints.watch(coalescing, {[this] { return pipeline_.progress(); }});
   checkpoints.watch(consumers, {[this] { return handlers_.progress(); }});
   const node::Cursors& earlier = parts_.node.snapshot()->recovered().cursors;
@@ -185,6 +186,7 @@ void EventRouter::save_handlers(Duration limit) {
   while (handlers_.is_starting() && EventLoop::now() < until)
     parts_.loop.run_once(std::chrono::milliseconds(10));
   parts_.node.end_delivery();
+  ordered_handlers_.hand_over();
   flush();
   node::SavedFile& file = parts_.node.handlers_file;
   if (!file.enabled()) {

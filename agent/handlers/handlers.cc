@@ -17,6 +17,10 @@ namespace {
 // Estimates of the memory that the allocator and the containers add.
 constexpr std::size_t run_overhead_bytes = 256, tag_overhead_bytes = 112;
 
+bool is_queued_for(const EventScript& script, const HandlerEvent& event) {
+  return !script.filter.needs_consumer() && script.filter.matches(event);
+}
+
 std::size_t memory_of(const Tags& tags) {
   std::size_t bytes = 0;
   for (const auto& [key, value] : tags) bytes += tag_overhead_bytes + key.size() + value.size();
@@ -42,7 +46,6 @@ EventHandlers::~EventHandlers() {
 
 void EventHandlers::set_scripts(std::vector<EventScript> scripts) {
   scripts_ = std::move(scripts);
-  std::erase_if(scripts_, [](const EventScript& script) { return script.filter.needs_consumer(); });
 }
 
 // ---- queues -------------------------------------------------------------------------------------
@@ -70,7 +73,7 @@ std::shared_ptr<EventHandlers::Work> EventHandlers::make_work(HandlerEvent event
 }
 
 void EventHandlers::submit(const HandlerEvent& event) {
-  const auto matches = [&](const EventScript& script) { return script.filter.matches(event); };
+  const auto matches = [&](const EventScript& script) { return is_queued_for(script, event); };
   if (*stopped_ || std::ranges::none_of(scripts_, matches)) return;
   offer(event);
   dispatch();
@@ -80,7 +83,7 @@ void EventHandlers::submit(const HandlerEvent& event) {
 void EventHandlers::offer(const HandlerEvent& event, std::uint64_t origin) {
   std::shared_ptr<Work> work;
   for (const EventScript& script : scripts_) {
-    if (!script.filter.matches(event)) continue;
+    if (!is_queued_for(script, event)) continue;
     Queue& queue = queue_for(script.command, event);
     if (!queue.backlog.admits(run_overhead_bytes + event.payload.size())) {
       drop(queue, event, script.command, origin != 0 ? origin : ++last_run_);
@@ -252,6 +255,18 @@ bool EventHandlers::is_starting() const {
   std::size_t waiting = 0;
   for (const auto& [key, queue] : queues_) waiting += queue.waiting.size();
   return unstarted_ > waiting;
+}
+
+void EventHandlers::defer(const HandlerEvent& event, const std::string& command) {
+  enqueue(queue_for(command, event), make_work(event), command);
+}
+
+bool EventHandlers::has_restored(const std::string& command) const {
+  const auto found = queues_.find({command});
+  if (found == queues_.end()) return false;
+  const Queue& queue = found->second;
+  if (!queue.running.empty()) return queue.running.begin()->second.work->environment.has_value();
+  return !queue.waiting.empty() && queue.waiting.front().work->environment;
 }
 
 std::string EventHandlers::save() {

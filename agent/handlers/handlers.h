@@ -64,7 +64,7 @@ class EventHandlers {
   EventHandlers(const EventHandlers&) = delete;
   EventHandlers& operator=(const EventHandlers&) = delete;
 
-  // Ignores the scripts that OrderedHandlers runs.
+  // The scripts that OrderedHandlers runs receive only what defer() has queued.
   void set_scripts(std::vector<EventScript> scripts);
 
   // Queues the event for each script that matches it.
@@ -98,6 +98,10 @@ class EventHandlers {
   void suspend() { suspended_ = true; }
   // Returns true while the worker has yet to start a script that has left its queue.
   bool is_starting() const;
+  // Queues a script for save(). Call after suspend().
+  void defer(const HandlerEvent& event, const std::string& command);
+  // Returns true until the restored scripts with this command have ended.
+  bool has_restored(const std::string& command) const;
   // Returns the queued scripts, except those for queries, and the gaps that are due, in the format
   // of saved_runs.h. Call on_saved() once that is durable.
   std::string save();

@@ -12,6 +12,8 @@
 namespace starling::agent {
 namespace {
 
+constexpr Duration restored_check_interval = std::chrono::milliseconds(50);
+
 // A handler that skips this many deliveries lets the event loop run.
 constexpr int skipped_deliveries_max = 256;
 constexpr Duration script_retry_delay = std::chrono::seconds(1);
@@ -46,6 +48,7 @@ struct OrderedHandlers::Handler {
   std::string cursor;  // after the last finished delivery; empty until the first subscription
   std::unique_ptr<order::Consumer> consumer;
   std::shared_ptr<const HandlerEvent> running;
+  bool retries = false;  // the script for `running` has failed to start
   // The wall clock at the first subscription. It follows `cursor` while that has no group.
   std::optional<std::uint64_t> since_us;
 
@@ -115,7 +118,8 @@ void OrderedHandlers::set_scripts(const std::vector<EventScript>& scripts) {
 void OrderedHandlers::subscribe(const std::shared_ptr<Handler>& handler) {
   const Handler::Definition& definition = handler->definition;
   // Always optimistic, because a reload can add that filter to a running handler.
-  order::Subscription subscription{.topic = definition.topic, .optimistic = true};
+  order::Subscription subscription{
+      .topic = definition.topic, .optimistic = true, .checkpointed = true};
   subscription.on_ready = [this, weak = std::weak_ptr(handler)] { pull(weak.lock()); };
   const std::uint64_t now_us = order_now().wall_us;
   const std::string_view saved = handler->cursor;
@@ -147,6 +151,11 @@ void OrderedHandlers::subscribe(const std::shared_ptr<Handler>& handler) {
 
 void OrderedHandlers::pull(const std::shared_ptr<Handler>& handler) {
   if (!handler || !handler->consumer || handler->running || stopping_) return;
+  const auto pull_again = [this, weak = std::weak_ptr(handler)] {
+    if (const auto locked = weak.lock()) pull(locked);
+  };
+  if (parts_.runner.has_restored(handler->definition.command))
+    return void(parts_.loop.after(restored_check_interval, pull_again));
   for (int skipped = 0; skipped < skipped_deliveries_max; ++skipped) {
     const order::Delivery* const delivery = handler->consumer->next();
     if (delivery != nullptr && !handler->runs_for(*delivery)) {
@@ -160,12 +169,11 @@ void OrderedHandlers::pull(const std::shared_ptr<Handler>& handler) {
     handler->running = event;
     return run(handler);
   }
-  parts_.loop.post([this, weak = std::weak_ptr(handler)] {
-    if (const auto locked = weak.lock()) pull(locked);
-  });
+  parts_.loop.post(pull_again);
 }
 
 void OrderedHandlers::run(const std::shared_ptr<Handler>& handler) {
+  handler->retries = false;
   parts_.runner.run_concurrently(handler->running, handler->definition.command,
                                  [this, weak = std::weak_ptr(handler)](const ScriptResult& result) {
                                    if (const auto locked = weak.lock()) on_end(locked, result);
@@ -177,6 +185,7 @@ void OrderedHandlers::on_end(const std::shared_ptr<Handler>& handler, const Scri
     // E2BIG means that the event's name is too long for the environment. Other errors, such as a
     // lack of memory or of descriptors, are temporary.
     if (result.status != E2BIG) {
+      handler->retries = true;
       parts_.loop.after(script_retry_delay, [this, weak = std::weak_ptr(handler)] {
         if (const auto locked = weak.lock(); locked && !stopping_) run(locked);
       });
@@ -197,7 +206,31 @@ void OrderedHandlers::stop(Duration limit) {
   while (std::ranges::any_of(handlers_, is_running) && EventLoop::now() < until) {
     parts_.loop.run_once(std::chrono::milliseconds(10));
   }
-  handlers_.clear();
+}
+
+void OrderedHandlers::hand_over() {
+  HandlerEvent event;
+  for (const auto& [key, handler] : std::exchange(handlers_, {})) {
+    if (!handler->consumer || !handler->definition.ordered) continue;
+    const std::string& command = handler->definition.command;
+    if (handler->retries && handler->running->position->order != "total")
+      parts_.runner.defer(*handler->running, command);
+    while (const order::Delivery* const delivery = handler->consumer->next_local()) {
+      assign(*delivery, nullptr, event);
+      if (!event.is_optimistic()) parts_.runner.defer(event, command);
+    }
+  }
+}
+
+node::Checkpoints::Progress OrderedHandlers::progress() const {
+  if (handlers_.empty()) return {0, UINT64_MAX};
+  node::Checkpoints::Progress progress{parts_.ordering.local_entries(), UINT64_MAX};
+  for (const auto& [key, handler] : handlers_) {
+    if (handler->consumer)
+      progress.passed =
+          std::min(progress.passed, handler->retries ? 0 : handler->consumer->local_read());
+  }
+  return progress;
 }
 
 HandlerLags OrderedHandlers::lags() const {

@@ -5,6 +5,9 @@
 // advances when the script has exited, whatever its status. With a snapshot, a restarted agent
 // resumes each handler after its last finished event, so delivery is at least once.
 //
+// No journal has the events of the other orders. As for all handlers, checkpoints wait until their
+// scripts have started, and a graceful exit saves the rest.
+//
 // A handler is identified by its filter and command. An `ordered` and an `optimistic` filter with
 // the same topic and command form one handler, so that a tentative event precedes its confirmation.
 // Owned by EventRouter; control thread only.
@@ -29,7 +32,7 @@ struct HandlerStats {
 
 class OrderedHandlers {
  public:
-  // All references must outlive this object, or its stop().
+  // All references must outlive this object, or its hand_over().
   struct Parts {
     EventLoop& loop;
     Log& log;
@@ -46,8 +49,13 @@ class OrderedHandlers {
   // keeps its cursor.
   void set_scripts(const std::vector<EventScript>& scripts);
   // Starts no more scripts, and runs the event loop until the running ones have exited, for at most
-  // `limit`. The event of a script that is still running is repeated after a restart.
+  // `limit`. The sequenced event of a script that is still running is repeated after a restart.
   void stop(Duration limit);
+  // Passes the unread events that are in no journal to EventHandlers::defer(), and ends all
+  // handlers. Call after stop(), once the member delivers no more events.
+  void hand_over();
+  // Counts the deliveries that are in no journal, and those that all handlers have read.
+  node::Checkpoints::Progress progress() const;
 
   HandlerLags lags() const;
   // Returns the number of events that were skipped because no script can be started with them.

@@ -139,6 +139,9 @@ struct Subscription {
   // For a consumer that resumes before it had a position in any group: the time since its first
   // subscription. It starts at that time, where `after` would start at the beginning.
   std::optional<Duration> age = {};
+  // The member's checkpoints wait for Consumer::local_read(). If the member has resumed, it
+  // therefore delivers again what the consumer lacks, and `after` causes no gap in the local log.
+  bool checkpointed = false;
 };
 
 // A reader of one subscription. It reads at its own pace: from the member's recent events, or else
@@ -149,6 +152,10 @@ class Consumer {
   // Returns the next delivery, or nullptr if none is available yet. The delivery and its views are
   // valid until the next call.
   virtual const Delivery* next() = 0;
+  // Like next(), for the deliveries that are in no journal. Use it to save them before an exit.
+  virtual const Delivery* next_local() = 0;
+  // Returns how many of Ordering::local_entries() the consumer has passed.
+  virtual std::uint64_t local_read() const = 0;
   // The cursor after the last delivery. Store it once that delivery has been consumed.
   virtual Cursor cursor() const = 0;
   // Returns true if cursor() consists of just the last delivery's id.

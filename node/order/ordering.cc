@@ -418,6 +418,10 @@ std::uint64_t Ordering::passed() const {
   return impl_->passed;
 }
 
+std::uint64_t Ordering::local_entries() const {
+  return impl_->log.end();
+}
+
 void Ordering::release_held() {
   impl_->holdback.release();
 }

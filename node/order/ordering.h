@@ -107,6 +107,8 @@ class Ordering {
   // itself has received all of them up to passed().
   std::uint64_t accepted() const;
   std::uint64_t passed() const;
+  // Counts the deliveries of this run that are in no journal.
+  std::uint64_t local_entries() const;
   // Ends all waits, so that the next poll() delivers the held events.
   void release_held();
   // Returns the member's cursor, and the runs and topics that have changed since the last call.

@@ -186,6 +186,8 @@ Subscriber::Subscriber(Subscribers& owner, Subscription subscription, Role role)
                       ? owner.log_.has_had(read->second, subscription_.topic)
                       : subscription_.after || !subscription_.name.empty();
   }
+  if (subscription_.checkpointed && state_.options.resumed && std::exchange(local_lost_, false))
+    local_index_ = 0;
   unknown_ = subscription_.after.value_or(Cursor());
   unknown_.erase(GroupId::local);
   add_places(true);
@@ -525,6 +527,13 @@ const Delivery* Subscriber::next() {
   progress_at_ = now + progress_interval;
   state_.counters.gaps += delivery->kind == Delivery::Kind::gap;
   return delivery;
+}
+
+const Delivery* Subscriber::next_local() {
+  while (local_lost_ || local_index_ < owner_.log_.end()) {
+    if (const Delivery* const delivery = read_local()) return delivery;
+  }
+  return nullptr;
 }
 
 Cursor Subscriber::cursor() const {

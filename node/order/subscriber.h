@@ -55,6 +55,8 @@ class Subscriber final : public Consumer {
   Subscriber& operator=(const Subscriber&) = delete;
 
   const Delivery* next() override;
+  const Delivery* next_local() override;
+  std::uint64_t local_read() const override { return local_index_; }
   Cursor cursor() const override;
   bool cursor_is_id() const override;
   std::uint64_t lag() const override;

@@ -133,5 +133,15 @@ TEST_F(OrderedHandlersTest, EditedHandlerKeepsCursorBesideAnUnchangedOne) {
   EXPECT_TRUE(file_becomes("seen", "2\n"));
 }
 
+TEST_F(OrderedHandlersTest, UnsequencedBacklogHoldsCheckpointsUntilItIsHandedOver) {
+  set({"ordered:t=" + blocked});
+  for (const char* payload : {"1", "2", "3"}) publish("t", payload);
+  EXPECT_EQ(handlers_.progress().accepted - handlers_.progress().passed, 2U);
+  handlers_.stop(0s);
+  runner_.suspend();
+  handlers_.hand_over();
+  EXPECT_EQ(runner_.unstarted(), 2U);
+}
+
 }  // namespace
 }  // namespace starling::agent
