@@ -24,6 +24,9 @@ struct LogPlace {
 
 // The time between two runs, by the wall clock. It is part of the age of each resumed place.
 struct Downtime {
+  // A later step of the cluster time is no evidence of a longer downtime.
+  static constexpr Duration deficit_time = std::chrono::minutes(10);
+
   Duration length{};
   std::uint64_t end_us = 0;  // the cluster time at the start, if `length` is right
 
@@ -33,6 +36,12 @@ struct Downtime {
     const std::uint64_t expected_us = end_us + static_cast<std::uint64_t>(uptime / microseconds(1));
     return microseconds(std::min(expected_us - std::min(expected_us, now_us),
                                  static_cast<std::uint64_t>(length / microseconds(1))));
+  }
+  // The same if `length` is too low.
+  Duration deficit(std::uint64_t now_us, Duration uptime) const {
+    using std::chrono::microseconds;
+    const std::uint64_t expected_us = end_us + static_cast<std::uint64_t>(uptime / microseconds(1));
+    return microseconds(end_us == 0 ? 0 : now_us - std::min(expected_us, now_us));
   }
 };
 

@@ -16,6 +16,8 @@ constexpr Duration vote_pause = std::chrono::seconds(1), repeat_pause = std::chr
 // Between votes while some clock is wrong, and otherwise. At 100 ppm, an hour adds 0.36 s.
 constexpr Duration doubtful_vote_interval = std::chrono::seconds(10),
                    routine_vote_interval = std::chrono::hours(1);
+// Repairs can wait for the first vote, and must not stall without a majority.
+constexpr Duration first_vote_patience = 2 * vote_timeout;
 constexpr Duration settled_time = doubtful_vote_interval + repeat_pause;
 constexpr Duration clock_warning_interval = std::chrono::minutes(10);
 
@@ -236,6 +238,9 @@ void TimeKeeper::end_vote(Instant now, std::optional<TimeLead> result) {
     clock_.set_lead(follows ? wall_ : *result);
     warn(now);
   }
+  if (voter_count_ > 0 && (result || now >= shard_.created + first_vote_patience))
+    clock_.set_voted();
+  if (!result && !clock_.has_voted()) request_vote(vote_pause);
   // A further message makes a voter with another time vote too.
   for (Voter& voter : voters())
     voter.to_ask = voter.responded && !clocks_agree(voter.cluster, clock_.lead());

@@ -19,6 +19,7 @@ constexpr Duration slow_repair_timeout_max = std::chrono::seconds(8);
 // has just passed a queue, may be waiting there.
 constexpr Duration repair_tail_delay = milliseconds(100),
                    busy_repair_tail_delay = milliseconds(1'000);
+constexpr Duration vote_check_interval = milliseconds(20);
 constexpr Duration repair_patience = std::chrono::seconds(5);
 // The patience if no later event waits, and the packets may still exist beyond a partition.
 constexpr Duration repair_tail_patience = std::chrono::seconds(60);
@@ -153,6 +154,9 @@ LogPosition first_since(const LogState& state, const SenderLog& log, Instant cut
 
 Instant repair_log(LogState& state, Instant now, SenderLog& log) {
   LogRepair& repair = log.repair;
+  if (!state.downtime_deficit && !log.started && log.complete < log.head.packet &&
+      !state.tree.occupied().empty())
+    return now + vote_check_interval;
   // A peer's packets could be from either side of the revert.
   if (log.fork.conflict && log.complete < log.head.packet) {
     if (log.delivered < log.complete) return now + repair_tail_delay;

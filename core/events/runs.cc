@@ -75,10 +75,26 @@ void resume_logs(LogState& state, Instant start) {
     state.extend(find_or_add_log(state, start, head.log, head.epoch), head.position,
                  start + head.appended_at.time_since_epoch());
   }
+  const EngineOptions& options = state.shard.options;
+  if (options.events.joined_at && options.events.downtime.end_us != 0 &&
+      options.environment.wall_us != nullptr)
+    state.downtime_deficit.reset();
 }
 
 void correct_downtime(LogState& state, Instant now) {
   const ShardState& shard = state.shard;
+  const bool decides = !state.downtime_deficit && shard.view->clock.has_voted();
+  if (decides || (state.downtime_deficit && now < shard.created + Downtime::deficit_time)) {
+    const Duration deficit = shard.options.events.downtime.deficit(
+        time_us_at(now, shard.view->clock.lead()), now - shard.created);
+    state.downtime_deficit = shard.options.events.joined_at && deficit > ClusterClock::following_max
+                                 ? deficit
+                                 : Duration::zero();
+    for (std::uint32_t index = 0; decides && index < state.logs.size(); ++index) {
+      SenderLog& log = state.logs.at(index);
+      if (log.head_at < state.since()) state.skip_old(log, log.head, log.head_at);
+    }
+  }
   const Duration excess = shard.options.events.downtime.excess(
       time_us_at(now, shard.view->clock.lead()), now - shard.created);
   if (excess <= state.downtime_excess + ClusterClock::following_max) return;

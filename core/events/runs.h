@@ -17,7 +17,8 @@ namespace starling {
 // Adds this shard's share of EventOptions::places to the empty table.
 void resume_logs(LogState& state, Instant start);
 // Makes the resumed logs younger if the cluster time shows that a wrong clock has lengthened the
-// downtime. A peer would otherwise skip their events as older than its join.
+// downtime. A peer would otherwise skip their events as older than its join. Also sets
+// LogState::downtime_deficit.
 void correct_downtime(LogState& state, Instant now);
 
 // Checks a peer's claim to have the packets of `log` before `end`. Returns true if `log` is this

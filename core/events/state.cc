@@ -97,7 +97,7 @@ ShardId LogState::owner(std::uint64_t sender) const {
 Instant LogState::since() const {
   // Pairs with the store in SenderLogs::on_join().
   const Instant joined{Duration(shared().joined_at.load(std::memory_order_relaxed))};
-  return std::max(joined, evicted_until);
+  return std::max(joined - downtime_deficit.value_or(Duration::zero()), evicted_until);
 }
 
 const StoredPacket* LogState::packet(const SenderLog& log, std::uint64_t number) const {
@@ -149,6 +149,7 @@ void LogState::discard_before(SenderLog& log, std::uint64_t number) {
 void LogState::skip_old(SenderLog& log, const LogPosition& position, Instant appended_at) {
   if (log.started || position.packet <= log.mark.packet) return;
   extend(log, position, appended_at);
+  if (!downtime_deficit) return;
   discard_before(log, position.packet);
   log.mark = position;
   log.mark_at = appended_at;

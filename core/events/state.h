@@ -175,6 +175,9 @@ struct LogState {
   PacketStore quiet_store, busy_store;
   Instant evicted_until = Instant::min();  // the last activity of any evicted log
   Duration downtime_excess{};              // removed by correct_downtime()
+  // By how much a slow clock has shortened the downtime. Until a vote shows that, the time of the
+  // join is uncertain, and no packet is skipped as older.
+  std::optional<Duration> downtime_deficit = Duration::zero();
   std::uint32_t runs_version = 1;  // changes when the order among a sender's runs may change
 
   // A FIFO queue of the indexes of logs that have work to do.

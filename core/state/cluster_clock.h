@@ -2,7 +2,7 @@
 //
 // A time is stored as its lead over the monotonic clock, so a step of the wall clock does not move
 // it. Shard 0 writes (core/cluster_time/time_keeper.h), and any thread reads. The values guard no
-// other data, so all accesses are relaxed.
+// other data, so most accesses are relaxed.
 #pragma once
 
 #include <algorithm>
@@ -48,6 +48,10 @@ class ClusterClock {
   void set_lead(TimeLead lead) { lead_.store(lead, std::memory_order_relaxed); }
   void set_confirmed(bool confirmed) { confirmed_.store(confirmed, std::memory_order_relaxed); }
 
+  // True once a vote with peers has ended. The store pairs with the load, which then sees its lead.
+  bool has_voted() const { return voted_.load(std::memory_order_acquire); }
+  void set_voted() { voted_.store(true, std::memory_order_release); }
+
   // `wall_us` is the wall clock at about `now`.
   ClusterTime read(Instant now, std::uint64_t wall_us) const {
     const TimeLead own = lead();
@@ -72,7 +76,7 @@ class ClusterClock {
   };
 
   std::atomic<TimeLead> lead_{};
-  std::atomic<bool> confirmed_{false};
+  std::atomic<bool> confirmed_{false}, voted_{false};
   std::array<SharedForeign, foreign_max> foreign_;
 };
 

@@ -1,4 +1,5 @@
 #include "node/order/subscriber.h"
+#include "core/api/cluster_time.h"
 
 #include <algorithm>
 #include <ranges>
@@ -299,7 +300,14 @@ void Subscriber::start_fetch(GroupId id, Place& place) {
     wake_at_ = std::min(wake_at_, place.fetch_at);
     return;
   }
-  Client::Call call{.kind = Request::Kind::fetch, .age_from = started_at_, .tag = number_};
+  // A start before this run stems from the wall clock, which a vote may have found slow since.
+  const std::chrono::microseconds elapsed(state_.now.wall_us -
+                                          std::min(state_.now.wall_us, created_.wall_us));
+  const Duration step = elapsed - (state_.now.at - created_.at);
+  const bool was_slow = started_at_ < created_.at && step > clock_tolerance;
+  Client::Call call{.kind = Request::Kind::fetch,
+                    .age_from = was_slow ? started_at_ - step : started_at_,
+                    .tag = number_};
   append_fields(Fetch{.start = place.located || place.name == Name::settled ? place.start
                                                                             : Fetch::Start::stored,
                       .after = place.position,

@@ -108,6 +108,7 @@ class Subscriber final : public Consumer {
   const Role role_;
   const std::uint64_t number_;
   const Instant started_at_;
+  const Now created_ = state_.now;
 
   std::map<GroupId, Place> places_;
   std::size_t groups_seen_ = 0;

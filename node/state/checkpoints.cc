@@ -218,8 +218,11 @@ void Checkpoints::write_times() {
 void Checkpoints::correct_downtime() {
   member::Context& context = member_.context();
   const Duration uptime = context.host.now() - start_;
-  const auto excess = std::chrono::floor<milliseconds>(downtime_.excess(context.time().us, uptime));
-  if (excess <= clock_tolerance / 2) return;
+  const std::uint64_t now_us = context.time().us;
+  const auto excess = std::chrono::floor<milliseconds>(
+      downtime_.excess(now_us, uptime) -
+      (uptime < Downtime::deficit_time ? downtime_.deficit(now_us, uptime) : Duration::zero()));
+  if (std::chrono::abs(excess) <= clock_tolerance / 2) return;
   const auto excess_ms = static_cast<std::uint64_t>(excess.count());
   downtime_ = {downtime_.length - excess, downtime_.end_us - excess_ms * 1'000};
   start_ms_ -= excess_ms;

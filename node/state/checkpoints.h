@@ -8,7 +8,7 @@
 // so the last checkpoint is exact.
 //
 // Times are saved on a timeline of milliseconds that continues across runs. Only the downtime comes
-// from the wall clock, and the cluster time corrects it if it is too long.
+// from the wall clock, and the cluster time corrects it.
 //
 // Owned by Node; control thread only.
 #pragma once

@@ -90,7 +90,7 @@ TEST(Checkpoints, QueuedEventsAreAGapAfterACrashOfAllMembers) {
 }
 
 TEST(Checkpoints, WrongClockNeitherSkipsTheDowntimeNorReplaysWhatPrecedesTheJoin) {
-  for (const Duration error : {-sim::simulated_epoch, Duration(1'000h)}) {
+  for (const Duration error : {-sim::simulated_epoch, Duration(-118s), Duration(1'000h)}) {
     RestartedConsumer cluster;
     for (const std::size_t machine : {0, 1}) cluster.start(machine);
     ASSERT_TRUE(cluster.all_ready());
