@@ -8,7 +8,7 @@ namespace starling::kv {
 
 namespace {
 
-constexpr std::string_view map_file_magic = "STARMAP2";
+constexpr std::string_view map_file_magic = "STARMAP2", corrected_map_file_magic = "STARMAP3";
 constexpr std::size_t map_file_crc_bytes = sizeof(std::uint32_t);
 
 std::unexpected<std::string> damaged(std::size_t at, std::string_view why) {
@@ -32,8 +32,14 @@ std::string write_map_file(const LwwMap& map, const MapFile::Header& header) {
     out.u64(static_cast<std::uint64_t>(header.history));
     out.u64(to_number(header.confirmed));
   });
-  map.for_each([&append](const MapEntry& entry) {
+  map.for_each([&](const MapEntry& entry) {
     append([&entry](Writer& out) { put_map_entry(entry, out); });
+    const LwwMap::Retraction last = map.retraction(entry.key);
+    if (last.timestamp == Timestamp{}) return;
+    std::ranges::copy(corrected_map_file_magic, content.begin());
+    append([&](Writer& out) {
+      put_map_entry({entry.key, "", "-", last.timestamp, !last.of_entry}, out);
+    });
   });
   append([crc = crc32_ieee(as_bytes(content))](Writer& out) { out.u32(crc); });
   return content;
@@ -41,7 +47,8 @@ std::string write_map_file(const LwwMap& map, const MapFile::Header& header) {
 
 std::expected<MapFile, std::string> MapFile::read(std::string_view content) {
   const Bytes all = as_bytes(content);
-  if (!content.starts_with(map_file_magic)) return damaged(0, "not a KV file");
+  if (!content.starts_with(map_file_magic) && !content.starts_with(corrected_map_file_magic))
+    return damaged(0, "not a KV file");
   const std::size_t start = map_file_magic.size() + 3 * sizeof(std::uint64_t);
   if (all.size() < start + map_file_crc_bytes) return damaged(all.size(), "unexpected end of file");
   const std::size_t end = all.size() - map_file_crc_bytes;
@@ -51,7 +58,16 @@ std::expected<MapFile, std::string> MapFile::read(std::string_view content) {
   const Header header{.written = Timestamp{in.u64()},
                       .history = HistoryId{in.u64()},
                       .confirmed = Timestamp{in.u64()}};
-  while (in.ok() && in.left() > 0) take_map_entry(in);
+  MapFile file(header);
+  for (std::string_view previous; in.ok() && in.left() > 0;) {
+    const std::size_t from = in.offset();
+    const MapEntry entry = take_map_entry(in);
+    if (std::exchange(previous, entry.key) == entry.key) {
+      file.retractions_[std::string(entry.key)] = {entry.timestamp, !entry.deleted};
+    } else {
+      file.entries_ += content.substr(from, in.offset() - from);
+    }
+  }
   if (!in.ok()) {
     const WireError& error = in.error();
     return damaged(error.offset,
@@ -60,7 +76,7 @@ std::expected<MapFile, std::string> MapFile::read(std::string_view content) {
   if (Reader(all.subspan(end)).u32() != crc32_ieee(all.first(end))) {
     return damaged(end, "the checksum does not match");
   }
-  return MapFile(header, std::string(content.substr(start, end - start)));
+  return file;
 }
 
 }  // namespace starling::kv

@@ -7,6 +7,9 @@
 //   entries     as in messages (node/kv/kv_messages.h), including tombstones
 //   u32         CRC-32 of all preceding bytes
 //
+// A second entry for a key is its LwwMap::Retraction, and is marked as deleted unless `of_entry` is
+// set. A file that has one begins with "STARMAP3".
+//
 // Encoding and decoding only; the caller does the I/O.
 #pragma once
 
@@ -32,13 +35,17 @@ class MapFile {
   const Header& header() const { return header_; }
   // Lifetimes count from Header::written.
   MapEntries entries() const { return {.entries = as_bytes(entries_)}; }
+  LwwMap::Retraction retraction(std::string_view key) const {
+    const auto found = retractions_.find(key);
+    return found == retractions_.end() ? LwwMap::Retraction{} : found->second;
+  }
 
  private:
-  MapFile(const Header& header, std::string entries)
-      : header_(header), entries_(std::move(entries)) {}
+  explicit MapFile(const Header& header) : header_(header) {}
 
   Header header_;
   std::string entries_;
+  std::map<std::string, LwwMap::Retraction, std::less<>> retractions_;
 };
 
 std::string write_map_file(const LwwMap& map, const MapFile::Header& header);

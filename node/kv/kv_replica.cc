@@ -332,7 +332,9 @@ void KvReplica::merge_file(Timestamp clock, bool only_unconfirmed) {
       if (entry.lifetime <= Duration{}) return;
     }
     has_unconfirmed_ |= unconfirmed;
-    if (merge(entry, limit) && unconfirmed) map_.mark_written(entry.key, saved_at);
+    if (!merge(entry, limit)) return;
+    map_.set_retraction(entry.key, file_->retraction(entry.key));
+    if (unconfirmed) map_.mark_written(entry.key, saved_at);
   });
   clock_.needs_correction = true;
   file_.reset();

@@ -110,6 +110,17 @@ void LwwMap::mark_written(std::string_view key, Instant at) {
   entries_.find(key)->second.written_at = at;
 }
 
+LwwMap::Retraction LwwMap::retraction(std::string_view key) const {
+  const Stored& entry = entries_.find(key)->second;
+  return {entry.retracted, entry.lowered};
+}
+
+void LwwMap::set_retraction(std::string_view key, Retraction retraction) {
+  Stored& entry = entries_.find(key)->second;
+  entry.retracted = retraction.timestamp;
+  entry.lowered = retraction.of_entry;
+}
+
 std::uint64_t LwwMap::corrected_timestamp(const Stored& entry, const Correction& correction) const {
   // The remainder is before the year 2006, and keeps the order among the entries of 35 years.
   constexpr std::uint64_t past_us = std::uint64_t{1} << 50;

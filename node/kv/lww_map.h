@@ -136,6 +136,16 @@ class LwwMap {
   void correct(const Correction& correction,
                const std::function<void(const MapEntry&, bool)>& on_corrected);
 
+  // The last timestamp of a key that correct() has lowered. A file keeps it, because a later run
+  // may find that the correction was the mistake.
+  struct Retraction {
+    Timestamp timestamp{};  // zero if there is none
+    bool of_entry = false;  // otherwise, a later write has replaced that entry
+  };
+  // The key must have an entry.
+  Retraction retraction(std::string_view key) const;
+  void set_retraction(std::string_view key, Retraction retraction);
+
   // Sets the time from which lifetimes count. Drops the tombstones that are due, and replaces each
   // expired value with a tombstone, which it passes to `on_expired`.
   void advance(Instant now, const std::function<void(const MapEntry&)>& on_expired);

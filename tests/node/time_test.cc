@@ -259,5 +259,25 @@ TEST(ClusterTime, ReplicaThatMissedTheCorrectionBringsNoOldValueBack) {
   cluster.expect_value("new");
 }
 
+TEST(ClusterTime, MistakenCorrectionIsUndoneAfterARollingRestart) {
+  ClockCluster cluster;
+  cluster.add({0s, 0s, 0s}, 10s);
+  cluster.set(0, "old");
+  cluster.exit(2);
+  cluster.set(0, "new");
+  cluster.clock(0) = cluster.clock(1) = -1h;
+  for (const std::size_t machine : {0, 1}) {
+    cluster.run_for(30s);
+    cluster.exit(machine, Exit::stop);
+    cluster.start(machine);
+  }
+  cluster.run_for(30s);
+  cluster.clock(0) = cluster.clock(1) = 0s;
+  cluster.run_for(30s);
+  cluster.start(2);
+  cluster.run_for(1min);
+  cluster.expect_value("new");
+}
+
 }  // namespace
 }  // namespace starling::node
