@@ -115,3 +115,49 @@ def handler_that_kills_its_agent_does_not_loop(stage):
         "the input was whole", lambda: (lines(agent, "bytes") == [str((1 << 20) + 1)], lines(agent, "bytes")), 10
     )
     client.close()
+
+
+# The first script hangs until its agent has ended.
+HANGS = "echo ${SERF_USER_EVENT:-gap} >>$HOME/got; while kill -0 $PPID && ! test -e $HOME/go; do sleep 0.1; done"
+
+
+def expect_handled(agent, wanted, select=list):
+    agent.stage.wait(f"{wanted} is handled", lambda: (select(got := lines(agent, "got")) == wanted, got), 20)
+
+
+def start_released(agent):
+    (agent.directory / "go").touch()
+    agent.stage.wait("the address is free", agent.address_free, 10)
+    agent.start()
+
+
+@check(90, cases={"graceful": (True,), "crash": (False,)})
+def ordered_handler_keeps_its_fifo_backlog(stage, graceful):
+    """No journal has the events. They follow the restart in their order, before those of the downtime."""
+    sender = durable_agent(stage, "sender", [])
+    agent = durable_agent(stage, "receiver", [f"ordered:t={HANGS}"], [sender])
+    stage.expect_all_alive([sender, agent])
+    for name in "abc":
+        sender.do("event", "-order=fifo", "-topic=t", name)
+        agent.expect_logged(f"user-event: {name}")
+    expect_handled(agent, ["a"])
+    agent.signal(signal.SIGINT if graceful else signal.SIGKILL)
+    agent.expect_exit(0 if graceful else -signal.SIGKILL, 20)
+    sender.do("event", "-order=fifo", "-topic=t", "d")
+    start_released(agent)
+    expect_handled(agent, list("abcd"), list if graceful else lambda got: list(dict.fromkeys(got)))
+
+
+@check(60)
+def event_that_equals_an_interrupted_one_runs(stage):
+    """The events are too large for Serf, so they also have the same Lamport time."""
+    sender = durable_agent(stage, "sender", [])
+    agent = durable_agent(stage, "receiver", [f"user={HANGS}"], [sender])
+    stage.expect_all_alive([sender, agent])
+    sender.do("event", "-coalesce=false", "reload", "x" * 2000)
+    expect_handled(agent, ["reload"])
+    stage.wait("its place is saved", lambda: ("cursor: log:" in "".join(lines(agent, "data/snapshot")), ""), 10)
+    agent.kill()
+    sender.do("event", "-coalesce=false", "reload", "x" * 2000)
+    start_released(agent)
+    expect_handled(agent, ["reload"] * 2)
