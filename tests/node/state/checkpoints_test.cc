@@ -156,5 +156,51 @@ TEST(Checkpoints, FastClockAtARestartDoesNotMakeAPeerSkipEvents) {
   }
 }
 
+TEST(Checkpoints, OwnQueuedEventsSurviveACrashOrAreAGapWithoutPeers) {
+  for (const bool alone : {false, true}) {
+    RestartedConsumer cluster;
+    alone ? void(cluster.start(2, {})) : void(cluster.start_all());
+    cluster.host(2)->node.checkpoints()->watch(Checkpoints::Stage::consumers, {[] {
+                                                 return Checkpoints::Progress{1, 0};
+                                               }});
+    cluster.send(2, "queued");
+    cluster.run_for(2s);
+    cluster.start(2, {});
+    if (!alone) cluster.send(2, "new");
+    cluster.run_for(2min);
+    EXPECT_EQ(cluster.seen,
+              alone ? (EventNames{"queued", "gap 1"}) : (EventNames{"queued", "queued", "new"}));
+  }
+}
+
+TEST(Checkpoints, ResumedMemberThatWasAlwaysAloneSkipsThePastOfItsFirstCluster) {
+  RestartedConsumer cluster;
+  for (const std::size_t machine : {0, 2}) cluster.start(machine, {});
+  cluster.send(2, "own");
+  cluster.run_for(5s);
+  cluster.send(0, "old");
+  cluster.run_for(5s);
+  cluster.start(2);
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.run_for(100ms);
+  cluster.crash(2);
+  cluster.send(0, "new");
+  cluster.run_for(5s);
+  cluster.start(2);
+  cluster.run_for(1min);
+  EXPECT_EQ(cluster.seen, (EventNames{"own", "new"}));
+}
+
+TEST(Checkpoints, DowntimeOfMoreThanADayLosesNoEvent) {
+  RestartedConsumer cluster;
+  ASSERT_TRUE(cluster.start_all());
+  for (const std::size_t machine : {1, 2}) cluster.exit(machine);
+  cluster.send(0, "missed", 5'000);
+  cluster.run_for(25h);
+  cluster.start(2);
+  cluster.run_for(1min);
+  EXPECT_EQ(cluster.seen, EventNames{"missed"});
+}
+
 }  // namespace
 }  // namespace starling::node
