@@ -33,6 +33,8 @@ class Host : public DirectSender {
   virtual void advertise(std::string_view topics, std::uint64_t since) = 0;
   // Requests a call of Ordering::poll() once the application has handled its current input.
   virtual void request_poll() = 0;
+  // Returns the cluster time at `now`, whose wall clock may be the host's own.
+  virtual std::uint64_t cluster_us(Now now) const { return now.wall_us; }
 
   // Delivers an ordered event or a gap of any topic to the member itself, for clients that receive
   // ordered events as ordinary user events. Called from poll().

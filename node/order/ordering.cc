@@ -59,7 +59,9 @@ class Ordering::Impl {
     state.now.at = std::max(state.now.at, now);
     state.request_poll();
   }
-  void set_time(Now now) { state.now = {std::max(state.now.at, now.at), now.wall_us}; }
+  void set_time(Now now) {
+    state.now = {std::max(state.now.at, now.at), state.host.cluster_us(now)};
+  }
   // Runs a request of a client, if the host admits it.
   std::expected<void, Error> accept(Now now, const auto& request) {
     if (Error error = state.host.admit(); !error.empty()) return std::unexpected(std::move(error));

@@ -241,5 +241,18 @@ TEST_F(OrderedNodes, LossInASendersLogIsAGapOnlyForTheTopicsOfTheLostEvents) {
   EXPECT_EQ(overrun_and_read([this] { crash(1); }), (Payloads{"", "fifo", "time"}));
 }
 
+TEST_F(OrderedNodes, TimeOrderIgnoresTheWrongClockOfItsCaller) {
+  start(1);
+  ASSERT_TRUE(all_ready());
+  ASSERT_TRUE(
+      host(0)->ordering().publish({world.now(), sim::simulated_wall_us(nullptr, world.now() + 1h)},
+                                  {.order = Order::time, .name = "e", .payload = as_bytes("first")},
+                                  std::make_shared<Outcomes>(), 0));
+  run_for(100ms);
+  EXPECT_TRUE(publish(1, "second", Order::time));
+  run_for(5s);
+  EXPECT_EQ(delivered[1], (Payloads{"first", "second"}));
+}
+
 }  // namespace
 }  // namespace starling::node

@@ -36,6 +36,9 @@ class OrderService final : private Service, private order::Host {
   void wait_for_space(std::function<void()> callback) {
     waiting_for_space_.push_back(std::move(callback));
   }
+  std::uint64_t cluster_us(order::Now now) const override {
+    return context_.engine.cluster_time(now.at, now.wall_us).us;
+  }
   // Schedules a poll of the Ordering, for example because its journal has a result.
   void request_poll() override;
   // Polls the Ordering now.
