@@ -61,6 +61,7 @@ void TimeKeeper::read_wall_clock(Instant now) {
   const TimeLead wall = lead_of(environment.wall_us(environment.context, now), now);
   if (std::chrono::abs(wall - std::exchange(wall_, wall)) > ClusterClock::following_max) {
     outcome_ = Outcome::unknown;
+    support_ = 0;
     request_vote(voter_count_ == 0 ? Duration::zero() : vote_pause);
   }
   if (std::chrono::abs(wall - clock_.lead()) <= ClusterClock::following_max) clock_.set_lead(wall);
@@ -184,7 +185,7 @@ void TimeKeeper::begin_vote(Instant now) {
   began_ = now;
   next_vote_ = Instant::max();
   voting_ = voter_count_ > 0;
-  if (!voting_) return end_vote(now, outcome_ == Outcome::agreed ? clock_.lead() : wall_);
+  if (!voting_) return end_vote(now, support_ > 0 ? clock_.lead() : wall_);
   retry_at_ = now;
   // A silent voter must not keep two sides apart for the whole vote.
   if (now >= settled_until_) settled_from_ = now + ballot_retry_interval;
@@ -205,17 +206,26 @@ void TimeKeeper::count_ballots(Instant now) {
   }
   const Electorate electorate{std::span(ballots).first(count), voter_count_ + 1 - count, sampled_};
 
+  // A key holder can shrink the electorate with forged leaves. Only a majority of the earlier one
+  // therefore moves a confirmed time. Of two hosts, one without a clock must follow the other.
+  const bool may_move = support_ <= (ballots[0].wall ? 0u : 1u) || 2 * (count - 1) > support_ + 1;
+  const bool waits = electorate.silent > 0 && now < began_ + vote_timeout;
   const std::optional<TimeLead> majority = majority_of_clocks(electorate);
   // A node that is about to join needs the time of its contact's cluster, whatever two clocks show.
   const bool joins = count == 2 && ballots[1].has_peers && !ballots[0].has_peers;
   if (majority && (!joins || clocks_agree(*majority, ballots[1].cluster))) {
+    if (!may_move && waits && *majority != clock_.lead()) return;
+    if (!may_move && refuses(now, *majority)) return end_vote(now, std::nullopt);
     outcome_ = Outcome::agreed;
+    support_ = std::max(support_, voter_count_);
+    if (!may_move) return end_vote(now, clock_.lead());
     // A correction ends at a smaller difference than it begins, so that it does not flap.
     const TimeLead tolerance = is_corrected() ? ClusterClock::following_max : clock_tolerance;
     return end_vote(now, std::chrono::abs(*majority - wall_) <= tolerance ? wall_ : *majority);
   }
-  if (electorate.silent > 0 && now < began_ + vote_timeout) return;
+  if (waits) return;
   std::optional<TimeLead> median = median_of_times(electorate);
+  if (median && !may_move && refuses(now, *median)) median.reset();
   if (!median) {
     contact_.reset();
   } else {
@@ -225,6 +235,17 @@ void TimeKeeper::count_ballots(Instant now) {
     if (clocks_agree(*median, clock_.lead())) median = clock_.lead();
   }
   end_vote(now, median);
+}
+
+// Call for the result of a vote that must not move the time. Warns if it would.
+bool TimeKeeper::refuses(Instant now, TimeLead result) {
+  if (clocks_agree(result, clock_.lead())) return false;
+  if (now >= next_foreign_warning_) {
+    next_foreign_warning_ = now + clock_warning_interval;
+    report_clock(shard_, now, TraceKind::clock_disputed, voters_[0].peer.at, result - clock_.lead(),
+                 "too few peers show that time to replace a confirmed one");
+  }
+  return true;
 }
 
 // `result` is nullopt if too few voters have responded.

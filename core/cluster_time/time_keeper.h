@@ -47,6 +47,7 @@ class TimeKeeper {
   void choose_voters();
   void begin_vote(Instant now);
   void count_ballots(Instant now);
+  bool refuses(Instant now, TimeLead result);
   void end_vote(Instant now, std::optional<TimeLead> result);
   void warn(Instant now);
 
@@ -66,6 +67,8 @@ class TimeKeeper {
   Ballot last_ballot_;  // its seniority counts if it is the only one
   Instant began_ = Instant::min(), retry_at_{}, next_vote_ = Instant::max();
   Outcome outcome_ = Outcome::unknown;
+  // The most voters of a vote with a majority since the last step of the wall clock.
+  std::size_t support_ = 0;
   Instant settled_from_{}, settled_until_ = Instant::min();  // see TimeMessage::settled
 
   std::array<Instant, ClusterClock::foreign_max> foreign_since_{};

@@ -279,5 +279,21 @@ TEST(ClusterTime, MistakenCorrectionIsUndoneAfterARollingRestart) {
   cluster.expect_value("new");
 }
 
+TEST(ClusterTime, OneHostDoesNotMoveTheTimeOfAMemberWhosePeersHaveLeft) {
+  ClockCluster cluster;
+  cluster.add({0s, 0s, 0s}, 10s);
+  for (const std::size_t machine : {1, 2}) cluster.exit(machine);
+  cluster.clock(3) = cluster.clock(4) = -8h;
+  cluster.start(3, {});
+  cluster.start(4, {.options = {.retry_join = {"n003"}}});
+  cluster.run_for(20s);
+  cluster.world.links().split(0, {0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0});
+  cluster.world.command(sim::node_id(3),
+                        commands::Join{.at = cluster.world.links().endpoint(sim::node_id(0))});
+  cluster.run_for(2s);
+  EXPECT_LT(std::chrono::abs(cluster.error_at(0)), 200ms);
+  EXPECT_TRUE(cluster.disputed.contains(0));
+}
+
 }  // namespace
 }  // namespace starling::node
