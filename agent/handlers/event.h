@@ -84,6 +84,8 @@ struct HandlerEvent {
   std::string_view missed_kind_text() const {
     return missed_kind == Kind::member ? "member" : missed_kind == Kind::user ? "user" : "query";
   }
+  // True for FIFO, causal and time order.
+  bool is_unsequenced() const { return position && position->order != "total"; }
   bool is_optimistic() const { return kind == Kind::tentative || kind == Kind::voided; }
 };
 

@@ -243,6 +243,7 @@ std::uint64_t EventHandlers::Work::id_for(const std::string& command) const {
 
 std::vector<EventHandlers::Started> EventHandlers::running() const {
   std::vector<Started> all;
+  for (const auto& [id, command] : concurrent_) all.push_back({id, command});
   for (const auto& [key, queue] : queues_) {
     for (const auto& [number, run] : queue.running) {
       if (!key.of_queries) all.push_back({run.id, run.command});
@@ -325,8 +326,22 @@ void EventHandlers::run_concurrently(std::shared_ptr<const HandlerEvent> event, 
   if (*stopped_) return;
   const Run run{std::make_shared<Work>(Work{std::move(event), options_.self()}),
                 std::move(command)};
+  const HandlerEvent& of_run = *run.work->event;
+  if (of_run.kind != HandlerEvent::Kind::user || !of_run.is_unsequenced())
+    return start(
+        run, [] {}, std::move(on_end));
+  const std::uint64_t id = run.work->id_for(run.command);
+  if (interrupted_.extract(id))
+    return post([on_end] { on_end({.end = ScriptResult::End::exited, .output = {}}); });
+  const auto entry = concurrent_.emplace(id, run.command);
+  options_.on_progress();
   start(
-      run, [] {}, std::move(on_end));
+      run, [] {},
+      [this, entry, on_end](const ScriptResult& result) {
+        concurrent_.erase(entry);
+        options_.on_progress();
+        on_end(result);
+      });
 }
 
 void EventHandlers::start(const Run& run, std::function<void()> on_start,

@@ -70,7 +70,8 @@ class EventHandlers {
   // Queues the event for each script that matches it.
   void submit(const HandlerEvent& event);
   // Runs one script at once, outside the queues and their limits. `on_end` is called once, from the
-  // event loop, unless stop() comes first.
+  // event loop, unless stop() comes first. skip_interrupted() applies unless the event is
+  // sequenced.
   void run_concurrently(std::shared_ptr<const HandlerEvent> event, std::string command,
                         std::function<void(const ScriptResult&)> on_end);
 
@@ -185,6 +186,7 @@ class EventHandlers {
   std::size_t unstarted_ = 0;
   std::multiset<std::uint64_t> unsettled_;  // see progress()
   std::multiset<std::uint64_t> interrupted_;
+  std::multimap<std::uint64_t, std::string> concurrent_;  // Started, outside the queues
   bool suspended_ = false;
   EventLoop::TimerId timer_ = 0;
   // Posted callbacks may outlive this object.

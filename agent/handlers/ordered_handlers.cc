@@ -48,7 +48,7 @@ struct OrderedHandlers::Handler {
   std::string cursor;  // after the last finished delivery; empty until the first subscription
   std::unique_ptr<order::Consumer> consumer;
   std::shared_ptr<const HandlerEvent> running;
-  bool retries = false;  // the script for `running` has failed to start
+  bool retries = false;  // the script for `running`, which no journal has, has failed to start
   // The wall clock at the first subscription. It follows `cursor` while that has no group.
   std::optional<std::uint64_t> since_us;
 
@@ -105,21 +105,24 @@ void OrderedHandlers::set_scripts(const std::vector<EventScript>& scripts) {
       std::swap(kept->second->definition, handler->definition);
       handler = kept->second;
     }
-    if (!handler->consumer) subscribe(handler);
+    // The saved scripts of an edited handler are dropped, so it needs a gap.
+    if (!handler->consumer) subscribe(handler, !is_only);
     parts_.store(key, handler->cursor);
   }
   // Last, so that a crash in between cannot lose the cursor of a handler whose key has changed.
   for (const auto& [key, handler] : before) {
     if (!handlers_.contains(key)) parts_.store(key, "");
   }
-  for (const auto& [key, handler] : handlers_) pull(handler);
+  // A handler of an earlier run waits until its saved scripts have been restored.
+  for (const auto& [key, handler] : handlers_)
+    before.contains(key) ? pull_after({}, handler) : pull(handler);
 }
 
-void OrderedHandlers::subscribe(const std::shared_ptr<Handler>& handler) {
+void OrderedHandlers::subscribe(const std::shared_ptr<Handler>& handler, bool checkpointed) {
   const Handler::Definition& definition = handler->definition;
   // Always optimistic, because a reload can add that filter to a running handler.
   order::Subscription subscription{
-      .topic = definition.topic, .optimistic = true, .checkpointed = true};
+      .topic = definition.topic, .optimistic = true, .checkpointed = checkpointed};
   subscription.on_ready = [this, weak = std::weak_ptr(handler)] { pull(weak.lock()); };
   const std::uint64_t now_us = order_now().wall_us;
   const std::string_view saved = handler->cursor;
@@ -151,11 +154,8 @@ void OrderedHandlers::subscribe(const std::shared_ptr<Handler>& handler) {
 
 void OrderedHandlers::pull(const std::shared_ptr<Handler>& handler) {
   if (!handler || !handler->consumer || handler->running || stopping_) return;
-  const auto pull_again = [this, weak = std::weak_ptr(handler)] {
-    if (const auto locked = weak.lock()) pull(locked);
-  };
   if (parts_.runner.has_restored(handler->definition.command))
-    return void(parts_.loop.after(restored_check_interval, pull_again));
+    return pull_after(restored_check_interval, handler);
   for (int skipped = 0; skipped < skipped_deliveries_max; ++skipped) {
     const order::Delivery* const delivery = handler->consumer->next();
     if (delivery != nullptr && !handler->runs_for(*delivery)) {
@@ -169,7 +169,13 @@ void OrderedHandlers::pull(const std::shared_ptr<Handler>& handler) {
     handler->running = event;
     return run(handler);
   }
-  parts_.loop.post(pull_again);
+  pull_after({}, handler);
+}
+
+void OrderedHandlers::pull_after(Duration delay, const std::shared_ptr<Handler>& handler) {
+  parts_.loop.after(delay, [this, weak = std::weak_ptr(handler)] {
+    if (const auto locked = weak.lock()) pull(locked);
+  });
 }
 
 void OrderedHandlers::run(const std::shared_ptr<Handler>& handler) {
@@ -185,7 +191,7 @@ void OrderedHandlers::on_end(const std::shared_ptr<Handler>& handler, const Scri
     // E2BIG means that the event's name is too long for the environment. Other errors, such as a
     // lack of memory or of descriptors, are temporary.
     if (result.status != E2BIG) {
-      handler->retries = true;
+      handler->retries = handler->running->is_unsequenced();
       parts_.loop.after(script_retry_delay, [this, weak = std::weak_ptr(handler)] {
         if (const auto locked = weak.lock(); locked && !stopping_) run(locked);
       });
@@ -213,8 +219,7 @@ void OrderedHandlers::hand_over() {
   for (const auto& [key, handler] : std::exchange(handlers_, {})) {
     if (!handler->consumer || !handler->definition.ordered) continue;
     const std::string& command = handler->definition.command;
-    if (handler->retries && handler->running->position->order != "total")
-      parts_.runner.defer(*handler->running, command);
+    if (handler->retries) parts_.runner.defer(*handler->running, command);
     while (const order::Delivery* const delivery = handler->consumer->next_local()) {
       assign(*delivery, nullptr, event);
       if (!event.is_optimistic()) parts_.runner.defer(event, command);

@@ -65,8 +65,9 @@ class OrderedHandlers {
   struct Handler;
   using Handlers = std::map<std::string, std::shared_ptr<Handler>>;  // by key
   static Handlers handlers_of(const std::vector<EventScript>& scripts);
-  void subscribe(const std::shared_ptr<Handler>& handler);
+  void subscribe(const std::shared_ptr<Handler>& handler, bool checkpointed);
   void pull(const std::shared_ptr<Handler>& handler);
+  void pull_after(Duration delay, const std::shared_ptr<Handler>& handler);
   void run(const std::shared_ptr<Handler>& handler);
   void on_end(const std::shared_ptr<Handler>& handler, const ScriptResult& result);
 

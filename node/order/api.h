@@ -154,8 +154,9 @@ class Consumer {
   virtual const Delivery* next() = 0;
   // Like next(), for the deliveries that are in no journal. Use it to save them before an exit.
   virtual const Delivery* next_local() = 0;
-  // Returns how many of Ordering::local_entries() the consumer has passed.
-  virtual std::uint64_t local_read() const = 0;
+  // Returns how many of Ordering::local_entries() the consumer has passed, after it has skipped
+  // those of other topics.
+  virtual std::uint64_t local_read() = 0;
   // The cursor after the last delivery. Store it once that delivery has been consumed.
   virtual Cursor cursor() const = 0;
   // Returns true if cursor() consists of just the last delivery's id.

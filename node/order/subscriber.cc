@@ -537,6 +537,16 @@ const Delivery* Subscriber::next() {
   return delivery;
 }
 
+std::uint64_t Subscriber::local_read() {
+  const LocalLog& log = owner_.log_;
+  if (!log.has_dropped(local_index_, subscription_.topic))
+    local_index_ = std::max(local_index_, log.begin());
+  while (local_index_ >= log.begin() && local_index_ < log.end() &&
+         !log.at(local_index_)->concerns(subscription_.topic))
+    ++local_index_;
+  return local_index_;
+}
+
 const Delivery* Subscriber::next_local() {
   while (local_lost_ || local_index_ < owner_.log_.end()) {
     if (const Delivery* const delivery = read_local()) return delivery;

@@ -56,7 +56,7 @@ class Subscriber final : public Consumer {
 
   const Delivery* next() override;
   const Delivery* next_local() override;
-  std::uint64_t local_read() const override { return local_index_; }
+  std::uint64_t local_read() override;
   Cursor cursor() const override;
   bool cursor_is_id() const override;
   std::uint64_t lag() const override;

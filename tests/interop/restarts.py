@@ -121,8 +121,8 @@ def handler_that_kills_its_agent_does_not_loop(stage):
 HANGS = "echo ${SERF_USER_EVENT:-gap} >>$HOME/got; while kill -0 $PPID && ! test -e $HOME/go; do sleep 0.1; done"
 
 
-def expect_handled(agent, wanted, select=list):
-    agent.stage.wait(f"{wanted} is handled", lambda: (select(got := lines(agent, "got")) == wanted, got), 20)
+def expect_handled(agent, wanted):
+    agent.stage.wait(f"{wanted} is handled", lambda: ((got := lines(agent, "got")) == wanted, got), 20)
 
 
 def start_released(agent):
@@ -141,11 +141,12 @@ def ordered_handler_keeps_its_fifo_backlog(stage, graceful):
         sender.do("event", "-order=fifo", "-topic=t", name)
         agent.expect_logged(f"user-event: {name}")
     expect_handled(agent, ["a"])
+    stage.wait("its run is saved", lambda: ("cursor: running:" in "".join(lines(agent, "data/snapshot")), ""), 10)
     agent.signal(signal.SIGINT if graceful else signal.SIGKILL)
     agent.expect_exit(0 if graceful else -signal.SIGKILL, 20)
     sender.do("event", "-order=fifo", "-topic=t", "d")
     start_released(agent)
-    expect_handled(agent, list("abcd"), list if graceful else lambda got: list(dict.fromkeys(got)))
+    expect_handled(agent, list("abcd"))
 
 
 @check(60)
