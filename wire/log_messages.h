@@ -71,7 +71,7 @@ struct LogData {
   std::uint64_t slowest = 0;       // the position of the slowest reporter, less its lag
   Bytes bytes;                     // part of the stream of wire/log_event.h
   // The nonce differs between two packets that were given one position. 0 means unknown. Packet 0
-  // has a previous one only if it is resent from a reverted log.
+  // has a previous one only if its log replaces a reverted one. It then holds RevertSample records.
   std::uint16_t nonce = 0, previous_nonce = 0;
 
   static constexpr const char* label = "data";
@@ -263,6 +263,25 @@ struct LogConflict {
   static void fields(auto& self, auto&& field) {
     field("log", self.log);
     field("packet", self.packet, field::u48);
+  }
+};
+
+// A packet of a reverted log, as its sender has it. A member with another version has missed
+// events.
+struct RevertSample {
+  std::uint32_t run = 0;
+  std::uint64_t packet = 0;
+  std::uint16_t nonce = 0;
+  std::uint32_t age_ms = 0;  // at the time of the packet with this record
+  std::uint64_t events = 0;  // in this packet and those since the previous sample
+
+  static constexpr const char* label = "revert_sample";
+  static void fields(auto& self, auto&& field) {
+    field("run", self.run);
+    field("packet", self.packet, field::u48);
+    field("nonce", self.nonce);
+    field("age_ms", self.age_ms);
+    field("events", self.events, field::u48);
   }
 };
 

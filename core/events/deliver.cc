@@ -36,7 +36,7 @@ bool write_skipped(LogState& state, Instant now, const SenderLog& log, const Log
                                               .epoch = log.epoch,
                                               .position = position,
                                               .appended_at = appended_at},
-                                    .forked = log.fork.conflict.has_value()};
+                                    .forked = log.fork.conflict || missed > position.event};
   const bool written = LogRecords::send(state.ring, now, record);
   state.ring_written |= written;
   return written;
@@ -56,6 +56,12 @@ bool write_gap(LogState& state, Instant now, SenderLog& log, const LogPosition& 
 }
 
 bool write_packet(LogState& state, Instant now, SenderLog& log, const StoredPacket& stored) {
+  if (stored.position.packet == 0 && stored.previous_nonce != 0) {
+    const std::uint64_t missed = shadowed_events(state, log, stored);
+    if (!write_skipped(state, now, log, stored.end(), stored.appended_at, missed)) return false;
+    state.shard.counters.log_events_missed += missed;
+    return log.fork.resent = true;
+  }
   if (was_delivered_before(state, log, stored)) {
     log.skipped = true;
     state.mark_ready(log);

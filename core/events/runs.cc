@@ -23,10 +23,38 @@ const StoredPacket* written_packet(const LogState& state, const SenderLog& log,
   return quiet != nullptr ? quiet : state.busy_store.find(log.key, number);
 }
 
+// Begins the empty log with samples of the packets before `end`, at doubling distances. A peer has
+// acked them, but it may have lacked the forgotten ones.
+void write_samples(LogState& state, Instant now, const SenderLog& old, SenderLog& log,
+                   std::uint64_t end) {
+  const StoredPacket* const first_resent = state.packet(old, std::max(end, old.oldest));
+  const Instant at = first_resent != nullptr ? first_resent->appended_at : now;
+  Writer out(state.own.buffer);
+  const StoredPacket* sample = state.packet(old, end - 1);
+  for (std::uint64_t step = 1; sample != nullptr && out.space() >= sizeof(RevertSample);
+       step *= 2) {
+    const std::uint64_t number = sample->position.packet;
+    const StoredPacket* const earlier = state.packet(old, number - step);
+    const std::uint64_t events =
+        sample->end().event - (earlier != nullptr ? earlier->end() : old.mark).event;
+    write_fields(
+        RevertSample{old.id.run, number, sample->nonce, age_ms_of(at, sample->appended_at), events},
+        out);
+    sample = earlier;
+  }
+  const auto size = static_cast<std::uint16_t>(out.size());
+  state.store(log, {.log = log.key, .appended_at = at, .first_start = size, .previous_nonce = 1},
+              out.written(), false);
+  log.delivered = log.complete;
+}
+
 // Copies the packets from `first` on to the empty log, and returns the number of their events.
 std::uint64_t move_packets(LogState& state, Instant now, SenderLog& old, SenderLog& log,
                            std::uint64_t first) {
   const std::uint64_t delivered = old.delivered;
+  // After a second revert, the samples of the first may be among the unacked packets.
+  const StoredPacket* const front = first == 0 ? state.packet(old, 0) : nullptr;
+  if (front == nullptr || front->previous_nonce == 0) write_samples(state, now, old, log, first);
   std::uint64_t undelivered = 0;  // events that the new log delivers instead
   for (std::uint64_t number = std::max(first, old.oldest); number < old.head.packet; ++number) {
     const StoredPacket* const stored = state.packet(old, number);
@@ -34,8 +62,7 @@ std::uint64_t move_packets(LogState& state, Instant now, SenderLog& old, SenderL
     StoredPacket header = *stored;
     header.log = log.key;
     header.position = log.head;
-    // Never 0, so that packet 0 shows that it is resent.
-    header.previous_nonce = std::max<std::uint16_t>(log.fork.nonce, 1);
+    if (log.head.packet > 0) header.previous_nonce = log.fork.nonce;
     const MutableBytes bytes = state.own.buffer.first(header.size);
     std::ranges::copy(stored->bytes(), bytes.begin());
     state.store(log, header, bytes, old.head.packet - first > flow_window_min);
@@ -43,8 +70,8 @@ std::uint64_t move_packets(LogState& state, Instant now, SenderLog& old, SenderL
   }
   log.events_accounted = log.head.event - undelivered;
   log.copied = log.complete;
-  log.skipped = log.delivered > 0;  // tells the reader its place, which a restart needs
-  if (log.complete > 0) begin_relay(state, now, log, 0, log.oldest);
+  log.skipped = true;  // tells the reader its place, which a restart needs
+  begin_relay(state, now, log, 0, log.oldest);
   // The rest of an event that the application has begun to read has another log id.
   const bool cut_off = delivered < old.head.packet || state.own.event_written > 0;
   state.discard_before(old, old.head.packet);
@@ -147,7 +174,6 @@ bool was_delivered_before(LogState& state, SenderLog& log, const StoredPacket& s
            std::ranges::equal(other->bytes(), stored.bytes());
   };
   auto& original = log.fork.original;
-  log.fork.resent |= stored.position.packet == 0 && stored.previous_nonce != 0;
   if (!log.fork.resent) return false;
   // After a restart or an eviction, only the time shows that this member cannot have had the
   // packet.
@@ -168,6 +194,27 @@ bool was_delivered_before(LogState& state, SenderLog& log, const StoredPacket& s
   const SenderLog* const old = original ? state.logs.find(original->log) : nullptr;
   return log.fork.resent =
              old != nullptr && is_original(*old, original->packet + stored.position.packet);
+}
+
+std::uint64_t shadowed_events(LogState& state, const SenderLog& log, const StoredPacket& samples) {
+  // `beyond` has those of the sample that spans the end of this member's packets.
+  std::uint64_t events = 0, beyond = 0;
+  for (Reader in(samples.bytes()); in.left() > 0;) {
+    const auto sample = read_fields<RevertSample>(in);
+    const SenderLog* const old = state.logs.find(LogId{log.id.sender, sample.run});
+    if (!in.ok() || old == nullptr || !old->started) break;
+    const std::uint64_t end = std::max(old->written_end, old->mark.packet);
+    if (sample.packet + 1 >= end) beyond = sample.packet >= end && end > 0 ? sample.events : 0;
+    if (sample.packet >= end) continue;
+    // Without the packet, only its time can show that this member has not had it.
+    const StoredPacket* const own = written_packet(state, *old, sample.packet);
+    const Instant appended_at = samples.appended_at - std::chrono::milliseconds(sample.age_ms);
+    if (own == nullptr && sample.packet >= old->mark.packet) continue;  // a gap has counted it
+    if (own != nullptr ? own->nonce == sample.nonce : appended_at <= old->mark_at + age_error_max)
+      break;
+    events += sample.events;
+  }
+  return events + beyond;
 }
 
 std::uint64_t overwritten_events(const LogState& state, const SenderLog& log) {

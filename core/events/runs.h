@@ -7,7 +7,7 @@
 // A node whose memory was restored from a snapshot, or cloned, still has its old run, and would
 // number new packets like those that its peers already have. It learns of that from a peer that is
 // ahead of its log, or that has another packet with the same number (LogConflict). It then begins a
-// new run, whose log starts with the packets that no peer had acked.
+// new run, whose log starts with samples of the old one, and the packets that no peer had acked.
 #pragma once
 
 #include "core/events/state.h"
@@ -29,6 +29,9 @@ bool has_conflict(LogState& state, SenderLog& log, const LogData& data);
 // Returns true if the next packet to deliver is resent, and this member may have delivered it from
 // the reverted log. It took the place of a forgotten packet there, so it becomes a gap.
 bool was_delivered_before(LogState& state, SenderLog& log, const StoredPacket& stored);
+// Takes the first packet of a log that replaces a reverted one. Returns an upper bound on the
+// events that this member has missed because it had forgotten packets under their numbers.
+std::uint64_t shadowed_events(LogState& state, const SenderLog& log, const StoredPacket& samples);
 // Counts the delivered events of a conflicting log that are younger than later packets. They have
 // taken the numbers of forgotten events, so a gap must count them too.
 std::uint64_t overwritten_events(const LogState& state, const SenderLog& log);

@@ -120,7 +120,8 @@ TEST(Runs, ReorderedPacketsOfTwoVersionsAreNotMixed) {
     std::string record;
     for (const std::uint64_t number : {0u, 2u, 1u}) {
       LogData packet = test::one_event_packet({7, 1}, 0, number, "e", record);
-      packet.nonce = packet.previous_nonce = number < first_of_other ? 10 : 11;
+      packet.nonce = number < first_of_other ? 10 : 11;
+      if (number > 0) packet.previous_nonce = packet.nonce;
       cluster.receive(0, packet, 9);
     }
     cluster.run(1s);
@@ -135,9 +136,10 @@ TEST(Runs, RestartedMemberDoesNotRepeatAResentPacketThatItCannotVerify) {
                             {.log = {7, 1}, .position = {5, 5}, .appended_at = Instant{-1min}}};
                       }});
   std::string record;
+  cluster.receive(0, LogData{.log = {7, 2}, .epoch = 1, .age_ms = 90'000, .previous_nonce = 1}, 9);
   for (const std::uint64_t number : {0u, 1u}) {
     LogData packet = test::one_event_packet({7, 2}, 1, number, std::to_string(number), record);
-    packet.previous_nonce = 1;
+    ++packet.position.packet;
     packet.age_ms = number == 0 ? 90'000 : 0;
     cluster.receive(0, packet, 9);
   }

@@ -48,7 +48,7 @@ TEST(Operators, RevertRepeatsNoEventAfterAPartitionOrAFurtherRestart) {
       data_dir,  rejoin,     steps_in_faults, events,          large_events, handlers,
       partition, pause,      slow_consumer,   rolling_restart, power_cut,    disk_fault,
       crash,     crash_loop, wrong_clock,     restored_disk,   reverted_vm};
-  for (const std::uint64_t seed : {328u, 514u})
+  for (const std::uint64_t seed : {328u, 420u, 514u})
     EXPECT_TRUE(run_operators(seed, features).ok()) << seed;
 }
 
