@@ -236,6 +236,8 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
   LogPeer& peer = state.peer(repair.asked);
   // A response long after the timeout has waited in the socket while this process was paused.
   if (now < repair.due + repair_tail_delay) peer.path.on_round_trip(now, now - repair.asked_at);
+  repair.due =
+      std::min(repair.due, now + repair_timeout_max);  // a longer wait was for this response
   peer.cookie = status.cookie;
   repair.coming = status.coming;
   state.extend(log, status.head, now);

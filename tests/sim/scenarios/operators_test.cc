@@ -60,8 +60,9 @@ TEST(Operators, DuplicatedStatusDoesNotStallARepair) {
 }
 
 TEST(Operators, SeedsThatHaveFoundFaultsPass) {
-  // A lost refusal, a failing journal at an exit, a power cut after joins, and a reverted VM.
-  for (const std::uint64_t seed : {2276u, 2288u, 2364u, 2796u})
+  // A slow repair, a lost refusal, a failing journal at an exit, a power cut after joins, and a
+  // reverted VM.
+  for (const std::uint64_t seed : {1414u, 2276u, 2288u, 2364u, 2796u})
     EXPECT_TRUE(run_operators(seed, sample_features(seed, false)).ok()) << seed;
 }
 
