@@ -8,7 +8,7 @@ namespace starling::kv {
 
 namespace {
 
-constexpr std::string_view map_file_magic = "STARMAP2", corrected_map_file_magic = "STARMAP3";
+constexpr std::string_view map_file_magic = "STARMAP2", versioned_map_file_magic = "STARMAP3";
 constexpr std::size_t map_file_crc_bytes = sizeof(std::uint32_t);
 
 std::unexpected<std::string> damaged(std::size_t at, std::string_view why) {
@@ -34,11 +34,17 @@ std::string write_map_file(const LwwMap& map, const MapFile::Header& header) {
   });
   map.for_each([&](const MapEntry& entry) {
     append([&entry](Writer& out) { put_map_entry(entry, out); });
-    const LwwMap::Retraction last = map.retraction(entry.key);
-    if (last.timestamp == Timestamp{}) return;
-    std::ranges::copy(corrected_map_file_magic, content.begin());
+    const LwwMap::Past& past = map.past(entry.key);
+    if (past.versions.front() == Timestamp{}) return;
+    std::array<std::byte, sizeof past> buffer;
+    Writer value(buffer);
+    value.u64(to_number(past.lowered_from));
+    for (const Timestamp version : past.versions) {
+      if (version != Timestamp{}) value.u64(to_number(version));
+    }
+    std::ranges::copy(versioned_map_file_magic, content.begin());
     append([&](Writer& out) {
-      put_map_entry({entry.key, "", "-", last.timestamp, !last.of_entry}, out);
+      put_map_entry({entry.key, as_text(value.written()), "-", entry.timestamp}, out);
     });
   });
   append([crc = crc32_ieee(as_bytes(content))](Writer& out) { out.u32(crc); });
@@ -47,7 +53,7 @@ std::string write_map_file(const LwwMap& map, const MapFile::Header& header) {
 
 std::expected<MapFile, std::string> MapFile::read(std::string_view content) {
   const Bytes all = as_bytes(content);
-  if (!content.starts_with(map_file_magic) && !content.starts_with(corrected_map_file_magic))
+  if (!content.starts_with(map_file_magic) && !content.starts_with(versioned_map_file_magic))
     return damaged(0, "not a KV file");
   const std::size_t start = map_file_magic.size() + 3 * sizeof(std::uint64_t);
   if (all.size() < start + map_file_crc_bytes) return damaged(all.size(), "unexpected end of file");
@@ -63,7 +69,10 @@ std::expected<MapFile, std::string> MapFile::read(std::string_view content) {
     const std::size_t from = in.offset();
     const MapEntry entry = take_map_entry(in);
     if (std::exchange(previous, entry.key) == entry.key) {
-      file.retractions_[std::string(entry.key)] = {entry.timestamp, !entry.deleted};
+      LwwMap::Past& past = file.pasts_[std::string(entry.key)];
+      Reader value(as_bytes(entry.value));
+      past.lowered_from = Timestamp{value.u64()};
+      while (value.ok() && value.left() > 0) past.add(Timestamp{value.u64()});
     } else {
       file.entries_ += content.substr(from, in.offset() - from);
     }

@@ -7,8 +7,8 @@
 //   entries     as in messages (node/kv/kv_messages.h), including tombstones
 //   u32         CRC-32 of all preceding bytes
 //
-// A second entry for a key is its LwwMap::Retraction, and is marked as deleted unless `of_entry` is
-// set. A file that has one begins with "STARMAP3".
+// A second entry for a key is its LwwMap::Past. Its value has `lowered_from` and the versions, each
+// as a u64. A file that has one begins with "STARMAP3".
 //
 // Encoding and decoding only; the caller does the I/O.
 #pragma once
@@ -35,9 +35,9 @@ class MapFile {
   const Header& header() const { return header_; }
   // Lifetimes count from Header::written.
   MapEntries entries() const { return {.entries = as_bytes(entries_)}; }
-  LwwMap::Retraction retraction(std::string_view key) const {
-    const auto found = retractions_.find(key);
-    return found == retractions_.end() ? LwwMap::Retraction{} : found->second;
+  LwwMap::Past past(std::string_view key) const {
+    const auto found = pasts_.find(key);
+    return found == pasts_.end() ? LwwMap::Past{} : found->second;
   }
 
  private:
@@ -45,7 +45,7 @@ class MapFile {
 
   Header header_;
   std::string entries_;
-  std::map<std::string, LwwMap::Retraction, std::less<>> retractions_;
+  std::map<std::string, LwwMap::Past, std::less<>> pasts_;
 };
 
 std::string write_map_file(const LwwMap& map, const MapFile::Header& header);

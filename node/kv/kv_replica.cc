@@ -44,6 +44,12 @@ Duration age_of(const MapFile& file, Timestamp clock) {
   return std::chrono::microseconds(std::min(us, us_max));
 }
 
+// Returns the time at `past`, if the clock has not stepped since.
+Timestamp time_at(Instant past, KvReplica::Time time) {
+  const auto age_us = static_cast<std::uint64_t>((time.now - past) / std::chrono::microseconds(1));
+  return Timestamp{to_number(time.clock) - std::min(to_number(time.clock), age_us)};
+}
+
 // A response may come from another address than the one asked, so it repeats this token.
 std::uint32_t token_of_holder(const ReplyTo& holder) {
   const std::uint64_t seed = 2U * holder.at.port + (holder.fleet ? 1 : 0);
@@ -64,6 +70,7 @@ KvReplica::KvReplica(Options options, DirectSender& sender, Delegate& delegate,
       ask_at_(start.now) {
   advance(start);
   if (file_ && age_of(*file_, wall_clock(start.clock)) <= options_.limits.tombstone_lifetime) {
+    if (!options_.expects_join) clock_.restored = file_->header().history;
     merge_file(start.clock, false);
   }
   if (options_.expects_join || file_) loading_ = Loading{};
@@ -137,7 +144,7 @@ void KvReplica::advance(Time time) {
     clock_.doubtful_from = Instant::max();
   clock_.highest_lead_us = std::max(clock_.highest_lead_us, lead_us);
   clock_.lowest_lead_us = std::min(clock_.lowest_lead_us, lead_us);
-  clock_.confirmed = time.confirmed && !loading_;
+  clock_.confirmed = time.confirmed && !loading_ && !clock_.restored;
   clock_.needs_correction |= moved || !clock_.confirmed;
 
   LwwMap::Correction correction{
@@ -148,10 +155,7 @@ void KvReplica::advance(Time time) {
       .went_forward = microseconds(lead_us - clock_.lowest_lead_us) > clock_tolerance,
       .only_local = options_.admit != nullptr};
   if (clock_.confirmed && clock_.needs_correction) {
-    if (clock_.cold_start) {
-      const std::int64_t age_us = (time.now - *clock_.cold_start) / microseconds(1);
-      correction.restart = Timestamp{static_cast<std::uint64_t>(clock_us - age_us)};
-    }
+    if (clock_.cold_start) correction.restart = time_at(*clock_.cold_start, time);
     correct(correction);
     clock_ = {.confirmed = true,
               .correction_us = time.correction_us,
@@ -173,6 +177,7 @@ void KvReplica::advance(Time time) {
 void KvReplica::correct(const LwwMap::Correction& correction) {
   map_.correct(correction, [this](const MapEntry& entry, bool is_local) {
     unsaved_ = true;
+    counters_.timestamps_lowered += map_.past(entry.key).lowered_from != Timestamp{};
     if (!is_local) return;
     has_unconfirmed_ = true;
     confirmed_ = std::min(confirmed_, entry.timestamp);
@@ -333,7 +338,7 @@ void KvReplica::merge_file(Timestamp clock, bool only_unconfirmed) {
     }
     has_unconfirmed_ |= unconfirmed;
     if (!merge(entry, limit)) return;
-    map_.set_retraction(entry.key, file_->retraction(entry.key));
+    if (!only_unconfirmed) map_.set_past(entry.key, file_->past(entry.key));
     if (unconfirmed) map_.mark_written(entry.key, saved_at);
   });
   clock_.needs_correction = true;
@@ -567,6 +572,12 @@ void KvReplica::pull_from(Source source, Time time) {
   if (file_ && theirs.history != HistoryId::none && theirs.history == file_->header().history) {
     delegate_->on_file_discarded();
     merge_file(time.clock, true);
+  }
+  if (const auto restored = std::exchange(clock_.restored, std::nullopt);
+      restored && theirs.history != HistoryId::none) {
+    const Timestamp began{std::to_underlying(theirs.history)};
+    if (theirs.history == restored || began < time_at(*clock_.cold_start - clock_tolerance, time))
+      clock_.cold_start.reset();
   }
   source.rejected_before = rejected_;
   source.before = counters_;

@@ -146,6 +146,7 @@ class KvReplica {
     std::uint64_t entries_in = 0;           // entries from peers or the file that changed the map
     std::uint64_t entries_refused = 0;      // such entries rejected because the store was full
     std::uint64_t timestamps_rejected = 0;  // such entries from the future
+    std::uint64_t timestamps_lowered = 0;   // stored entries that a correction has moved back
   };
   const Counters& counters() const { return counters_; }
 
@@ -217,6 +218,9 @@ class KvReplica {
     bool went_back = false;                  // since `doubtful_from`
     Instant doubtful_from = Instant::max();  // see LwwMap::Correction
     std::optional<Instant> cold_start = {};  // the end of loading, if no peer was loaded
+    // The history in the file of a replica that has started alone. Its first peer shows whether
+    // that was a cold start.
+    std::optional<HistoryId> restored = {};
   } clock_;
 
   struct Loading {

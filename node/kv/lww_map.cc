@@ -1,6 +1,7 @@
 #include "node/kv/lww_map.h"
 #include "core/api/cluster_time.h"
 
+#include <algorithm>
 #include <charconv>
 #include <limits>
 #include <tuple>
@@ -110,15 +111,15 @@ void LwwMap::mark_written(std::string_view key, Instant at) {
   entries_.find(key)->second.written_at = at;
 }
 
-LwwMap::Retraction LwwMap::retraction(std::string_view key) const {
-  const Stored& entry = entries_.find(key)->second;
-  return {entry.retracted, entry.lowered};
+bool LwwMap::Past::has(Timestamp version) const {
+  return std::ranges::count(versions, version) > 0;
 }
 
-void LwwMap::set_retraction(std::string_view key, Retraction retraction) {
-  Stored& entry = entries_.find(key)->second;
-  entry.retracted = retraction.timestamp;
-  entry.lowered = retraction.of_entry;
+void LwwMap::Past::add(Timestamp version) {
+  if (has(version)) return;
+  for (Timestamp& each : versions) {
+    if (version > each) std::swap(version, each);
+  }
 }
 
 std::uint64_t LwwMap::corrected_timestamp(const Stored& entry, const Correction& correction) const {
@@ -126,9 +127,8 @@ std::uint64_t LwwMap::corrected_timestamp(const Stored& entry, const Correction&
   constexpr std::uint64_t past_us = std::uint64_t{1} << 50;
   const std::uint64_t clock = to_number(correction.clock), old = to_number(entry.timestamp);
   const std::uint64_t limit = clock + timestamp_skew_us_max;
-  if (entry.lowered && correction.went_forward &&
-      to_number(entry.retracted) <= clock + tolerance_us)
-    return to_number(entry.retracted);
+  const std::uint64_t original = to_number(entry.past.lowered_from);
+  if (original != 0 && correction.went_forward && original <= clock + tolerance_us) return original;
   const bool is_ahead = correction.confirmed && old > clock + tolerance_us;
   std::uint64_t result = old;
   if (entry.written_at != Instant::min()) {
@@ -153,8 +153,10 @@ void LwwMap::correct(const Correction& correction,
     Stored& entry = stored.second;
     const Timestamp timestamp{corrected_timestamp(entry, correction)};
     if (timestamp == entry.timestamp) continue;
-    if (timestamp < entry.timestamp && !entry.lowered) entry.retracted = entry.timestamp;
-    entry.lowered = timestamp < entry.timestamp;
+    Past& past = entry.past;
+    past.lowered_from =
+        timestamp < entry.timestamp ? std::max(past.lowered_from, entry.timestamp) : Timestamp{};
+    past.add(past.lowered_from);
     set_timestamp(stored, timestamp);
     on_corrected(view(stored), entry.written_at != Instant::min());
   }
@@ -183,7 +185,7 @@ LwwMap::Merged LwwMap::merge(const MapEntry& entry) {
     if (!wins(entry, view(*old))) return Merged::known;
     // The copy of a replica that has missed a correction must not replace the writes since then.
     if (const Stored& own = old->second;
-        entry.timestamp == own.retracted &&
+        entry.timestamp > own.timestamp && own.past.has(entry.timestamp) &&
         std::tie(entry.writer, entry.value) != std::tie(own.writer, own.value)) {
       set_timestamp(*old, Timestamp{to_number(entry.timestamp) + 1});
       return Merged::known;
@@ -279,9 +281,14 @@ MapEntry LwwMap::put(Entries::iterator old, const MapEntry& entry) {
   // It has expired, or a peer has corrected it by slightly less.
   const bool same_write =
       before.timestamp == entry.timestamp ||
-      (before.lowered && before.writer == entry.writer && before.deleted == entry.deleted &&
-       before.value == entry.value &&
+      (before.past.lowered_from != Timestamp{} && before.writer == entry.writer &&
+       before.deleted == entry.deleted && before.value == entry.value &&
        to_number(entry.timestamp) - to_number(before.timestamp) <= tolerance_us);
+  Past past = before.past;
+  if (!same_write) {
+    past.add(before.timestamp);
+    past.lowered_from = {};
+  }
   old->second = {.value = std::string(entry.value),
                  .writer = std::string(entry.writer),
                  .timestamp = entry.timestamp,
@@ -290,8 +297,7 @@ MapEntry LwwMap::put(Entries::iterator old, const MapEntry& entry) {
                  .deadline = lifetime == Duration{} ? Instant::max() : now_ + lifetime,
                  .written_at = same_write ? before.written_at : Instant::min(),
                  .replaced = same_write ? before.replaced : before.timestamp,
-                 .retracted = before.retracted,
-                 .lowered = same_write && before.lowered};
+                 .past = past};
   count_in(number, *old);
   return view(*old);
 }

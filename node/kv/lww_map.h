@@ -136,15 +136,20 @@ class LwwMap {
   void correct(const Correction& correction,
                const std::function<void(const MapEntry&, bool)>& on_corrected);
 
-  // The last timestamp of a key that correct() has lowered. A file keeps it, because a later run
-  // may find that the correction was the mistake.
-  struct Retraction {
-    Timestamp timestamp{};  // zero if there is none
-    bool of_entry = false;  // otherwise, a later write has replaced that entry
+  // The past of a key. A file keeps it, because a later run may correct the time, or find that a
+  // correction was the mistake.
+  struct Past {
+    static constexpr std::size_t versions_max = 8;
+    // The highest timestamps that were replaced or lowered, in descending order; then zeros.
+    std::array<Timestamp, versions_max> versions{};
+    Timestamp lowered_from{};  // the entry's timestamp before correct() lowered it; else zero
+
+    bool has(Timestamp version) const;
+    void add(Timestamp version);
   };
   // The key must have an entry.
-  Retraction retraction(std::string_view key) const;
-  void set_retraction(std::string_view key, Retraction retraction);
+  const Past& past(std::string_view key) const { return entries_.find(key)->second.past; }
+  void set_past(std::string_view key, const Past& past) { entries_.find(key)->second.past = past; }
 
   // Sets the time from which lifetimes count. Drops the tombstones that are due, and replaces each
   // expired value with a tombstone, which it passes to `on_expired`.
@@ -211,8 +216,7 @@ class LwwMap {
     // For correct().
     Instant written_at = Instant::min();  // of a local write that is not signed
     Timestamp replaced{};                 // of the key's previous entry
-    Timestamp retracted{};                // the last timestamp of this key that it has lowered
-    bool lowered = false;                 // `retracted` is that of this entry
+    Past past = {};
   };
   using Entries = std::map<std::string, Stored, std::less<>>;
 

@@ -295,5 +295,35 @@ TEST(ClusterTime, OneHostDoesNotMoveTheTimeOfAMemberWhosePeersHaveLeft) {
   EXPECT_TRUE(cluster.disputed.contains(0));
 }
 
+TEST(ClusterTime, ReplicaThatMissedWritesAndTheCorrectionBringsNoOldValueBack) {
+  for (const bool restarts : {false, true}) {
+    for (const bool starts_alone : {false, true}) {
+      SCOPED_TRACE(testing::Message() << restarts << starts_alone);
+      ClockCluster cluster;
+      cluster.add({4min, 4min, 4min}, 10s);
+      cluster.set(0, "old");
+      cluster.run_for(5s);
+      cluster.exit(2);
+      for (const char* value : {"a", "b", "c"}) cluster.set(0, value);
+      cluster.run_for(5s);
+      for (const std::size_t machine : {0, 1, 2}) {
+        if (restarts) cluster.crash(machine);
+        cluster.clock(machine) = 0s;
+      }
+      for (const std::size_t machine : {0, 1}) {
+        if (restarts) cluster.start(machine);
+      }
+      cluster.run_for(40s);
+      cluster.set(1, "new");
+      cluster.run_for(starts_alone ? 10s : 5min);
+      starts_alone ? cluster.start(2, {}) : cluster.start(2);
+      cluster.world.command(sim::node_id(0),
+                            commands::Join{.at = cluster.world.links().endpoint(sim::node_id(2))});
+      cluster.run_for(1min);
+      cluster.expect_value("new");
+    }
+  }
+}
+
 }  // namespace
 }  // namespace starling::node

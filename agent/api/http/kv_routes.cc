@@ -163,6 +163,8 @@ std::string kv_metrics(const KvManager& store) {
       "Entries from peers or the file refused because the KV store was full.");
   add("starling_kv_timestamps_rejected_total", counters.timestamps_rejected,
       "Entries from peers or the file rejected because their timestamp was above the limit.");
+  add("starling_kv_timestamps_lowered_total", counters.timestamps_lowered,
+      "Entries whose timestamps were lowered because a clock had been ahead.");
   add("starling_kv_broadcasts_failed_total", counters.broadcasts_failed,
       "Batches of KV writes that the engine rejected and that are left to anti-entropy.");
   add("starling_kv_messages_malformed_total", counters.messages_malformed,

@@ -163,18 +163,20 @@ Handover KvService::offer() {
 }
 
 void KvService::after_input() {
-  const std::uint64_t refused = replica_.counters().entries_refused;
-  if (std::exchange(refused_logged_, refused) < refused) {
-    context_.log.refused("limit:kv_store")
-        .warn("agent: kv: store full, rejecting remote writes; raise kv_keys_max or kv_bytes_max");
-  }
-  const std::uint64_t rejected = replica_.counters().timestamps_rejected;
-  if (std::exchange(timestamps_logged_, rejected) < rejected) {
-    context_.log.refused("kv-timestamp")
-        .warn(
-            "agent: kv: Rejected a timestamp above the limit; look for a peer that has a wrong "
-            "clock or forges entries");
-  }
+  using Counters = kv::KvReplica::Counters;
+  const auto warn_of = [this](std::uint64_t Counters::*counter, const char* key, const char* text) {
+    const std::uint64_t count = replica_.counters().*counter;
+    if (std::exchange(logged_.*counter, count) < count)
+      context_.log.refused(key).warn("agent: kv: {}", text);
+  };
+  warn_of(&Counters::entries_refused, "limit:kv_store",
+          "store full, rejecting remote writes; raise kv_keys_max or kv_bytes_max");
+  warn_of(&Counters::timestamps_rejected, "kv-timestamp",
+          "Rejected a timestamp above the limit; look for a peer that has a wrong clock or forges "
+          "entries");
+  warn_of(&Counters::timestamps_lowered, "kv-correction",
+          "Corrected timestamps from the future; if agents have stopped while the time was wrong, "
+          "restart them now or delete their KV files");
   const Instant next = replica_.next_deadline();
   if (next == Instant::max() || (tick_timer_ != 0 && tick_at_ <= next)) return;
   context_.timers.cancel(tick_timer_);

@@ -64,8 +64,7 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   enum class Kind : std::uint8_t { other, hosted, replica };  // the last two are live
   std::vector<Kind> kinds_;                                   // by member number
   std::size_t hosted_ = 0, replicas_ = 0;
-  std::uint64_t timestamps_logged_ = 0;
-  std::uint64_t refused_logged_ = 0;
+  kv::KvReplica::Counters logged_;
   Timers::Id tick_timer_ = 0;
   Instant tick_at_{};
 };
