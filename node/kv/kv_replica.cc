@@ -146,6 +146,10 @@ void KvReplica::advance(Time time) {
   clock_.lowest_lead_us = std::min(clock_.lowest_lead_us, lead_us);
   clock_.confirmed = time.confirmed && !loading_ && !clock_.restored;
   clock_.needs_correction |= moved || !clock_.confirmed;
+  if (clock_.confirmed) last_confirmed_ = time;
+  // No vote alone may make a signed entry yield.
+  const bool verified = options_.admit && clock_.confirmed && time.correction_us == 0;
+  map_.set_verified_time(verified ? std::optional(time.clock) : std::nullopt);
 
   LwwMap::Correction correction{
       .clock = time.clock,
@@ -183,6 +187,10 @@ void KvReplica::correct(const LwwMap::Correction& correction) {
     confirmed_ = std::min(confirmed_, entry.timestamp);
     if (members_ > 1) unsent_.emplace(entry.key);
     if (unshared_from_) unshared_from_ = std::min(*unshared_from_, entry.timestamp);
+  });
+  if (!correction.confirmed || !options_.admit || delegate_ == nullptr) return;
+  map_.for_each([&](const MapEntry& entry) {
+    if (entry.timestamp > merge_limit(correction.clock, true)) delegate_->on_future_entry(entry);
   });
 }
 
@@ -374,6 +382,14 @@ std::expected<MapEntry, Error> KvReplica::write(LwwMap::Write write, Time time) 
   if (write.timestamp == Timestamp{}) write.writer = options_.name;
   const auto entry = [&]() -> std::expected<MapEntry, Error> {
     if (loading_) return std::unexpected(not_ready());
+    // The peers would reject the write, and its timestamp cannot be corrected.
+    if (last_confirmed_ && time_at(last_confirmed_->now, {time.now, write.timestamp}) >
+                               merge_limit(last_confirmed_->clock, true)) {
+      return std::unexpected(
+          Error{ErrorCode::denied,
+                "the signed write is ahead of the last time that peers have confirmed; check the "
+                "clocks, and restart this member if its peers are gone"});
+    }
     if (unsent_.size() < unsent_keys_max) return map_.write(write, time.clock);
     return std::unexpected(Error{
         ErrorCode::busy, "the KV store is busy: earlier writes await their broadcast; retry"});

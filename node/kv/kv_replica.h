@@ -69,6 +69,8 @@ class KvReplica {
     virtual void on_ready() {}
     // The next snapshot() lacks entries of the stale file.
     virtual void on_file_discarded() {}
+    // The confirmed time shows that a stored entry is from the future, and it cannot be corrected.
+    virtual void on_future_entry(const MapEntry&) {}
   };
   struct Options {
     std::string name;  // the member's name
@@ -222,6 +224,7 @@ class KvReplica {
     // that was a cold start.
     std::optional<HistoryId> restored = {};
   } clock_;
+  std::optional<Time> last_confirmed_;
 
   struct Loading {
     struct Pulled {

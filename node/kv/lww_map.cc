@@ -82,7 +82,7 @@ std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock
   }
   std::uint64_t known = is_known ? to_number(old->second.timestamp) : 0;
   const bool is_signed = write.timestamp != Timestamp{};
-  if (is_signed && to_number(write.timestamp) <= known) {
+  if (is_signed && to_number(write.timestamp) <= known && !yields(old->second, write.timestamp)) {
     return std::unexpected(
         Error{ErrorCode::denied, "the signed write is not newer than the entry of " +
                                      quoted(write.key) + "; check the client's clock"});
@@ -105,6 +105,15 @@ std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock
   const MapEntry stored = put(old, entry);
   if (!is_signed) mark_written(stored.key, now_);
   return stored;
+}
+
+bool LwwMap::yields(const Stored& entry, Timestamp version) const {
+  if (!verified_time_ || entry.past.has(version)) return false;
+  const std::uint64_t clock = to_number(*verified_time_);
+  const Timestamp limit{clock + timestamp_skew_us_max};
+  const auto age_us =
+      static_cast<std::uint64_t>((now_ - entry.stored_at) / std::chrono::microseconds(1));
+  return entry.timestamp > limit && version <= limit && to_number(version) + age_us >= clock;
 }
 
 void LwwMap::mark_written(std::string_view key, Instant at) {
@@ -182,7 +191,7 @@ Timestamp LwwMap::tombstone_floor(Timestamp clock) const {
 LwwMap::Merged LwwMap::merge(const MapEntry& entry) {
   const auto old = entries_.find(entry.key);
   if (old != entries_.end()) {
-    if (!wins(entry, view(*old))) return Merged::known;
+    if (!wins(entry, view(*old)) && !yields(old->second, entry.timestamp)) return Merged::known;
     // The copy of a replica that has missed a correction must not replace the writes since then.
     if (const Stored& own = old->second;
         entry.timestamp > own.timestamp && own.past.has(entry.timestamp) &&
@@ -285,7 +294,9 @@ MapEntry LwwMap::put(Entries::iterator old, const MapEntry& entry) {
        before.deleted == entry.deleted && before.value == entry.value &&
        to_number(entry.timestamp) - to_number(before.timestamp) <= tolerance_us);
   Past past = before.past;
-  if (!same_write) {
+  if (entry.timestamp < before.timestamp) {
+    past = {};  // merge() must not raise a signed timestamp
+  } else if (!same_write) {
     past.add(before.timestamp);
     past.lowered_from = {};
   }
@@ -297,7 +308,8 @@ MapEntry LwwMap::put(Entries::iterator old, const MapEntry& entry) {
                  .deadline = lifetime == Duration{} ? Instant::max() : now_ + lifetime,
                  .written_at = same_write ? before.written_at : Instant::min(),
                  .replaced = same_write ? before.replaced : before.timestamp,
-                 .past = past};
+                 .past = past,
+                 .stored_at = same_write ? before.stored_at : now_};
   count_in(number, *old);
   return view(*old);
 }

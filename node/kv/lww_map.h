@@ -110,6 +110,10 @@ class LwwMap {
   // Applies a local write at cluster time `clock`, and returns the new entry.
   std::expected<MapEntry, Error> write(const Write& write, Timestamp clock);
 
+  // A signed timestamp cannot be corrected. While a time is set here, an entry from its future
+  // yields to any version that was written after the entry arrived. `clock` is the time at now().
+  void set_verified_time(std::optional<Timestamp> clock) { verified_time_ = clock; }
+
   enum class Merged : std::uint8_t {
     stored,   // the entry was stored
     known,    // already present, superseded, or a tombstone that would be evicted first
@@ -217,6 +221,7 @@ class LwwMap {
     Instant written_at = Instant::min();  // of a local write that is not signed
     Timestamp replaced{};                 // of the key's previous entry
     Past past = {};
+    Instant stored_at{};
   };
   using Entries = std::map<std::string, Stored, std::less<>>;
 
@@ -232,6 +237,7 @@ class LwwMap {
   // Returns why `entry` cannot replace `old` within `factor` times the limits, or "".
   std::string space_error(Entries::const_iterator old, const MapEntry& entry,
                           std::size_t factor) const;
+  bool yields(const Stored& entry, Timestamp version) const;
   Timestamp tombstone_floor(Timestamp clock) const;
   std::uint64_t corrected_timestamp(const Stored& entry, const Correction& correction) const;
   void set_timestamp(Entries::value_type& stored, Timestamp timestamp);
@@ -247,6 +253,7 @@ class LwwMap {
   std::set<std::pair<Instant, std::string_view>> by_deadline_;
   std::set<std::pair<Timestamp, std::string_view>> tombstones_;
   Instant now_{};
+  std::optional<Timestamp> verified_time_;
   MapParts parts_{};
   std::uint64_t total_ = 0;
   std::size_t bytes_ = 0;

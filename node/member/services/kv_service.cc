@@ -2,6 +2,7 @@
 
 #include "core/swim/versions.h"
 #include "node/member/base/address_text.h"
+#include "node/member/base/go_text.h"
 #include "wire/stamp.h"
 
 namespace starling::member {
@@ -216,6 +217,14 @@ std::optional<kv::KvReplica::Holders> KvService::holders() {
 
 void KvService::on_ready() {
   if (callbacks_.on_ready) callbacks_.on_ready();
+}
+
+void KvService::on_future_entry(const kv::MapEntry& entry) {
+  context_.log.refused("kv-future")
+      .warn(
+          "agent: kv: Signed entry is from the future, so other replicas reject it: key={} "
+          "signer={}; write the key again, and replace the signing key",
+          go_quote(entry.key), go_quote(writer_text(entry.writer)));
 }
 
 void KvService::on_file_discarded() {

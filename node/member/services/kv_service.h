@@ -54,6 +54,7 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   std::optional<kv::KvReplica::Holders> holders() override;
   void on_ready() override;
   void on_file_discarded() override;
+  void on_future_entry(const kv::MapEntry& entry) override;
   void after_input();  // logs refused entries and arms the timer for the next deadline
 
   Member& member_;

@@ -578,5 +578,55 @@ TEST(KvReplica, SuspendDoesNotPromoteAnEarlierWrite) {
   EXPECT_EQ(cluster.map(1).find("k").value().timestamp, written);
 }
 
+struct SignedWrites : testing::Test, Cluster {
+  SignedWrites() : Cluster(1, 3) {
+    admit = [](MapEntry&) { return true; };
+    for (std::size_t i = 0; i < size(); ++i) start(i);
+    confirmed_time = true;
+    run(settled);
+  }
+  void set_clocks(std::chrono::microseconds error) {
+    for (std::size_t i = 0; i < size(); ++i) set_clock(i, error.count());
+  }
+  void expect_value(std::string_view value) {
+    run(seconds(400));
+    EXPECT_TRUE(agrees());
+    EXPECT_EQ(map(0).find("k").value().value, value);
+  }
+};
+
+TEST_F(SignedWrites, AreRefusedAfterAStepThatNoPeerHasConfirmed) {
+  confirmed_time = false;
+  run(seconds(100));
+  EXPECT_TRUE(write_signed(0, "right"));
+  set_clocks(seconds(300));
+  EXPECT_FALSE(write_signed(0, "fast"));
+  confirmed_time = true;
+  EXPECT_TRUE(write_signed(0, "confirmed"));
+}
+
+TEST_F(SignedWrites, FromTheFutureYieldToALaterWriteAtAnyReplica) {
+  for (const std::size_t writer : {0, 1}) {
+    set_clock(0, 300'000'000);
+    ASSERT_TRUE(write_signed(0, "fast"));
+    set_clocks({});
+    run(settled);
+    EXPECT_EQ(map(0).find("k").value().value, "fast");
+    ASSERT_TRUE(write_signed(writer, "later"));
+    expect_value("later");
+  }
+}
+
+TEST_F(SignedWrites, DoNotYieldToAnOldCopyWhileAllClocksAreSlow) {
+  ASSERT_TRUE(write_signed(0, "old"));
+  run(seconds(100));
+  set_group(2, 1);
+  ASSERT_TRUE(write_signed(0, "new"));
+  run(settled);
+  set_clocks(seconds(-200));
+  set_group(2, 0);
+  expect_value("new");
+}
+
 }  // namespace
 }  // namespace starling::kv

@@ -92,6 +92,14 @@ class Cluster {
     return true;
   }
 
+  // Writes with the member's time as the signed timestamp.
+  bool write_signed(std::size_t at, std::string_view value) {
+    const KvReplica::Time time = time_of(*members_[at]);
+    return sync(at)
+        .write({.key = "k", .value = value, .writer = "client", .timestamp = time.clock}, time)
+        .has_value();
+  }
+
   void run(Duration duration) {
     const Instant end = now + duration;
     while (true) {
