@@ -8,7 +8,7 @@ namespace starling::kv {
 
 namespace {
 
-constexpr std::string_view map_file_magic = "STARMAP2", versioned_map_file_magic = "STARMAP3";
+constexpr std::string_view map_file_magic = "STARMAP4", old_map_file_magic = "STARMAP2";
 constexpr std::size_t map_file_crc_bytes = sizeof(std::uint32_t);
 
 std::unexpected<std::string> damaged(std::size_t at, std::string_view why) {
@@ -31,7 +31,14 @@ std::string write_map_file(const LwwMap& map, const MapFile::Header& header) {
     out.u64(to_number(header.written));
     out.u64(static_cast<std::uint64_t>(header.history));
     out.u64(to_number(header.confirmed));
+    out.u16(static_cast<std::uint16_t>(header.equal_at.size()));
   });
+  for (const auto& peer : header.equal_at) {
+    append([&peer](Writer& out) {
+      out.u32(peer.first);
+      out.u64(to_number(peer.second));
+    });
+  }
   map.for_each([&](const MapEntry& entry) {
     append([&entry](Writer& out) { put_map_entry(entry, out); });
     const LwwMap::Past& past = map.past(entry.key);
@@ -42,7 +49,7 @@ std::string write_map_file(const LwwMap& map, const MapFile::Header& header) {
     for (const Timestamp version : past.versions) {
       if (version != Timestamp{}) value.u64(to_number(version));
     }
-    std::ranges::copy(versioned_map_file_magic, content.begin());
+
     append([&](Writer& out) {
       put_map_entry({entry.key, as_text(value.written()), "-", entry.timestamp}, out);
     });
@@ -53,7 +60,7 @@ std::string write_map_file(const LwwMap& map, const MapFile::Header& header) {
 
 std::expected<MapFile, std::string> MapFile::read(std::string_view content) {
   const Bytes all = as_bytes(content);
-  if (!content.starts_with(map_file_magic) && !content.starts_with(versioned_map_file_magic))
+  if (!content.starts_with(map_file_magic) && !content.starts_with(old_map_file_magic))
     return damaged(0, "not a KV file");
   const std::size_t start = map_file_magic.size() + 3 * sizeof(std::uint64_t);
   if (all.size() < start + map_file_crc_bytes) return damaged(all.size(), "unexpected end of file");
@@ -65,6 +72,11 @@ std::expected<MapFile, std::string> MapFile::read(std::string_view content) {
                       .history = HistoryId{in.u64()},
                       .confirmed = Timestamp{in.u64()}};
   MapFile file(header);
+  for (int peers = content.starts_with(map_file_magic) ? in.u16() : 0; peers > 0 && in.ok();
+       --peers) {
+    const std::uint32_t peer = in.u32();
+    file.header_.equal_at[peer] = Timestamp{in.u64()};
+  }
   for (std::string_view previous; in.ok() && in.left() > 0;) {
     const std::size_t from = in.offset();
     const MapEntry entry = take_map_entry(in);

@@ -2,13 +2,14 @@
 //
 // The file is small and always rewritten in full. Integers are big-endian:
 //
-//   "STARMAP2"
-//   3 × u64     the fields of MapFile::Header.
+//   "STARMAP4"
+//   3 × u64     the first fields of MapFile::Header
+//   u16         the number of peers in `equal_at`, each as a u32 and a u64
 //   entries     as in messages (node/kv/kv_messages.h), including tombstones
 //   u32         CRC-32 of all preceding bytes
 //
 // A second entry for a key is its LwwMap::Past. Its value has `lowered_from` and the versions, each
-// as a u64. A file that has one begins with "STARMAP3".
+// as a u64. The "STARMAP2" files of version 1.0 have no peers and no such entries.
 //
 // Encoding and decoding only; the caller does the I/O.
 #pragma once
@@ -24,10 +25,13 @@ namespace starling::kv {
 // The validated content of a KV file.
 class MapFile {
  public:
+  static constexpr std::size_t peers_max = 1'024;
   struct Header {
     Timestamp written{};
     HistoryId history = HistoryId::none;
     Timestamp confirmed{};  // when the replica was last found equal to a peer
+    // The same for each of the last peers_max peers, by a hash of its address.
+    std::map<std::uint32_t, Timestamp> equal_at = {};
   };
   // The error gives the offset and the fault: "damaged at byte 28: entry: truncated".
   static std::expected<MapFile, std::string> read(std::string_view content);

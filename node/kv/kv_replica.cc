@@ -71,7 +71,7 @@ KvReplica::KvReplica(Options options, DirectSender& sender, Delegate& delegate,
   advance(start);
   if (file_ && age_of(*file_, wall_clock(start.clock)) <= options_.limits.tombstone_lifetime) {
     if (!options_.expects_join) clock_.restored = file_->header().history;
-    merge_file(start.clock, false);
+    merge_file(start.clock);
   }
   if (options_.expects_join || file_) loading_ = Loading{};
   if (!loading_) clock_.cold_start = start.now;
@@ -235,6 +235,7 @@ bool KvReplica::merge_all(Bytes entries, Timestamp clock) {
 }
 
 void KvReplica::changed(const MapEntry& entry) {
+  changed_at_ = map_.now();
   unsaved_ = true;
   ask_at_ = std::min(ask_at_, map_.now() + 2 * ask_interval);  // an empty replica had a long pause
   if (delegate_ != nullptr) delegate_->on_change(entry);
@@ -243,7 +244,7 @@ void KvReplica::changed(const MapEntry& entry) {
 // ---- readiness and the file ---------------------------------------------------------------------
 
 void KvReplica::become_ready(Timestamp clock) {
-  if (file_) merge_file(clock, false);
+  if (file_) merge_file(clock);
   loading_.reset();
   delegate_->on_ready();
 }
@@ -323,16 +324,18 @@ std::expected<void, Error> KvReplica::prepare_read(Instant now) {
   return {};
 }
 
-// Unconfirmed entries are this member's own writes that may never have reached a peer.
-void KvReplica::merge_file(Timestamp clock, bool only_unconfirmed) {
+// Omits the entries before `from`. Unconfirmed entries are this member's own writes that may never
+// have reached a peer.
+void KvReplica::merge_file(Timestamp clock, Timestamp from) {
+  if (from == Timestamp{}) equal_at_ = file_->header().equal_at;
   const Duration age = age_of(*file_, wall_clock(clock));
   // The clock may not be set yet.
   const Timestamp limit = merge_limit(std::max(clock, file_->header().written), false);
   const Instant saved_at = map_.now() - age - std::chrono::microseconds(1);
   confirmed_ = file_->header().confirmed;
   file_->entries().for_each([&](MapEntry entry) {
+    if (entry.timestamp < from) return;
     const bool unconfirmed = entry.writer == options_.name && entry.timestamp >= confirmed_;
-    if (only_unconfirmed && !unconfirmed) return;
     if (entry.lifetime != Duration{}) {
       entry.lifetime -= age;
       if (entry.lifetime <= Duration{} && !entry.deleted) {
@@ -346,7 +349,7 @@ void KvReplica::merge_file(Timestamp clock, bool only_unconfirmed) {
     }
     has_unconfirmed_ |= unconfirmed;
     if (!merge(entry, limit)) return;
-    if (!only_unconfirmed) map_.set_past(entry.key, file_->past(entry.key));
+    map_.set_past(entry.key, file_->past(entry.key));
     if (unconfirmed) map_.mark_written(entry.key, saved_at);
   });
   clock_.needs_correction = true;
@@ -356,12 +359,14 @@ void KvReplica::merge_file(Timestamp clock, bool only_unconfirmed) {
 bool KvReplica::needs_saving(Instant now) const {
   const Duration interval =
       std::min(unchanged_save_interval_max, options_.limits.tombstone_lifetime / 4);
-  return !file_ && (unsaved_ || now >= saved_at_ + interval);
+  // After a change, the peers confirm it one by one, so those saves back off exponentially.
+  const bool equality_due = equality_unsaved_ && now - saved_at_ >= (saved_at_ - changed_at_) / 4;
+  return !file_ && (unsaved_ || equality_due || now >= saved_at_ + interval);
 }
 
 std::string KvReplica::snapshot(Time time) {
   advance(time);
-  unsaved_ = false;
+  unsaved_ = equality_unsaved_ = false;
   saved_at_ = time.now;
   // The next start checks the entries against `written`, so a slow clock must not lower it too far.
   Timestamp written = wall_clock(time.clock);
@@ -371,7 +376,9 @@ std::string KvReplica::snapshot(Time time) {
         written = Timestamp{to_number(entry.timestamp) - timestamp_skew_us_max};
     });
   }
-  return write_map_file(map_, {.written = written, .history = history_, .confirmed = confirmed_});
+  return write_map_file(
+      map_,
+      {.written = written, .history = history_, .confirmed = confirmed_, .equal_at = equal_at_});
 }
 
 // ---- writes -------------------------------------------------------------------------------------
@@ -507,6 +514,8 @@ void KvReplica::respond(const ReplyTo& to, const KvMessage& message, Instant now
 }
 
 void KvReplica::apply(const ReplyTo& from, const MapProbe& probe, Time time) {
+  if (probe.total == map_.total() && equal_at_.contains(token_of_holder(from)))
+    note_equal(from, time);
   MapState state{summary(probe.token)};
   // For other cells, a bridge stands for its own cell, so it must have pulled that first.
   if (from.fleet && state.awaits == Awaits::cells) {
@@ -520,7 +529,7 @@ void KvReplica::apply(const ReplyTo& from, const MapProbe& probe, Time time) {
 }
 
 void KvReplica::apply(const ReplyTo& from, const MapOffer& offer, Time time) {
-  if (!departure_) apply(from, MapProbe{summary(offer.token)}, time);
+  if (!departure_) apply(from, MapProbe{offer}, time);
 }
 
 void KvReplica::apply(const ReplyTo& from, const MapState& state, Time time) {
@@ -587,7 +596,14 @@ void KvReplica::pull_from(Source source, Time time) {
   const MapSummary& theirs = source.summary;
   if (file_ && theirs.history != HistoryId::none && theirs.history == file_->header().history) {
     delegate_->on_file_discarded();
-    merge_file(time.clock, true);
+    // This peer may have been behind a partition, so equality with another proves nothing.
+    const MapFile::Header& header = file_->header();
+    const auto equal = header.equal_at.find(token_of_holder(source.peer));
+    const std::uint64_t before = counters_.entries_in;
+    merge_file(time.clock, equal == header.equal_at.end()
+                               ? header.confirmed
+                               : std::min(header.confirmed, equal->second));
+    counters_.stale_entries_kept += counters_.entries_in - before;
   }
   if (const auto restored = std::exchange(clock_.restored, std::nullopt);
       restored && theirs.history != HistoryId::none) {
@@ -634,12 +650,21 @@ void KvReplica::continue_pull(Time time) {
     on_pulled(source_, time);
 }
 
+void KvReplica::note_equal(const ReplyTo& peer, Time time) {
+  const Timestamp before = std::exchange(equal_at_[token_of_holder(peer)], time.clock);
+  equality_unsaved_ |= before <= time_at(changed_at_, time);
+  if (equal_at_.size() > MapFile::peers_max)
+    equal_at_.erase(
+        std::ranges::min_element(equal_at_, {}, [](const auto& each) { return each.second; }));
+}
+
 void KvReplica::on_pulled(const Source& source, Time time) {
   const MapSummary& theirs = source.summary;
   if (theirs.total == map_.total()) {
     confirmed_ = time.clock;
     broadcast_failed_ = false;
     unsaved_ |= std::exchange(has_unconfirmed_, false);
+    note_equal(source.peer, time);
   } else if (!source.invited) {
     send(source.peer, {MapInvitation{summary()}});
   }

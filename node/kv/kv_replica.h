@@ -149,6 +149,7 @@ class KvReplica {
     std::uint64_t entries_refused = 0;      // such entries rejected because the store was full
     std::uint64_t timestamps_rejected = 0;  // such entries from the future
     std::uint64_t timestamps_lowered = 0;   // stored entries that a correction has moved back
+    std::uint64_t stale_entries_kept = 0;   // of a discarded file
   };
   const Counters& counters() const { return counters_; }
 
@@ -171,7 +172,8 @@ class KvReplica {
   Timestamp merge_limit(Timestamp clock, bool confirmed) const;
   bool merge_all(Bytes entries, Timestamp clock);
   void changed(const MapEntry& entry);
-  void merge_file(Timestamp clock, bool only_unconfirmed);
+  void merge_file(Timestamp clock, Timestamp from = {});
+  void note_equal(const ReplyTo& peer, Time time);
   void become_ready(Timestamp clock);
   Error not_ready() const;
   bool can_broadcast() const;
@@ -255,7 +257,9 @@ class KvReplica {
   Timestamp confirmed_{};         // see MapFile::Header
   bool has_unconfirmed_ = false;  // there was a local write after confirmed_
   bool unsaved_ = true;           // initially true, so that a wrong path is reported at startup
-  Instant saved_at_{};
+  Instant saved_at_{}, changed_at_{};
+  std::map<std::uint32_t, Timestamp> equal_at_;  // see MapFile::Header
+  bool equality_unsaved_ = false;
 
   std::set<std::string, std::less<>> unsent_;  // keys
   std::optional<Timestamp> unshared_from_;     // of the first write while no peer had a store

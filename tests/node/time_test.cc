@@ -325,5 +325,46 @@ TEST(ClusterTime, ReplicaThatMissedWritesAndTheCorrectionBringsNoOldValueBack) {
   }
 }
 
+TEST(StaleKvFile, KeepsTheWritesOfAPartitionThatOnlyTheOtherSideHasSurvived) {
+  NodeCluster cluster;
+  NodeSetup setup{.options = {.retry_join = {"n000"}}};
+  setup.options.kv_tombstone_timeout = 1min;
+  for (const std::size_t machine : {0, 1, 2}) cluster.start(machine, setup);
+  ASSERT_TRUE(cluster.all_ready());
+  ASSERT_TRUE(cluster.host(0)->store->write({.key = "deleted", .value = "v"}));
+  cluster.run_for(3min);
+  cluster.isolate(0);
+  ASSERT_TRUE(cluster.host(2)->store->write({.key = "kept", .value = "v"}));
+  ASSERT_TRUE(cluster.host(0)->store->write({.key = "deleted", .deletes = true}));
+  cluster.run_for(3min);
+  cluster.start(1, setup);
+  cluster.run_for(1min);
+  for (const std::size_t machine : {1, 2}) cluster.crash(machine);
+  cluster.world.links().heal_all();
+  cluster.run_for(3min);
+  cluster.start(1, setup);
+  cluster.run_for(1min);
+  EXPECT_TRUE(cluster.host(0)->store->replica().map().find("kept"));
+  EXPECT_EQ(keys_of(*cluster.host(0)), 1U);
+}
+
+TEST(StaleKvFile, BringsNoDeletedKeyBackAfterAnUnrelatedFailure) {
+  NodeCluster cluster;
+  NodeSetup setup{.options = {.retry_join = {"n000"}}};
+  setup.options.kv_tombstone_timeout = 1min;
+  for (const std::size_t machine : {0, 1, 2}) cluster.start(machine, setup);
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.crash(2);
+  cluster.run_for(1min);
+  ASSERT_TRUE(cluster.host(0)->store->write({.key = "k", .value = "v"}));
+  cluster.run_for(10s);
+  cluster.crash(1);
+  ASSERT_TRUE(cluster.host(0)->store->write({.key = "k", .deletes = true}));
+  cluster.run_for(3min);
+  cluster.start(1, setup);
+  ASSERT_TRUE(cluster.all_ready());
+  EXPECT_EQ(keys_of(*cluster.host(1)), 0U);
+}
+
 }  // namespace
 }  // namespace starling::node

@@ -178,6 +178,9 @@ void KvService::after_input() {
   warn_of(&Counters::timestamps_lowered, "kv-correction",
           "Corrected timestamps from the future; if agents have stopped while the time was wrong, "
           "restart them now or delete their KV files");
+  warn_of(&Counters::stale_entries_kept, "kv-stale",
+          "Kept the last entries of the stale file, which the peers may lack; check for keys that "
+          "were deleted since");
   const Instant next = replica_.next_deadline();
   if (next == Instant::max() || (tick_timer_ != 0 && tick_at_ <= next)) return;
   context_.timers.cancel(tick_timer_);

@@ -60,7 +60,8 @@ TEST(KvManager, KeepsCopyOfDiscardedFile) {
   const test::TemporaryDirectory directory;
   kv::LwwMap old({});
   old.merge({.key = "old", .writer = "z"});
-  const std::string content = write_map_file(old, {kv::Timestamp{5}, kv::HistoryId{7}});
+  const std::string content =
+      write_map_file(old, {kv::Timestamp{5}, kv::HistoryId{7}, kv::Timestamp{4}});
   KvFixture f([&](Config& config) { config.kv_file = directory.path("map"); });
   std::ofstream(f.config.kv_file) << content;
   f.start(kv::MapFile::read(content).value());

@@ -53,8 +53,8 @@ TEST_F(MapFiles, ReportOffsetOfDamage) {
   EXPECT_EQ(validate(changed), "damaged at byte " + std::to_string(whole.size() - 4) +
                                    ": the checksum does not match");
   std::string longer = whole;
-  longer[32] = '\x7f';  // the length of the first key
-  EXPECT_EQ(validate(longer), "damaged at byte 33: key: truncated");
+  longer[34] = '\x7f';  // the length of the first key
+  EXPECT_EQ(validate(longer), "damaged at byte 35: key: truncated");
 }
 
 }  // namespace
