@@ -110,6 +110,8 @@ std::string_view to_text(TraceKind kind) {
       return "clock-disputed";
     case TraceKind::clock_wrong:
       return "clock-wrong";
+    case TraceKind::clock_set_back:
+      return "clock-set-back";
     case TraceKind::push_pull_sent:
       return "push-pull-sent";
     case TraceKind::push_pull_served:

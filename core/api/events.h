@@ -84,25 +84,26 @@ enum class TraceKind : std::uint8_t {
   stale_envelope,      // input from `endpoint` was dropped; `number`: its age in seconds, signed
   clock_disputed,      // `endpoint` is `number` seconds ahead, signed; `text`: the consequence
   clock_wrong,         // the wall clock is `number` seconds ahead of the cluster time, signed
-  push_pull_sent,      // push/pull to `endpoint` finished; `number`: nodes received
-  push_pull_served,    // `endpoint` requested a push/pull; `number`: nodes received
-  push_pull_refused,   // the remote state was not merged; `text`: reason
-  sync_ended,          // a pull from `endpoint` ended; `text`: its outcome
-  health_changed,      // `number`: the new health score
-  queue_warning,       // `text`: queue name; `number`: queue depth
-  intent_refuted,      // a join intent refuted a stale leave intent for a hosted member
-  event_dropped,       // a user event was too old; `number`: its Lamport time
-  query_seen,          // the new query `name` was seen
-  reply_received,      // a query ack or response was received from `from`
-  reply_unmatched,     // a reply matched no query; `text`: reason; `number`: Lamport time
-  reply_relayed,       // a query ack or response was relayed to `endpoint`
-  flap,                // `name` rejoined shortly after failing
-  reconnect,           // reconnecting to the failed member `name` at `endpoint`
-  query_for_others,    // the query `name` was seen, but matches no hosted member
-  quorum_result,       // quorum probe of `name`; `text`: result; `number`: voters responding
-  heartbeat_failed,    // `name` failed by heartbeat timeout; `number`: voters responding
-  host_failed,         // `name` failed because its host is unreachable
-  heartbeat_resumed,   // `name` acks heartbeats again; `number`: the gap in ns
+  clock_set_back,    // the cluster time went back by `number` seconds, so envelopes can be replayed
+  push_pull_sent,    // push/pull to `endpoint` finished; `number`: nodes received
+  push_pull_served,  // `endpoint` requested a push/pull; `number`: nodes received
+  push_pull_refused,  // the remote state was not merged; `text`: reason
+  sync_ended,         // a pull from `endpoint` ended; `text`: its outcome
+  health_changed,     // `number`: the new health score
+  queue_warning,      // `text`: queue name; `number`: queue depth
+  intent_refuted,     // a join intent refuted a stale leave intent for a hosted member
+  event_dropped,      // a user event was too old; `number`: its Lamport time
+  query_seen,         // the new query `name` was seen
+  reply_received,     // a query ack or response was received from `from`
+  reply_unmatched,    // a reply matched no query; `text`: reason; `number`: Lamport time
+  reply_relayed,      // a query ack or response was relayed to `endpoint`
+  flap,               // `name` rejoined shortly after failing
+  reconnect,          // reconnecting to the failed member `name` at `endpoint`
+  query_for_others,   // the query `name` was seen, but matches no hosted member
+  quorum_result,      // quorum probe of `name`; `text`: result; `number`: voters responding
+  heartbeat_failed,   // `name` failed by heartbeat timeout; `number`: voters responding
+  host_failed,        // `name` failed because its host is unreachable
+  heartbeat_resumed,  // `name` acks heartbeats again; `number`: the gap in ns
   // like heartbeat_resumed, but without dry-run mode `name` would have been marked failed
   dry_run_failure,
   // The path to `name` is degraded (core/api/detection.h). `text`: its PathState; `number`: the

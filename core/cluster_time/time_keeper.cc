@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "core/state/freshness.h"
 #include "core/state/send.h"
 
 namespace starling {
@@ -255,6 +256,10 @@ void TimeKeeper::end_vote(Instant now, std::optional<TimeLead> result) {
   if (voter_count_ == 0 && outcome_ == Outcome::disputed) outcome_ = Outcome::unknown;
   if (result) {
     shard_.counters.clock_steps += !clocks_agree(*result, clock_.lead());
+    if (const TimeLead back = clock_.lead() - *result; back > shard_.options.replay_window &&
+                                                       has_freshness(shard_) &&
+                                                       (clock_.has_voted() || voter_count_ > 0))
+      report_clock(shard_, now, TraceKind::clock_set_back, {}, back);
     const bool follows = std::chrono::abs(*result - wall_) <= ClusterClock::following_max;
     clock_.set_lead(follows ? wall_ : *result);
     warn(now);

@@ -38,6 +38,7 @@ class ReplayRun {
     phase_ = Phase::wait;
     start(newcomer_);
     wait(window_ + 5s);
+    world_.run_until(std::max(world_.now(), replayable_until_));
     const std::uint64_t stale_before = stale_envelopes();
     phase_ = Phase::attack;
     attack();
@@ -185,6 +186,12 @@ class ReplayRun {
       listing_departed_.insert(node);
       expect(!attacked, "a departed member returned");
     } else if (const auto* trace = event.as<events::Trace>()) {
+      // The recording is valid in a time that the cluster repeats, but only if it has warned of
+      // that. The run ends before the time of a larger step returns.
+      if (const std::chrono::seconds back(trace->kind == TraceKind::clock_set_back ? trace->number
+                                                                                   : 0);
+          back > 0s && back < 5min)
+        replayable_until_ = std::max(replayable_until_, world_.now() + back + window_ + 5s);
       expect(trace->kind != TraceKind::push_pull_served ||
                  trace->endpoint.address != world_.links().endpoint(attacker_).address,
              "a member sent its state to the attacker");
@@ -200,6 +207,7 @@ class ReplayRun {
   const NodeId departed_ = from_end(3), newcomer_ = from_end(2), attacker_ = from_end(1);
   Phase phase_ = Phase::record;
   bool departing_ = false;
+  Instant replayable_until_{};
   std::vector<Recording> datagrams_, streams_;
   std::set<NodeId> listing_departed_;
   std::uint64_t stale_ = 0, time_messages_ = 0;

@@ -62,11 +62,12 @@ struct ClockCluster : NodeCluster, private sim::Client {
     if (trace == nullptr || trace->number == 0) return;
     if (trace->kind == TraceKind::clock_wrong) wrong.insert(index_of(node));
     if (trace->kind == TraceKind::clock_disputed) disputed.insert(index_of(node));
+    if (trace->kind == TraceKind::clock_set_back) set_back.insert(index_of(node));
   }
 
   using Machines = std::set<std::size_t>;
   std::size_t started = 0, failures = 0;
-  Machines wrong, disputed;  // that have warned
+  Machines wrong, disputed, set_back;  // that have warned
 };
 using Machines = ClockCluster::Machines;
 
@@ -81,6 +82,7 @@ TEST(ClusterTime, OnlyTheHostWithTheWrongClockWarnsAndNoneFollowsIt) {
       cluster.expect_time(0s);
       EXPECT_EQ(cluster.wrong, (Machines{0, 4}));
       EXPECT_EQ(cluster.disputed, Machines{});
+      EXPECT_EQ(cluster.set_back, encrypted && error == 8h ? Machines{4} : Machines{});
       EXPECT_EQ(cluster.failures, 0u);
     }
   }
@@ -96,6 +98,7 @@ TEST(ClusterTime, WrongFounderLeadsOnlyUntilAMajorityExists) {
     cluster.expect_time(0s);
     EXPECT_EQ(cluster.wrong, Machines{0});
     EXPECT_EQ(cluster.failures, 0u);
+    EXPECT_EQ(cluster.set_back.contains(0) && cluster.set_back.contains(1), encrypted);
   }
 }
 

@@ -258,6 +258,11 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
       return {warn, format_text("memberlist: Clocks disagree: peer={} peer_ahead={}s; {}; check "
                                 "time synchronization here and at the peer",
                                 remote, static_cast<std::int64_t>(trace.number), trace.text)};
+    case TraceKind::clock_set_back:
+      return {warn,
+              format_text("memberlist: Cluster time was set back: by={}s; recorded messages can be "
+                          "replayed when their time arrives again, so rotate the gossip key",
+                          trace.number)};
     case TraceKind::clock_wrong:
       if (trace.number == 0)
         return {LogLevel::info, "memberlist: Local clock shows the cluster time again"};
