@@ -69,6 +69,7 @@ node_sources = files(
   'state/saved_file.cc',
   'state/snapshot.cc',
   'store.cc',
+  'absences.cc',
   'table_limit.cc',
 )
 json = dependency('nlohmann_json')

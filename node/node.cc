@@ -346,6 +346,13 @@ void Node::end(const char* obstacle, member::Handover handover) {
 // ---- the engine's statistics and the saved state ------------------------------------------------
 
 void Node::on_member(const events::Member& event) {
+  if (absences_.ends_long_absence(context_.host.now(), event)) {
+    context_.log.refused("limit:partition_time")
+        .warn(
+            "agent: Member has returned after {} days or more: name={}; if it was cut off, older "
+            "events are missing on both sides without a gap",
+            log_head_lifetime.count(), event.name);
+  }
   if (snapshot_) snapshot_->on_member(event);
   if (checkpoints_) checkpoints_->on_member();
   if (std::cmp_greater_equal(member_.mirror().living(), options_.members_max))

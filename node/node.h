@@ -9,6 +9,7 @@
 // may be called during the call that receives it.
 #pragma once
 
+#include "node/absences.h"
 #include "node/member/base/callback_list.h"
 #include "node/member/member.h"
 #include "node/own_tags.h"
@@ -196,6 +197,7 @@ class Node final : private member::Service {
   Error stop_result_;
   std::vector<Done> awaiting_stop_;
   TableLimit table_limit_;
+  Absences absences_;
   std::string limit_error_, address_error_;
   bool sampling_ = false, handed_over_ = false;
   member::Timer search_timeout_{context_, [this] { on_search_timeout(); }};

@@ -46,6 +46,8 @@ void survey_events(SyncState& sync, Instant now) {
 void continue_survey(SyncState& sync, Instant now) {
   ShardState& shard = sync.shard;
   if (!shard.options.swim.streams || !shard.events.has_selected() || !survey_next_peer(sync, now)) {
+    shard.counters.event_surveys_partial +=
+        shard.events.has_selected() && sync.survey.asked < shard.log_peers();
     shard.events.confirm_provisional();
     if (!std::exchange(sync.survey, {}).repeats || !shard.events.select_provisional()) return;
   }

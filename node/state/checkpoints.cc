@@ -107,10 +107,13 @@ Checkpoints::Checkpoints(member::Member& member, const Recovered& earlier, Snaps
     if (has_had_peers_) resumed_->joined_at = member_.engine().joined_at();
     downtime_ = timeline->downtime;
     if (has_had_peers_ && downtime_.length > log_head_lifetime) {
-      member_.context().log.warn(
-          "agent: Last checkpoint is older than {} days; if this member was down for that long, it "
-          "misses the older events without a gap",
-          log_head_lifetime.count());
+      member_.context()
+          .log.refused("limit:partition_time")
+          .warn(
+              "agent: Last checkpoint is older than {} days; if this member was down for that "
+              "long, it "
+              "misses the older events without a gap",
+              log_head_lifetime.count());
     }
     for (const auto& [id, at] : saved(place_prefix))
       note_activity(std::string(place_prefix) + id, at.empty() ? 0 : at.back());

@@ -78,6 +78,7 @@ node_tests = files(
   'serf_copies_test.cc',
   'state/checkpoints_test.cc',
   'state/command_history_test.cc',
+  'absences_test.cc',
   'table_limit_test.cc',
   'time_test.cc',
 )
