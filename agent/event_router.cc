@@ -133,7 +133,7 @@ void EventRouter::start_checkpoints() {
       const std::vector<std::string> parts = split(script, ':');
       const auto id = parts.empty() ? std::nullopt : number_from<std::uint64_t>(parts.front());
       if (id && *id != 0) interrupted_.push_back(*id);
-      if (parts.size() != 2) continue;
+      if (parts.size() != 2 || parts.back().empty()) continue;
       parts_.log.warn(
           "agent: A handler was running when the agent ended, and does not run again: command={}; "
           "check that it has completed",
@@ -144,12 +144,13 @@ void EventRouter::start_checkpoints() {
   record_running(true);
 }
 
-// After a graceful exit no event is repeated, so the ids are needed only after a crash.
+// After a graceful exit only sequenced events are repeated, so the other ids are needed only after
+// a crash.
 void EventRouter::record_running(bool with_ids) {
   std::vector<std::string> scripts;
-  for (const auto& [id, command] : handlers_.running()) {
+  for (const auto& [id, command, sequenced] : handlers_.running()) {
     scripts.push_back(
-        fmt::format("{}:{}", with_ids ? id : 0,
+        fmt::format("{}:{}", with_ids || sequenced ? id : 0,
                     member::base64_encode(command.substr(0, recorded_command_bytes_max))));
   }
   if (with_ids) {

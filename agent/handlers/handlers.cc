@@ -242,8 +242,7 @@ std::uint64_t EventHandlers::Work::id_for(const std::string& command) const {
 }
 
 std::vector<EventHandlers::Started> EventHandlers::running() const {
-  std::vector<Started> all;
-  for (const auto& [id, command] : concurrent_) all.push_back({id, command});
+  std::vector<Started> all(concurrent_.begin(), concurrent_.end());
   for (const auto& [key, queue] : queues_) {
     for (const auto& [number, run] : queue.running) {
       if (!key.of_queries) all.push_back({run.id, run.command});
@@ -327,13 +326,27 @@ void EventHandlers::run_concurrently(std::shared_ptr<const HandlerEvent> event, 
   const Run run{std::make_shared<Work>(Work{std::move(event), options_.self()}),
                 std::move(command)};
   const HandlerEvent& of_run = *run.work->event;
-  if (of_run.kind != HandlerEvent::Kind::user || !of_run.is_unsequenced())
+  const bool sequenced = !of_run.is_unsequenced();
+  if (!of_run.position || of_run.is_optimistic() ||
+      (!sequenced && of_run.kind != HandlerEvent::Kind::user))
     return start(
         run, [] {}, std::move(on_end));
   const std::uint64_t id = run.work->id_for(run.command);
-  if (interrupted_.extract(id))
-    return post([on_end] { on_end({.end = ScriptResult::End::exited, .output = {}}); });
-  const auto entry = concurrent_.emplace(id, run.command);
+  if (interrupted_.extract(id)) {
+    if (!sequenced)
+      return post([on_end] { on_end({.end = ScriptResult::End::exited, .output = {}}); });
+    std::map<std::string, MissedCounts> missed;
+    missed[run.command].add(of_run);
+    report_missed(std::move(missed), 0);
+    return post([this, on_end] {
+      dispatch();
+      on_end({.end = ScriptResult::End::not_started, .status = ECANCELED, .output = {}});
+    });
+  }
+  // The complement stands for the first attempt.
+  const bool repeats = sequenced && !interrupted_.contains(~id);
+  const auto entry = concurrent_.insert(
+      concurrent_.end(), repeats ? Started{~id, "", true} : Started{id, run.command, sequenced});
   options_.on_progress();
   start(
       run, [] {},

@@ -15,6 +15,7 @@
 
 #include <deque>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <set>
@@ -70,8 +71,9 @@ class EventHandlers {
   // Queues the event for each script that matches it.
   void submit(const HandlerEvent& event);
   // Runs one script at once, outside the queues and their limits. `on_end` is called once, from the
-  // event loop, unless stop() comes first. skip_interrupted() applies unless the event is
-  // sequenced.
+  // event loop, unless stop() comes first. skip_interrupted() applies to a sequenced event only
+  // after its second
+  // interruption.
   void run_concurrently(std::shared_ptr<const HandlerEvent> event, std::string command,
                         std::function<void(const ScriptResult&)> on_end);
 
@@ -88,7 +90,8 @@ class EventHandlers {
   // A script for an event, identified by a hash of both.
   struct Started {
     std::uint64_t id = 0;
-    std::string command;
+    std::string command;     // empty if the script runs again after an interruption
+    bool sequenced = false;  // the journal repeats the event after a graceful exit too
   };
   std::vector<Started> running() const;
   // Skips each of these scripts once if its event is repeated, because a crash has interrupted it
@@ -186,7 +189,7 @@ class EventHandlers {
   std::size_t unstarted_ = 0;
   std::multiset<std::uint64_t> unsettled_;  // see progress()
   std::multiset<std::uint64_t> interrupted_;
-  std::multimap<std::uint64_t, std::string> concurrent_;  // Started, outside the queues
+  std::list<Started> concurrent_;  // outside the queues
   bool suspended_ = false;
   EventLoop::TimerId timer_ = 0;
   // Posted callbacks may outlive this object.

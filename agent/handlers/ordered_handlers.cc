@@ -190,7 +190,12 @@ void OrderedHandlers::on_end(const std::shared_ptr<Handler>& handler, const Scri
   if (result.end == ScriptResult::End::not_started) {
     // E2BIG means that the event's name is too long for the environment. Other errors, such as a
     // lack of memory or of descriptors, are temporary.
-    if (result.status != E2BIG) {
+    if (result.status == ECANCELED) {
+      parts_.log.warn(
+          "agent: Skipping an event whose handler was interrupted twice: filter={} id={}; read it "
+          "with 'starling follow'",
+          handler->definition.filter, handler->running->position->id);
+    } else if (result.status != E2BIG) {
       handler->retries = handler->running->is_unsequenced();
       parts_.loop.after(script_retry_delay, [this, weak = std::weak_ptr(handler)] {
         if (const auto locked = weak.lock(); locked && !stopping_) run(locked);

@@ -11,12 +11,12 @@ SIZES = (10, 600, 10, 20_000, 10, 600, 10, 1 << 20)
 RESTARTS = int(os.environ.get("STARLING_RESTARTS", 6))
 
 
-def durable_agent(stage, name, handlers, join=(), **options):
+def durable_agent(stage, name, handlers, join=(), flags=(), **options):
     """Starts an agent with the package's settings. Its handlers find its directory in $HOME."""
     home = stage.directory / name
     args = [f"-data-dir={home}/data", "-detect=1s", "-rejoin", *(f"-event-handler={each}" for each in handlers)]
     return stage.started(
-        "starling", name, join=join, handle=None, args=args, environment={"HOME": str(home)}, **options
+        "starling", name, join=join, handle=None, args=[*args, *flags], environment={"HOME": str(home)}, **options
     )
 
 
@@ -162,3 +162,24 @@ def event_that_equals_an_interrupted_one_runs(stage):
     sender.do("event", "-coalesce=false", "reload", "x" * 2000)
     start_released(agent)
     expect_handled(agent, ["reload"] * 2)
+
+
+@check(90, cases={"graceful": (signal.SIGINT,), "crash": (signal.SIGKILL,)})
+def total_order_handler_that_ends_its_agent_runs_twice(stage, sent):
+    """The first interruption may be an accident, so the event is repeated once."""
+    script = (
+        "echo $SERF_USER_EVENT >>$HOME/got; test $SERF_USER_EVENT = fatal || exit 0; sleep 0.5; "
+        f"kill -{int(sent)} $PPID; while kill -0 $PPID; do sleep 0.1; done"
+    )
+    sender = durable_agent(stage, "sender", [], flags=["-sequencer=all"])
+    agent = durable_agent(stage, "receiver", [f"ordered:t={script}", "gap=echo $STARLING_MISSED >>$HOME/gaps"], [sender])
+    stage.expect_all_alive([sender, agent])
+    for name in ("first", "fatal", "last"):
+        sender.do("event", "-order=total", "-topic=t", "-timeout=20s", name)
+    for _ in range(2):
+        expect("does not run again" not in agent.log(), "the event was given up too early")
+        agent.expect_exit(0 if sent == signal.SIGINT else -sent, 30)
+        start_released(agent)
+    expect_handled(agent, ["first", "fatal", "fatal", "last"])
+    agent.expect_logged("does not run again")
+    stage.wait("the gap is handled", lambda: (lines(agent, "gaps") == ["1"], lines(agent, "gaps")), 10)
