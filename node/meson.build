@@ -48,6 +48,7 @@ node_sources = files(
   'order/client.cc',
   'order/cursor.cc',
   'order/directory.cc',
+  'order/earlier_topics.cc',
   'order/election.cc',
   'order/holdback_queue.cc',
   'order/local_log.cc',

@@ -40,6 +40,9 @@ enum class DirectMessageKind : std::uint8_t {
   // The topics of the events in a gap. A member without the ordering service responds too.
   topics_request = 38,
   topics = 39,
+  // See node/order/earlier_topics.h.
+  earlier_topics_request = 40,
+  earlier_topics = 41,
   // Cells; see node/fleet/messages.h.
   contacts_request = 64,
   contacts = 65,

@@ -21,21 +21,26 @@ bool LocalEvent::concerns(std::string_view topic) const {
   return !lost_topics || std::ranges::count(*lost_topics, hash_topic(topic)) > 0;
 }
 
-LocalLog::LocalLog(OrderState& state) : state_(state) {
+LocalLog::LocalLog(OrderState& state) : earlier(state), state_(state) {
   if (!state.options.resumed) return;
-  for (const TopicHash topic : state.options.resumed->local_topics) had_.raise(topic, earlier_run);
+  for (const TopicHash topic : state.options.resumed->local_topics)
+    earlier.add(topic, Instant::min());
 }
 
-void LocalLog::mark(TopicHash topic) {
-  if (had_.of(topic) == 0) new_topics_.push_back(topic);
-  had_.raise(topic, earlier_run + end() + 1);
+void LocalLog::mark(TopicHash topic, std::uint64_t timestamp) {
+  if (had_.of(topic) == 0) {
+    const std::uint64_t age_us = state_.now.wall_us - std::min(state_.now.wall_us, timestamp);
+    earlier.add(topic, state_.now.at - std::chrono::microseconds(age_us));
+  }
+  had_.raise(topic, end() + 1);
 }
 
 void LocalLog::push(LocalEventPtr event) {
   event->arrival = ++state_.arrivals;
-  if (event->delivery.kind == Delivery::Kind::event) mark(hash_topic(event->delivery.topic));
+  if (event->delivery.kind == Delivery::Kind::event)
+    mark(hash_topic(event->delivery.topic), event->delivery.timestamp);
   if (event->lost_topics) {
-    for (const TopicHash topic : *event->lost_topics) mark(topic);
+    for (const TopicHash topic : *event->lost_topics) mark(topic, state_.now.wall_us);
   }
   bytes_ += event->bytes();
   entries_.push_back(std::move(event));

@@ -7,6 +7,7 @@
 // Single-threaded.
 #pragma once
 
+#include "node/order/earlier_topics.h"
 #include "node/order/state.h"
 #include "node/order/topic_marks.h"
 
@@ -65,15 +66,14 @@ class LocalLog {
     return dropped_.of_subscription(topic) > index;
   }
   // Returns true if the log has had an event of the subscription's topic, or a gap that names it,
-  // from `index` on. Without an index, the earlier runs of a resumed member count too.
-  bool has_had(std::optional<std::uint64_t> index, std::string_view topic) const {
-    return had_.of_subscription(topic) > (index ? earlier_run + *index : 0);
+  // from `index` on.
+  bool has_had(std::uint64_t index, std::string_view topic) const {
+    return had_.of_subscription(topic) > index;
   }
-  // Returns the additions to SavedOrder::local_topics since the last call.
-  std::vector<TopicHash> take_new_topics() { return std::exchange(new_topics_, {}); }
+
+  EarlierTopics earlier;  // includes those of the earlier runs of a resumed member
 
  private:
-  static constexpr std::uint64_t earlier_run = 1;  // the mark in had_ below those of all entries
   using CopyKey = std::pair<std::uint64_t, std::uint64_t>;  // run and timestamp
   struct Copy {
     LocalEventPtr tentative = {};  // set while it is neither confirmed nor void
@@ -82,7 +82,7 @@ class LocalLog {
   Copy& copy_for(CopyKey key);
   LocalEventPtr take_tentative(Copy& copy);
   void void_tentative(Copy& copy);
-  void mark(TopicHash topic);
+  void mark(TopicHash topic, std::uint64_t timestamp);
   void push(LocalEventPtr event);
 
   OrderState& state_;
@@ -90,7 +90,7 @@ class LocalLog {
   std::uint64_t begin_ = 0;
   std::size_t bytes_ = 0, tentative_bytes_ = 0;
   TopicMarks dropped_, had_;
-  std::vector<TopicHash> new_topics_;
+
   std::map<CopyKey, Copy> copies_;
   std::deque<std::pair<Instant, CopyKey>> expiries_;
 };

@@ -110,6 +110,31 @@ struct TopicsResponse {
   }
 };
 
+// Asks a peer for the topics that had unsequenced events before this member joined.
+struct EarlierTopicsRequest {
+  std::uint64_t age_ms = 0;  // of the join
+  TopicHash from{};          // the lowest one to return
+
+  static constexpr const char* label = "earlier_topics_request";
+  static void fields(auto& self, auto&& field) {
+    field("kind", DirectMessageKind::earlier_topics_request, field::Constant{});
+    field("age_ms", self.age_ms, field::u48);
+    field("from", self.from);
+    field("padding", 256U, field::Padding{});
+  }
+};
+
+struct EarlierTopicsResponse {
+  static constexpr std::size_t topics_max = 64;  // so that it is smaller than the request
+  std::vector<TopicHash> topics;                 // ascending; see TopicMarks::bucket_of()
+
+  static constexpr const char* label = "earlier_topics";
+  static void fields(auto& self, auto&& field) {
+    field("kind", DirectMessageKind::earlier_topics, field::Constant{});
+    field("topics", self.topics, field::List{topics_max});
+  }
+};
+
 // ---- messages on a connection -------------------------------------------------------------------
 
 struct Request {

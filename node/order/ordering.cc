@@ -219,6 +219,10 @@ void Ordering::Impl::dispatch(const ReplyTo& from, Bytes message) {
     state.reply(from, as_bytes(encode_fields(publisher.topics_for(*gap))));
   } else if (const auto lost = read_message<TopicsResponse>(message)) {
     if (from.proven) holdback.on_topics(*lost);
+  } else if (const auto asked = read_message<EarlierTopicsRequest>(message)) {
+    log.earlier.on_request(from, *asked);
+  } else if (const auto earlier = read_message<EarlierTopicsResponse>(message)) {
+    log.earlier.on_response(from, *earlier);
   } else if (const auto request = read_message<FailedRequest>(message)) {
     const auto known = state.directory.failed(parse_topic_list(request->topics), state.now.at);
     state.reply(from, as_bytes(encode_fitting(FailedResponse{}, known, direct_message_bytes_max)));
@@ -284,7 +288,7 @@ Instant Ordering::Impl::poll_parts() {
     state.host.on_space();
   }
   if (sequencer) due = std::min({due, election->poll(), sequencer->poll()});
-  due = std::min({due, holdback.poll(), log.expire_copies()});
+  due = std::min({due, holdback.poll(), log.expire_copies(), log.earlier.poll()});
   due = std::min(due, subscribers.poll());
   return state.poll_requested || !state.loopback.empty() ? state.now.at : due;
 }
@@ -433,7 +437,7 @@ SavedOrder Ordering::take_changes() {
   cursor.erase(GroupId::local);
   return {.runs = impl_->holdback.take_changes(),
           .cursor = std::move(cursor),
-          .local_topics = impl_->log.take_new_topics()};
+          .local_topics = impl_->log.earlier.take_new()};
 }
 
 SequencerState Ordering::sequencer_state() const {

@@ -179,16 +179,22 @@ Subscriber::Subscriber(Subscribers& owner, Subscription subscription, Role role)
   }
   // A journal stores no local position, and a cursor has one only after its topic's first local
   // event.
-  if (!local_in_cursor_ && !subscription_.total_only &&
-      owner.log_.has_had(std::nullopt, subscription_.topic)) {
-    local_in_cursor_ = true;
+  if (!local_in_cursor_ && !subscription_.total_only) {
+    local_in_cursor_ = owner.log_.has_had(0, subscription_.topic) ||
+                       owner.log_.earlier.contains(subscription_.topic);
+    const bool resumes = subscription_.after || !subscription_.name.empty();
     const auto read = owner.committed_.find(subscription_.name);
-    local_lost_ = read != owner.committed_.end()
-                      ? owner.log_.has_had(read->second, subscription_.topic)
-                      : subscription_.after || !subscription_.name.empty();
+    if (read != owner.committed_.end()) {
+      local_lost_ = owner.log_.has_had(read->second, subscription_.topic);
+    } else {
+      local_lost_ = resumes && local_in_cursor_;
+      awaits_earlier_ = resumes && !local_in_cursor_;
+    }
   }
-  if (subscription_.checkpointed && state_.options.resumed && std::exchange(local_lost_, false))
-    local_index_ = 0;
+  if (subscription_.checkpointed && state_.options.resumed) {
+    awaits_earlier_ = false;
+    if (std::exchange(local_lost_, false)) local_index_ = 0;
+  }
   unknown_ = subscription_.after.value_or(Cursor());
   unknown_.erase(GroupId::local);
   add_places(true);
@@ -279,6 +285,13 @@ void Subscriber::settle_name(GroupId id, Place& place) {
     return !skips_unknown_ && (topic.empty() || matched_prefix_length(group.second, topic));
   };
   if (std::ranges::any_of(state_.directory.groups(now), may_have_name)) return;
+  if (places_.size() > 1 && std::ranges::count(places, Name::unasked, &Place::name) > 0) {
+    state_.host.log(Host::Severity::warning, "order-consumers",
+                    "Named consumer starts at the next event, because sequencers that may store it "
+                    "have left: name=" +
+                        in_quotes(subscription_.name) +
+                        "; to read earlier events, delete it and follow with -after oldest");
+  }
   for (Place& each : places) each.name = Name::settled;
 }
 
@@ -513,6 +526,10 @@ const Delivery* Subscriber::next() {
   idle_since_.reset();
   wake_at_ = Instant::max();
   if (groups_seen_ != state_.groups.size()) add_places(false);
+  if (awaits_earlier_ && owner_.log_.earlier.contains(subscription_.topic)) {
+    awaits_earlier_ = false;
+    local_in_cursor_ = local_lost_ = true;
+  }
   // Otherwise void_expired() could precede the log's own void event.
   if (now >= void_at_) owner_.log_.expire_copies();
   // A new start is reported before any event, so that the client can store it.

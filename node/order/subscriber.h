@@ -116,8 +116,9 @@ class Subscriber final : public Consumer {
   bool skips_unknown_ = false;
   std::uint64_t local_index_ = 0;
   bool local_in_cursor_ = false;
-  bool local_lost_ = false;    // the cursor has no position in this run's local log
-  LocalEventPtr local_event_;  // holds the data of the last delivery
+  bool awaits_earlier_ = false;  // needs a gap if its topic turns out to be one of EarlierTopics
+  bool local_lost_ = false;      // the cursor has no position in this run's local log
+  LocalEventPtr local_event_;    // holds the data of the last delivery
   // The tentative events that this consumer has received and not yet seen resolved, without their
   // payloads, by run and timestamp. Each expires at its Instant.
   std::map<std::pair<std::uint64_t, std::uint64_t>, std::pair<Instant, LocalEventPtr>> unresolved_;

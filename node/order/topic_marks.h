@@ -43,12 +43,12 @@ class TopicMarks {
   // Returns the highest argument of raise_all().
   std::uint64_t floor() const { return floor_; }
 
- private:
   static constexpr std::size_t bucket_count = 16'384;
   static std::size_t bucket_of(TopicHash topic) {
     return static_cast<std::size_t>(topic) % bucket_count;
   }
 
+ private:
   std::vector<std::uint64_t> buckets_;
   std::uint64_t floor_ = 0, highest_ = 0;
 };

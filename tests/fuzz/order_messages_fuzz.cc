@@ -9,7 +9,8 @@ namespace {
 
 void decode_every_way(Bytes message) {
   check_round_trips<Frame, HeadNotice, FailedRequest, FailedResponse, TopicsRequest, TopicsResponse,
-                    Request, Response, Commit, Fetch, Fetched, DroppedMarks>(message);
+                    EarlierTopicsRequest, EarlierTopicsResponse, Request, Response, Commit, Fetch,
+                    Fetched, DroppedMarks>(message);
   if (read_message<FailedRequest>(message)) CHECK(message.size() >= direct_message_bytes_max);
   if (const auto fetched = read_message<Fetched>(message)) {
     for (const Bytes batch : fetched->batches) (void)decode_batch(batch);

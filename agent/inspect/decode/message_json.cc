@@ -245,8 +245,9 @@ void add_content(const ExtensionMessage& message, DescribedMessage& described) {
   Json& shown = described.json["content"] = {{"bytes", direct->content.size()}};
   if (!add_any_of<kv::KvMessage, channel::Frame, order::HeadNotice, order::FailedRequest,
                   order::FailedResponse, order::TopicsRequest, order::TopicsResponse,
-                  fleet::Contacts, member::PathRequestMessage, member::PathReportMessage,
-                  member::StandingRequest, member::Standing>(direct->content, shown))
+                  order::EarlierTopicsRequest, order::EarlierTopicsResponse, fleet::Contacts,
+                  member::PathRequestMessage, member::PathReportMessage, member::StandingRequest,
+                  member::Standing>(direct->content, shown))
     shown["hex"] = to_hex(direct->content);
 }
 void add_content(const LivenessHello&, DescribedMessage&) {}

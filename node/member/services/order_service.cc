@@ -11,7 +11,8 @@ namespace {
 void read_order_messages(DirectDispatcher& dispatcher, const DirectDispatcher::Reader& reader) {
   dispatcher.read({DirectMessageKind::failed_request, DirectMessageKind::failed,
                    DirectMessageKind::client_frame, DirectMessageKind::server_frame,
-                   DirectMessageKind::head_notice, DirectMessageKind::topics_request,
+                   DirectMessageKind::head_notice, DirectMessageKind::earlier_topics_request,
+                   DirectMessageKind::earlier_topics, DirectMessageKind::topics_request,
                    DirectMessageKind::topics},
                   reader);
 }

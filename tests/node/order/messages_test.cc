@@ -50,8 +50,9 @@ TEST(OrderMessages, FailedSequencersNeverExceedTheRequest) {
 TEST(OrderMessages, MatchesItsSpecification) {
   EXPECT_EQ(
       (test::missing_field_table<FailedRequest, FailedResponse, Directory::Failed, TopicsRequest,
-                                 TopicsResponse, Frame, channel::Service, HeadNotice, GroupId,
-                                 Position, Request, Response, Commit, Fetch, Fetched>()),
+                                 TopicsResponse, EarlierTopicsRequest, EarlierTopicsResponse, Frame,
+                                 channel::Service, HeadNotice, GroupId, Position, Request, Response,
+                                 Commit, Fetch, Fetched>()),
       "");
 }
 

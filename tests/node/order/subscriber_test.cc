@@ -194,6 +194,7 @@ TEST_F(Subscribing, NewNameStartsAtTheNextEventAfterAGroupHasLeftOrIsSkipped) {
   fill(a, 1, "t");
   EXPECT_EQ(skipped.names, (Texts{"gap", "t0"}));
   EXPECT_EQ(later.names, Texts{"t0"});
+  EXPECT_TRUE(a.logged.contains("sequencers that may store it have left"));
 }
 
 TEST_F(Subscribing, NewNameAboveTheLimitWaitsUntilAnotherIsDeleted) {
@@ -373,6 +374,29 @@ TEST_F(Subscribing, ConsumerThatResumesWithoutALocalPositionGetsAGapIfItsTopicHa
   }
   EXPECT_EQ(a.subscribe({.topic = "u", .after = cursor}).names, Texts{});
   EXPECT_EQ(a.subscribe({.topic = "t", .after = cursor, .total_only = true}).names, Texts{});
+}
+
+TEST_F(Subscribing, ConsumerThatResumesAtANewMemberGetsAGapForEarlierFifoEvents) {
+  Node* old = &add();
+  const Cursor cursor = old->subscribe({}).consumer->cursor();
+  for (int topic = 0; topic < 200; ++topic)
+    old->publish({.topic = std::to_string(topic), .name = "missed"});
+  run(1s);
+  for (int generation = 0; generation < 2; ++generation) {
+    Node& fresh = add();
+    TestReader& early = fresh.subscribe({.topic = "7", .after = cursor});
+    TestReader& unrelated = fresh.subscribe({.topic = old->name, .after = cursor});
+    run(100ms);
+    old->publish({.topic = old->name, .name = "new"});
+    run(10s);
+    EXPECT_EQ(early.names, Texts{"gap"});
+    EXPECT_EQ(unrelated.names, Texts{"new"});
+    for (int topic = 0; topic < 200; ++topic)
+      ASSERT_EQ(fresh.subscribe({.topic = std::to_string(topic), .after = cursor}).names,
+                Texts{"gap"});
+    EXPECT_EQ(fresh.subscribe({.topic = "7"}).names, Texts{});
+    crash(*std::exchange(old, &fresh));
+  }
 }
 
 }  // namespace
