@@ -127,7 +127,7 @@ ListBlock::ListBlock(std::size_t array_bytes, std::size_t text_bytes)
       next_(static_cast<char*>(block_) + array_bytes) {}
 
 void replace_nuls(std::span<char> name) {
-  std::ranges::replace(name, '\0', '\x1a');
+  std::ranges::replace(name, '\0', nul_substitute);
 }
 
 const char* ListBlock::add(std::string_view name) {
@@ -147,7 +147,7 @@ using namespace starling;
 using namespace starling::capi;
 
 const char* starling_strerror(int error) {
-  constexpr std::array<const char*, 1 - STARLING_ESTOPPED> texts{
+  constexpr std::array<const char*, 1 - STARLING_EINTR> texts{
       "ok",
       "invalid argument",
       "not enough memory",
@@ -164,8 +164,9 @@ const char* starling_strerror(int error) {
       "KV replica is not ready",
       "timed out",
       "request failed",
-      "node has left or lost its name"};
-  if (error > 0 || error < STARLING_ESTOPPED) return "unknown error";
+      "node has left or lost its name",
+      "the wait was interrupted"};
+  if (error > 0 || error < STARLING_EINTR) return "unknown error";
   return texts[static_cast<std::size_t>(-error)];
 }
 

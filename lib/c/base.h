@@ -62,6 +62,7 @@ int copy_text(std::string_view text, char* buffer, std::size_t buffer_size);
 // NULL. Returns a code, which is an error if the struct sets a field that this version lacks.
 int read_versioned(const void* given, void* out, std::size_t out_size);
 
+inline constexpr char nul_substitute = '\x1a';
 // Replaces each NUL with ASCII SUB. As a C string, a name with a NUL would equal a shorter name.
 void replace_nuls(std::span<char> name);
 

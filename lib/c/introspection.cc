@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-Pairs explain(const Explanation& known, const MemberList& members) {
+Pairs explain(const Explanation& known, MemberList& members) {
   Pairs pairs;
   const auto add = [&](const char* key, std::string_view value) { pairs.emplace_back(key, value); };
   add("status", to_text(known.status));
@@ -24,7 +24,7 @@ Pairs explain(const Explanation& known, const MemberList& members) {
   if (known.suspicion) {
     std::string names;
     for (const NameHash accuser : std::span(known.accusers).first(1 + known.confirmations)) {
-      names += (names.empty() ? "" : ",") + members.name_of(to_number(accuser));
+      names += (names.empty() ? "" : ",") + std::string(members.name_of(to_number(accuser)));
     }
     add("accusers", names);
   }

@@ -2,8 +2,10 @@
 //
 // Each shard has a thread, which never takes the lock, so the application cannot delay an ack. A
 // control thread polls the member::Member. The application's threads make requests under the lock.
+// One that waits for events takes them from the shards itself, which saves a wakeup.
 #include <unistd.h>
 
+#include <poll.h>
 #include <condition_variable>
 #include <mutex>
 
@@ -25,7 +27,7 @@ namespace {
 
 using Transports = std::vector<std::unique_ptr<io::Transport>>;
 
-constexpr std::size_t events_per_poll = 256;
+constexpr std::size_t events_per_poll = 1'024, events_per_step = 128;
 // An application that reads nothing for this long no longer slows down senders.
 constexpr Duration stall_timeout = std::chrono::seconds(1);
 
@@ -50,7 +52,13 @@ class ManagedNode final : public starling_node {
   Result<void> join_at_start();
   int leave_within(Duration timeout);
   int save_and_end();
-  int next_event(starling_event& event, int timeout_ms) override;
+  int next_events(std::span<starling_event> events, int timeout_ms) override;
+
+  // Async-signal-safe.
+  void interrupt() {
+    interrupted_ = true;  // taken by next_events()
+    reader_wakeup_.ring();
+  }
 
   // The caller holds the lock.
   void hold_senders(Duration time) {
@@ -70,6 +78,10 @@ class ManagedNode final : public starling_node {
   void end_threads();
   void run_control();
   Instant poll_member();
+  Instant drain_member();
+  void on_event(const Event& event) override;
+  void on_shard_events();
+  bool wait_for_events(Duration at_most);
   bool reader_is_behind() const { return pending.bytes() >= settings().event_queue_bytes / 32; }
   Instant senders_wait_until();
   void wake_shards();
@@ -96,6 +108,9 @@ class ManagedNode final : public starling_node {
   const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
   io::Doorbell work_;      // wakes the control thread
   io::Doorbell readable_;  // rung while events are pending
+  io::Doorbell reader_wakeup_;
+  // The shard that clears the first flag wakes the reader instead of the control thread.
+  std::atomic<bool> reader_waits_ = false, interrupted_ = false;
   std::condition_variable polled_;
   std::atomic<bool> reading_ = false;
   std::optional<io::FileStorage> storage_;
@@ -174,11 +189,12 @@ Pairs ManagedNode::transport_counters() const {
 }
 
 Result<void> ManagedNode::start_threads() {
-  if (!work_.open() || !readable_.open()) return system_failure("failed to create an eventfd");
+  if (!work_.open() || !readable_.open() || !reader_wakeup_.open())
+    return system_failure("failed to create an eventfd");
   std::vector<std::function<void()>> bodies{[this] { run_control(); }};
   for (std::size_t i = 0; i < transports_.size(); ++i) {
     bodies.push_back([this, i] {
-      io::run_shard(engine().shards()[i], *transports_[i], stopped_, [this] { work_.ring(); },
+      io::run_shard(engine().shards()[i], *transports_[i], stopped_, [this] { on_shard_events(); },
                     {.wakeups = transports_.size() > 1 ? &wakeups_ : nullptr, .shard = i});
     });
   }
@@ -202,6 +218,7 @@ Result<void> ManagedNode::join_at_start() {
   inner().start({.is_own = is_own, .on_started = [this](std::size_t, const Error& error) {
                    join_error_ = error.text;
                  }});
+  work_.ring();  // the node may be ready now
   polled_.wait(guard, [this] { return join_error_ || stopped_; });
   const std::string error = join_error_.value_or(starling_strerror(STARLING_ESTOPPED));
   if (!error.empty()) return std::unexpected(Failure{STARLING_EFAILED, error});
@@ -255,9 +272,16 @@ Instant ManagedNode::senders_wait_until() {
   return Instant::max();
 }
 
-// Key changes, votes and member events never wait for the application.
-Instant ManagedNode::poll_member() {
-  // Small steps, so that large events cannot pass the limit before the backpressure applies.
+// Within a step, large events must not pass the limit before the backpressure applies.
+void ManagedNode::on_event(const Event& event) {
+  if (pending.bytes() >= settings().event_queue_bytes) pending.enforce_limit();
+  starling_node::on_event(event);
+  if (reader_is_behind() && !kv && !ordering) engine().events().pause_logs(true);
+}
+
+// Returns when to call it again. Key changes, votes and member events never wait for the
+// application.
+Instant ManagedNode::drain_member() {
   std::size_t drained = 0;
   Instant resume_at{};
   for (std::size_t step = 1; step > 0 && drained < events_per_poll; drained += step) {
@@ -266,12 +290,23 @@ Instant ManagedNode::poll_member() {
     // The retained logs can be the application's backlog only if it is their only reader.
     const bool waits = resume_at != Instant::max();
     kv || ordering ? engine().set_consumer_lag(waits) : engine().events().pause_logs(waits);
-    step = member().drain(2);
+    step = member().drain(events_per_step);
   }
+  return drained >= events_per_poll ? now() : resume_at;
+}
+
+Instant ManagedNode::poll_member() {
+  const Instant drain_at = drain_member();
   if (storage_) storage_->complete();
   const Instant due = member().run_timers();
+  report_readiness();
   member().commands().flush();
-  return drained >= events_per_poll ? now() : std::min(due, resume_at);
+  return std::min(due, drain_at);
+}
+
+// The exchange pairs with that in wait_for_events().
+void ManagedNode::on_shard_events() {
+  (reader_waits_.exchange(false) ? reader_wakeup_ : work_).ring();
 }
 
 void ManagedNode::resolve(member::Lookup lookup) {
@@ -301,29 +336,55 @@ void ManagedNode::unlock() {
     unread_since_ = now();
   }
   // Read by MessageInbox. A message that the engine has acked must not be dropped later.
-  const bool full = pending.bytes() >= settings().event_queue_bytes / 2 || now() < held_until_;
+  const bool full = pending.bytes() >= settings().event_queue_bytes / 2 ||
+                    (held_until_ != Instant{} && now() < held_until_);
   messages_paused_.store(full, std::memory_order_relaxed);
   shared_->mutex.unlock();
 }
 
-int ManagedNode::next_event(starling_event& event, int timeout_ms) {
+// Returns true if the caller must drain the member.
+bool ManagedNode::wait_for_events(Duration at_most) {
+  std::array<pollfd, 2> bells{
+      {{reader_wakeup_.descriptor(), POLLIN, 0}, {readable_.descriptor(), POLLIN, 0}}};
+  const auto timeout = std::chrono::ceil<std::chrono::milliseconds>(
+      std::min<Duration>(at_most, std::chrono::hours(1)));
+  reader_waits_ = true;
+  if (::poll(bells.data(), bells.size(), static_cast<int>(timeout.count())) < 0 && errno == EINTR)
+    interrupted_ = true;
+  if (bells[0].revents != 0) reader_wakeup_.acknowledge();
+  return !reader_waits_.exchange(false);
+}
+
+int ManagedNode::next_events(std::span<starling_event> events, int timeout_ms) {
   if (forked()) return fail(STARLING_EFORK);
   const ExclusiveCall exclusive(reading_);
   if (!exclusive.entered()) return fail(STARLING_ECONCURRENT, "another thread is reading events");
-  const Instant start = now();
+  Instant at = now();
   const Instant until =
-      timeout_ms < 0 ? Instant::max() : start + std::chrono::milliseconds(timeout_ms);
-  for (Instant at = start;; at = now()) {
+      timeout_ms < 0 ? Instant::max() : at + std::chrono::milliseconds(timeout_ms);
+  for (bool drains = false;; drains = wait_for_events(until - at), at = now()) {
     const int result = call_node(this, [&] {
-      if (pending.empty()) return out_of_memory_ ? fail(STARLING_ENOMEM) : 0;
+      if (drains && !stopped_) {
+        const int code = guarded([this]() -> int {
+          if (drain_member() != Instant::max()) work_.ring();
+          report_readiness();
+          return STARLING_OK;
+        });
+        if (code != STARLING_OK) out_of_memory_ = stopped_ = true;
+      }
+      if (timeout_ms != 0 && interrupted_.exchange(false)) return fail(STARLING_EINTR);
+      if (pending.empty()) {
+        if (out_of_memory_) return fail(STARLING_ENOMEM);
+        const bool ended = stopped_ || (has_left && requests.size() == subscriptions);
+        return ended && timeout_ms < 0 ? fail(STARLING_ESTOPPED) : 0;
+      }
       const bool was_behind = reader_is_behind();
-      event = pending.pop();
+      const std::size_t count = pending.pop(events);
       unread_since_ = at;
       if (was_behind && !reader_is_behind()) work_.ring();
-      return 1;
+      return static_cast<int>(count);
     });
     if (result != 0 || at >= until) return result;
-    readable_.wait(until - at);
   }
 }
 
@@ -405,6 +466,11 @@ int starling_start(starling_config* config, starling_node** node) {
 int starling_event_fd(starling_node* node) {
   if (const int code = check_managed(node)) return code;
   return static_cast<ManagedNode*>(node)->event_descriptor();
+}
+
+void starling_interrupt(starling_node* node) {
+  if (node != nullptr && node->kind == NodeKind::managed && !node->forked())
+    static_cast<ManagedNode*>(node)->interrupt();
 }
 
 int starling_hold_senders(starling_node* node, int milliseconds) {

@@ -44,9 +44,11 @@ std::size_t MemberList::footprint(const EngineOptions& options) {
 std::optional<OwnedEvent> MemberList::apply(const events::Member& event) {
   const std::string meta(as_text(event.meta));
   const std::optional<std::uint32_t> row = mirror_.row_of(event.name);
+  const std::uint64_t hash = to_number(hash_name(event.name));
+  name_of(0);  // forgets the last name
+  if (!row) rows_.erase(hash);
   if (row) {
-    hashes_.resize(mirror_.rows());
-    hashes_[*row] = to_number(hash_name(event.name));
+    rows_[hash] = *row;
     indexes_.resize(mirror_.rows());
     indexes_[*row] = event.number;
     metas_.resize(raw_meta_ ? mirror_.rows() : 0);
@@ -63,19 +65,16 @@ std::optional<OwnedEvent> MemberList::apply(const events::Member& event) {
   return owned;
 }
 
-std::string MemberList::name_of(std::uint64_t hash) const {
-  std::string name;
-  const auto has_sender = [&](std::uint32_t row) {
-    if (hashes_[row] != hash) return false;
-    member::MembersMirror::Walk walk(last_found_ = row);
-    mirror_.visit_more(walk, 1, [&](const member::MemberView& member) { name = member.name; });
-    return !name.empty();
-  };
-  if (hash == 0 || hashes_.empty() || has_sender(last_found_)) return name;
-  for (std::uint32_t row = 0; row < hashes_.size(); ++row) {
-    if (has_sender(row)) break;
+std::string_view MemberList::name_of(std::uint64_t hash) {
+  if (std::exchange(last_hash_, hash) == hash) return last_name_;
+  last_name_.clear();
+  if (const auto row = rows_.find(hash); row != rows_.end()) {
+    member::MembersMirror::Walk walk(row->second);
+    mirror_.visit_more(walk, 1,
+                       [this](const member::MemberView& member) { last_name_ = member.name; });
+    replace_nuls(last_name_);
   }
-  return name;
+  return last_name_;
 }
 
 Pairs MemberList::tags_of(const member::MemberView& member) const {

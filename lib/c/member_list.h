@@ -19,7 +19,8 @@ class MemberList {
   // Call after the mirror has applied the event. Returns the application's event, if there is one.
   std::optional<OwnedEvent> apply(const events::Member& event);
   // Returns the name for events::User::sender, or an empty string if no member has it.
-  std::string name_of(std::uint64_t hash) const;
+  // The view has no NUL, and is valid until the next call.
+  std::string_view name_of(std::uint64_t hash);
   // See starling_members().
   int snapshot(starling_member** members) const;
 
@@ -32,10 +33,12 @@ class MemberList {
   const bool raw_meta_;
   member::MembersMirror mirror_;
   SharedTable table_;
-  std::vector<std::uint32_t> indexes_;    // by mirror row
-  std::vector<std::string> metas_;        // by mirror row, if `raw_meta_`
-  std::vector<std::uint64_t> hashes_;     // of the names, by mirror row; stale for a free row
-  mutable std::uint32_t last_found_ = 0;  // a sender's events arrive in runs, so most skip the scan
+  std::vector<std::uint32_t> indexes_;           // by mirror row
+  std::vector<std::string> metas_;               // by mirror row, if `raw_meta_`
+  std::map<std::uint64_t, std::uint32_t> rows_;  // by the hash of the name
+  // A sender's events arrive in runs.
+  std::uint64_t last_hash_ = 0;
+  std::string last_name_;
 };
 
 }  // namespace starling::capi

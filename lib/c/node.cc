@@ -7,6 +7,7 @@
 #include "io/errno_text.h"
 #include "lib/c/tag_filters.h"
 #include "node/member/base/go_text.h"
+#include "node/member/commands/command_error.h"
 #include "node/member/log/trace_log.h"
 #include "node/order/cursor.h"
 
@@ -40,23 +41,47 @@ class Node::Broadcasts final : public member::EventSender {
  public:
   explicit Broadcasts(Node& node) : node_(node) {}
 
+  void add(starling_request id) {
+    if (bursts_.empty() || bursts_.back().id != id) bursts_.push_back({id});
+    ++bursts_.back().events;
+  }
   bool takes_result(const events::Done& done) override {
-    if (done.result == CommandResult::ok && done.number != 0) {
-      node_.requests.complete(ids.front(), OwnedEvent{.fields = {.count = done.number},
-                                                      .name = std::string(done.text)});
-    } else {
-      node_.requests.complete(ids.front(), done);
-    }
-    ids.pop_front();
+    if (done.result != CommandResult::ok || done.number != 0) note(done);
+    const Burst burst = bursts_.front();
+    if (++done_ < burst.events) return true;
+    done_ = 0;
+    bursts_.pop_front();
+    completion_ ? node_.requests.complete(burst.id, std::move(*completion_))
+                : node_.requests.succeed(burst.id);
+    completion_.reset();
     return true;
   }
   void on_done(const Error&, std::string_view) override {}
   void on_space() override {}  // the application retries
 
-  std::deque<starling_request> ids;
-
  private:
+  struct Burst {
+    starling_request id = 0;
+    std::size_t events = 0;
+  };
+
+  // Records a failure or a warning.
+  void note(const events::Done& done) {
+    const Error error = member::command_error(done, to_text(done.result));
+    if (!completion_ || completion_->fields.result == STARLING_OK) {
+      completion_ = {
+          .fields = {.result = code_of(error.code), .count = error.empty() ? done.number : 0},
+          .name = error.empty() ? std::string(done.text) : error.text};
+    }
+    if (!error.empty()) completion_->pairs.emplace_back(std::to_string(done_), "");
+  }
+
   Node& node_;
+  std::pmr::unsynchronized_pool_resource blocks_;
+  std::pmr::deque<Burst> bursts_{&blocks_};
+  // Of the first burst.
+  std::size_t done_ = 0;
+  std::optional<OwnedEvent> completion_;
 };
 
 Node::Node(NodeKind its_kind, Settings settings)
@@ -193,17 +218,19 @@ int Node::admit() const {
 
 // ---- requests -----------------------------------------------------------------------------------
 
-int Node::broadcast(starling_request id, commands::UserEvent event) {
-  member::CommandParts parts{member::CommandKind::event, event.name, {}, as_text(event.payload)};
+int Node::broadcast(starling_request id, commands::UserEvent& event) {
   std::string signed_payload;
-  if (const auto own = signer()) parts.payload = signed_payload = own->sign(parts);
-  event.payload = as_bytes(parts.payload);
+  if (settings_.sign_key) {
+    signed_payload =
+        signer()->sign({member::CommandKind::event, event.name, {}, as_text(event.payload)});
+    event.payload = as_bytes(signed_payload);
+  }
   using enum member::EventAdmission::Status;
   const member::EventAdmission admission =
       node_->submit_event(event, node::Scope::fleet, broadcasts_);
   if (admission.status == full) return fail(STARLING_EBUSY);
   if (admission.status == finished) return fail(admission.error);
-  broadcasts_->ids.push_back(id);
+  static_cast<Broadcasts&>(*broadcasts_).add(id);
   return STARLING_OK;
 }
 
@@ -350,9 +377,15 @@ void Node::on_user_event(const events::User& user) {
   if (user.sender == 0 && user.name.size() + user.payload.size() > user_event_bytes_sane) {
     return report(gap_event({.count = 1}));
   }
+  const std::string_view sender = members_->name_of(user.sender);
+  if (user.stamp.empty() && user.name.size() + user.payload.size() <= PlainEvent::bytes_max &&
+      member_->context().gate.signer().empty()) {
+    return pending.push_plain(
+        {user.name, sender, as_text(user.payload), to_number(user.time), user.coalesce});
+  }
   OwnedEvent event{.fields = {.kind = STARLING_USER_EVENT, .lamport_time = to_number(user.time)},
                    .name = std::string(user.name),
-                   .sender = members_->name_of(user.sender),
+                   .sender = std::string(sender),
                    .payload = std::string(as_text(user.payload))};
   event.set_signer(member_->context().gate.signer());
   if (user.coalesce) event.fields.flags |= STARLING_EVENT_COALESCE;
@@ -412,6 +445,12 @@ void Node::on_keyring(const Keyring& keyring) {
   report(std::move(event));
 }
 
+void Node::report_readiness() {
+  if (was_ready_ || stopped_ || !node_->status().not_ready.empty()) return;
+  was_ready_ = true;
+  report({.fields = {.kind = STARLING_READY}});
+}
+
 void Node::on_name_lost(const std::string& name) {
   if (stopped_.exchange(true)) return;
   report({.fields = {.kind = STARLING_NAME_LOST}, .name = name});
@@ -423,13 +462,30 @@ void Node::on_name_lost(const std::string& name) {
 using namespace starling::capi;
 
 int starling_next_event(starling_node* node, starling_event* event, int timeout_ms) {
-  if (node == nullptr || event == nullptr) return fail_null();
-  if (event->size < offsetof(starling_event, result)) {
+  return starling_next_events(node, event, 1, timeout_ms);
+}
+
+int starling_next_events(starling_node* node, starling_event* events, size_t count,
+                         int timeout_ms) {
+  if (node == nullptr || events == nullptr) return fail_null();
+  if (count == 0 || count > INT_MAX) return fail(STARLING_EINVAL, "`count` is out of range");
+  const std::size_t size = events->size;
+  if (size < offsetof(starling_event, result)) {
     return fail(STARLING_EINVAL, "the event's `size` is not set to sizeof(starling_event)");
   }
-  starling_event next{};
-  const int result = node->next_event(next, timeout_ms);
-  next.size = event->size;
-  if (result >= 0) std::memcpy(event, &next, std::min(event->size, sizeof next));
+  if (size == sizeof *events) {
+    const int result = node->next_events({events, count}, timeout_ms);
+    if (result == 0) *events = {.size = size};
+    return result;
+  }
+  // The caller was compiled for another version.
+  std::array<starling_event, 16> own{};
+  const int result =
+      node->next_events(std::span(own).first(std::min(count, own.size())), timeout_ms);
+  for (std::size_t i = 0; result >= 0 && std::cmp_less(i, std::max(result, 1)); ++i) {
+    own[i].size = size;
+    std::memcpy(reinterpret_cast<char*>(events) + i * size, &own[i],
+                std::min(size, sizeof *events));
+  }
   return result;
 }

@@ -47,15 +47,16 @@ class Node : public member::Host {
 
   // Runs `body` under the lock and returns its result, or an error without running it. Any thread.
   std::int64_t call(Body<> body);
-  // See starling_next_event(). Takes the lock itself.
-  virtual int next_event(starling_event& event, int timeout_ms) = 0;
+  // See starling_next_events(). Takes the lock itself.
+  virtual int next_events(std::span<starling_event> events, int timeout_ms) = 0;
 
   // The limit of a drain, which needs none: every request ends by itself.
   static constexpr Duration drain_max = std::chrono::years(1);
   // Returns STARLING_ESTOPPED if the node is leaving, has left or has lost its name.
   int admit() const;
   // Return a code. With STARLING_OK, the engine's result completes the request.
-  int broadcast(starling_request id, commands::UserEvent event);
+  // Consecutive broadcasts may share an id. `event.payload` is invalid afterwards.
+  int broadcast(starling_request id, commands::UserEvent& event);
   int send(starling_request id, const commands::Any& command);
   // Like send(), for a command that borrows a copy of `payload` until it completes.
   int send_borrowing(starling_request id, Bytes payload,
@@ -80,6 +81,8 @@ class Node : public member::Host {
   const NodeKind kind;
   PendingEvents pending;
   OpenRequests requests{pending};
+  std::size_t subscriptions = 0;                  // requests that do not end by themselves
+  bool has_left = false;                          // starling_leave() has completed
   std::unique_ptr<OptionalService> kv, ordering;  // null unless enabled
   std::optional<kv::MapFile> saved_kv;            // until the store takes it
 
@@ -96,6 +99,9 @@ class Node : public member::Host {
   // Completes `lookup` and returns true if its target is a numeric address.
   static bool resolve_numeric(const member::Lookup& lookup);
   void on_name_lost(const std::string& name) override;
+  void on_event(const Event& event) override;
+  // Call after the member has handled events or timers.
+  void report_readiness();
 
   // Once set, the shards must not be polled. Any thread may read it; it guards no other data.
   std::atomic<bool> stopped_ = false;
@@ -107,7 +113,6 @@ class Node : public member::Host {
   std::uint64_t wall_us() override;
   bool admit_log(std::string_view log_kind, unsigned lines_per_second) override;
   void log(member::LogLevel level, std::string_view text) override;
-  void on_event(const Event& event) override;
   void on_member(const Event& event, MemberStatus before) override;
   void on_query(member::SeenQuery query) override;
   void on_keyring(const Keyring& keyring) override;
@@ -131,8 +136,9 @@ class Node : public member::Host {
   std::optional<member::Member> member_;
   std::optional<node::Node> node_;
 
-  std::shared_ptr<Broadcasts> broadcasts_;
+  std::shared_ptr<member::EventSender> broadcasts_;  // a Broadcasts
   std::size_t borrowed_bytes_ = 0;
+  bool was_ready_ = false;
 };
 
 }  // namespace starling::capi

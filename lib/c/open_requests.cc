@@ -6,19 +6,29 @@ namespace starling::capi {
 
 starling_request OpenRequests::open() {
   if (stopped_) return fail(STARLING_ESTOPPED);
-  if (open_.size() + unread_ >= requests_max) {
+  if (open_.size() + events_.completions() >= requests_max) {
     return fail(STARLING_EBUSY, "too many requests: read their completions, then retry");
   }
-  open_.insert(open_.end(), ++last_id_);
+  open_.push_back(++last_id_);
   return last_id_;
 }
 
+bool OpenRequests::close(starling_request id) {
+  if (open_.empty()) return false;
+  const auto found = open_.front() == id ? open_.begin() : std::ranges::lower_bound(open_, id);
+  if (found == open_.end() || *found != id) return false;
+  open_.erase(found);
+  return true;
+}
+
+void OpenRequests::succeed(starling_request id) {
+  if (close(id)) events_.push_success(id);
+}
+
 void OpenRequests::complete(starling_request id, OwnedEvent event) {
-  if (open_.erase(id) == 0) return;
+  if (!close(id)) return;
   event.fields.kind = STARLING_COMPLETE;
   event.fields.request_id = id;
-  event.on_read = [this] { --unread_; };
-  ++unread_;
   events_.push(std::move(event));
 }
 

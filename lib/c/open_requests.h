@@ -3,7 +3,7 @@
 // Guarded by the node's lock.
 #pragma once
 
-#include <set>
+#include <memory_resource>
 
 #include "core/api/events.h"
 #include "lib/c/pending_events.h"
@@ -21,9 +21,12 @@ class OpenRequests {
   // Returns a new id, STARLING_EBUSY or STARLING_ESTOPPED.
   starling_request open();
   // Withdraws a request whose id the application has not received.
-  void cancel(starling_request id) { open_.erase(id); }
+  void cancel(starling_request id) { close(id); }
+  // Returns the number of requests without a completion.
+  std::size_t size() const { return open_.size(); }
 
   // Report the completion, unless the request has ended.
+  void succeed(starling_request id);
   void complete(starling_request id, OwnedEvent event);
   void complete(starling_request id, const events::Done& done);
   void complete(starling_request id, const Error& error, OwnedEvent event = {});
@@ -32,10 +35,12 @@ class OpenRequests {
   void stop();
 
  private:
+  bool close(starling_request id);
+
   PendingEvents& events_;
-  std::set<starling_request> open_;
+  std::pmr::unsynchronized_pool_resource blocks_;
+  std::pmr::deque<starling_request> open_{&blocks_};  // ascending
   starling_request last_id_ = 0;
-  std::size_t unread_ = 0;
   bool stopped_ = false;
 };
 

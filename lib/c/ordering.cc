@@ -97,12 +97,14 @@ class OrderedEvents final : public OptionalService {
     auto consumer = service_.ordering().subscribe(service_.now(), std::move(subscription));
     if (!consumer) return fail(STARLING_EINVAL, consumer.error());
     subscriptions_[id].consumer = std::move(*consumer);
+    ++node_.subscriptions;
     read_ahead(id, 0);
     return STARLING_OK;
   }
   int unsubscribe(starling_request id) {
     if (subscriptions_.erase(id) == 0) return fail(STARLING_ENOTFOUND, "no such subscription");
-    node_.requests.complete(id, OwnedEvent());
+    --node_.subscriptions;
+    node_.requests.succeed(id);
     return STARLING_OK;
   }
 

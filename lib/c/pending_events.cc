@@ -1,12 +1,24 @@
 #include "lib/c/pending_events.h"
 
+#include <bit>
+#include <cstring>
 #include <utility>
 
 namespace starling::capi {
 namespace {
 
+constexpr std::size_t kept_buffer_bytes = 4u << 20;
+constexpr starling_event blank_event{.size = sizeof(starling_event),
+                                     .name = "",
+                                     .sender = "",
+                                     .payload = "",
+                                     .topic = "",
+                                     .id = "",
+                                     .cursor = ""};
+
 bool is_exempt(starling_event_kind kind) {
-  return kind == STARLING_COMPLETE || kind == STARLING_NAME_LOST || kind == STARLING_OVERFLOW ||
+  return kind == STARLING_COMPLETE || kind == STARLING_NAME_LOST || kind == STARLING_READY ||
+         kind == STARLING_OVERFLOW ||
          (kind >= STARLING_ORDERED_EVENT && kind <= STARLING_ORDERED_PROGRESS);
 }
 
@@ -27,58 +39,154 @@ std::size_t OwnedEvent::bytes() const {
   return sum;
 }
 
+// The payload, the name and the sender of a plain event follow, each with a NUL. The payload is
+// aligned like heap memory.
+struct PendingEvents::Record {
+  enum class Kind : std::uint8_t { plain, success, owned };
+  std::uint64_t number = 0;  // the Lamport time, or the request id
+  std::uint16_t name_bytes = 0, sender_bytes = 0, payload_bytes = 0;
+  Kind kind = Kind::plain;
+  bool coalesce = false;
+
+  std::size_t bytes() const {
+    return round_up(sizeof *this + payload_bytes + name_bytes + sender_bytes + 3,
+                    alignof(std::max_align_t));
+  }
+};
+
+inline char* PendingEvents::reserve(std::size_t bytes) {
+  if (filling_.used + bytes > filling_.capacity) [[unlikely]] {
+    const std::size_t capacity = std::bit_ceil(filling_.used + bytes);
+    auto larger = std::make_unique_for_overwrite<char[]>(capacity);
+    std::copy_n(filling_.data.get(), filling_.used, larger.get());
+    filling_ = {std::move(larger), filling_.used, capacity};
+  }
+  return filling_.data.get() + filling_.used;
+}
+
+// Returns the space for the record's strings.
+inline char* PendingEvents::append(const Record& record) {
+  char* const at = reserve(record.bytes());
+  filling_.used += record.bytes();
+  new (at) Record(record);
+  return at + sizeof record;
+}
+
+OwnedEvent& PendingEvents::append_owned(OwnedEvent event) {
+  const Record record{.kind = Record::Kind::owned};
+  reserve(record.bytes());  // a full heap must not separate the event from its record
+  owned_.push_back({std::move(event)});
+  append(record);
+  OwnedEvent& stored = owned_.back().event;
+  progress_.accepted += is_resumed(stored.fields.kind);
+  completions_ += stored.fields.kind == STARLING_COMPLETE;
+  return stored;
+}
+
+void PendingEvents::drop() {
+  if (overflow_ == nullptr) overflow_ = &append_owned({.fields = {.kind = STARLING_OVERFLOW}});
+  ++overflow_->fields.count;
+  ++dropped_;
+}
+
 void PendingEvents::push(OwnedEvent event) {
   const starling_event_kind kind = event.fields.kind;
-  progress_.accepted += kind == STARLING_OVERFLOW;
-  if (is_exempt(kind)) return events_.push_back(std::move(event));
-  const bool full = enforced_ && bytes_ >= bytes_max_;
-  if (full && kind != STARLING_KEYS_CHANGED && kind != STARLING_MESSAGE) {
-    if (overflow_ == nullptr) {
-      overflow_ = &events_.emplace_back();
-      ++progress_.accepted;
-    }
-    overflow_->fields.kind = STARLING_OVERFLOW;
-    ++overflow_->fields.count;
-    ++dropped_;
-    return;
-  }
+  if (is_exempt(kind)) return void(append_owned(std::move(event)));
+  const bool full = is_full();
+  if (full && kind != STARLING_KEYS_CHANGED && kind != STARLING_MESSAGE) return drop();
   bytes_ += event.bytes();
-  progress_.accepted += is_resumed(kind);
   if (full && kind == STARLING_KEYS_CHANGED && keyring_ != nullptr) {
     bytes_ -= std::exchange(*keyring_, std::move(event)).bytes();
     return;
   }
-  events_.push_back(std::move(event));
+  OwnedEvent& stored = append_owned(std::move(event));
   if (!full) overflow_ = nullptr;
-  if (kind == STARLING_KEYS_CHANGED) keyring_ = &events_.back();
+  if (kind == STARLING_KEYS_CHANGED) keyring_ = &stored;
 }
 
-starling_event PendingEvents::pop() {
-  enforced_ = false;
-  if (overflow_ == &events_.front()) overflow_ = nullptr;
-  if (keyring_ == &events_.front()) keyring_ = nullptr;
-  std::swap(current_, events_.front());  // an assignment could keep a large buffer
-  events_.pop_front();
-  if (!is_exempt(current_.fields.kind)) bytes_ -= current_.bytes();
-  progress_.passed += is_resumed(current_.fields.kind);
-  if (current_.on_read) current_.on_read();
+void PendingEvents::push_plain(const PlainEvent& event) {
+  if (is_full()) return drop();
+  const Record record{.number = event.lamport_time,
+                      .name_bytes = static_cast<std::uint16_t>(event.name.size()),
+                      .sender_bytes = static_cast<std::uint16_t>(event.sender.size()),
+                      .payload_bytes = static_cast<std::uint16_t>(event.payload.size()),
+                      .coalesce = event.coalesce};
+  char* at = std::copy_n(event.payload.data(), event.payload.size(), append(record));
+  *at++ = '\0';
+  at = std::ranges::replace_copy(event.name, at, '\0', nul_substitute).out;
+  *at++ = '\0';
+  *std::copy_n(event.sender.data(), event.sender.size(), at) = '\0';
+  bytes_ += record.bytes();
+  ++progress_.accepted;
+  overflow_ = nullptr;
+}
 
-  current_pairs_.clear();
-  for (std::string* text : {&current_.name, &current_.sender, &current_.topic}) replace_nuls(*text);
-  for (auto& [key, value] : current_.pairs) {
-    replace_nuls(key);
-    current_pairs_.push_back({key.c_str(), value.c_str(), value.size()});
+void PendingEvents::push_success(starling_request id) {
+  append({.number = static_cast<std::uint64_t>(id), .kind = Record::Kind::success});
+  ++completions_;
+}
+
+std::size_t PendingEvents::pop(std::span<starling_event> out) {
+  enforced_ = false;
+  for (; owned_read_ > 0; --owned_read_) owned_.pop_front();
+  if (read_ == reading_.used) {
+    // A large buffer is freed once the backlog that it was for has ended.
+    if (reading_.capacity > kept_buffer_bytes && filling_.used < reading_.capacity / 16)
+      reading_ = {};
+    read_ = reading_.used = 0;
+    std::swap(reading_, filling_);
   }
-  starling_event event = current_.fields;
-  event.name = current_.name.c_str();
-  event.sender = current_.sender.c_str();
-  event.payload = current_.payload.c_str();
-  event.payload_bytes = current_.payload.size();
-  event.pairs = current_pairs_.data();
-  event.pair_count = current_pairs_.size();
-  event.topic = current_.topic.c_str();
-  event.id = current_.id.c_str();
-  event.cursor = current_.cursor.c_str();
+  std::size_t count = 0;
+  for (; count < out.size() && read_ < reading_.used; ++count) {
+    const char* const at = reading_.data.get() + read_;
+    const Record record = *std::launder(reinterpret_cast<const Record*>(at));
+    read_ += record.bytes();
+    starling_event& event = out[count];
+    std::memcpy(&event, &blank_event, sizeof event);
+    if (record.kind == Record::Kind::plain) {
+      event.kind = STARLING_USER_EVENT;
+      event.payload = at + sizeof record;
+      event.payload_bytes = record.payload_bytes;
+      event.name = event.payload + record.payload_bytes + 1;
+      event.sender = event.name + record.name_bytes + 1;
+      event.lamport_time = record.number;
+      if (record.coalesce) event.flags = STARLING_EVENT_COALESCE;
+      bytes_ -= record.bytes();
+    } else if (record.kind == Record::Kind::success) {
+      event.kind = STARLING_COMPLETE;
+      event.request_id = static_cast<starling_request>(record.number);
+    } else {
+      event = take_owned();
+    }
+    progress_.passed += is_resumed(event.kind);
+    completions_ -= event.kind == STARLING_COMPLETE;
+  }
+  return count;
+}
+
+starling_event PendingEvents::take_owned() {
+  auto& [owned, pairs] = owned_[owned_read_++];
+  if (overflow_ == &owned) overflow_ = nullptr;
+  if (keyring_ == &owned) keyring_ = nullptr;
+  if (!is_exempt(owned.fields.kind)) bytes_ -= owned.bytes();
+  if (owned.on_read) owned.on_read();
+
+  for (std::string* text : {&owned.name, &owned.sender, &owned.topic}) replace_nuls(*text);
+  for (auto& [key, value] : owned.pairs) {
+    replace_nuls(key);
+    pairs.push_back({key.c_str(), value.c_str(), value.size()});
+  }
+  starling_event event = owned.fields;
+  event.size = sizeof event;
+  event.name = owned.name.c_str();
+  event.sender = owned.sender.c_str();
+  event.payload = owned.payload.c_str();
+  event.payload_bytes = owned.payload.size();
+  event.pairs = pairs.data();
+  event.pair_count = pairs.size();
+  event.topic = owned.topic.c_str();
+  event.id = owned.id.c_str();
+  event.cursor = owned.cursor.c_str();
   return event;
 }
 

@@ -1,4 +1,7 @@
-// PendingEvents: the events that wait for starling_next_event(). Guarded by the node's lock.
+// PendingEvents: the events that wait for starling_next_events(). Guarded by the node's lock.
+//
+// Events are packed into one of two reused buffers, while the application reads the other in place.
+// A rare or large event is an OwnedEvent instead, whose record only marks its turn.
 #pragma once
 
 #include <deque>
@@ -21,39 +24,70 @@ struct OwnedEvent {
   std::size_t bytes() const;
 };
 
+// A user event without an order or a signer. `sender` must not contain a NUL.
+struct PlainEvent {
+  static constexpr std::size_t bytes_max = 16u << 10;  // of the name and the payload
+  std::string_view name, sender, payload;
+  std::uint64_t lamport_time = 0;
+  bool coalesce = false;
+};
+
 class PendingEvents {
  public:
   explicit PendingEvents(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
-  // Queues the event. If bytes() is at an enforced limit, counts the event in a
+  // Queue the event. If bytes() is at an enforced limit, they count the event in a
   // STARLING_OVERFLOW event instead. The kinds that lib/include/starling/events.h guarantees are
   // never dropped; their sources bound them.
   void push(OwnedEvent event);
-  // Removes the oldest event, which must exist. Its data is valid until the next call.
-  starling_event pop();
+  void push_plain(const PlainEvent& event);
+  // Queues a successful completion that has no other fields.
+  void push_success(starling_request id);
+  // Moves the oldest events to `out` and returns their number, which is 0 only if the queue or
+  // `out` is empty. Their data is valid until the next call.
+  std::size_t pop(std::span<starling_event> out);
 
   // Enforces the limit until the next pop(). Otherwise the node's backpressure bounds the queue,
   // and a whole batch of events may exceed the limit.
   void enforce_limit() { enforced_ = true; }
 
-  bool empty() const { return events_.empty(); }
+  bool empty() const { return read_ == reading_.used && filling_.used == 0; }
   // Returns the size of the queued events that count towards the limit.
   std::size_t bytes() const { return bytes_; }
+  std::size_t completions() const { return completions_; }
   std::uint64_t dropped() const { return dropped_; }
   // Counts the user events and their gaps that were queued, and those that were removed.
   node::Checkpoints::Progress progress() const { return progress_; }
 
  private:
+  struct Record;
+  struct Buffer {
+    std::unique_ptr<char[]> data;
+    std::size_t used = 0, capacity = 0;
+  };
+  struct Stored {
+    OwnedEvent event;
+    std::vector<starling_pair> pairs = {};
+  };
+
+  bool is_full() const { return enforced_ && bytes_ >= bytes_max_; }
+  char* reserve(std::size_t bytes);
+  char* append(const Record& record);
+  OwnedEvent& append_owned(OwnedEvent event);
+  void drop();
+  starling_event take_owned();
+
   const std::size_t bytes_max_;
-  std::deque<OwnedEvent> events_;
-  std::size_t bytes_ = 0;
+  Buffer filling_, reading_;
+  std::size_t read_ = 0;  // bytes of `reading_`
+  std::deque<Stored> owned_;
+  std::size_t owned_read_ = 0;  // by the last pop()
+  std::size_t bytes_ = 0, completions_ = 0;
   bool enforced_ = false;
   std::uint64_t dropped_ = 0;
   node::Checkpoints::Progress progress_;
   OwnedEvent* overflow_ = nullptr;  // queued, and followed only by events that are never dropped
   OwnedEvent* keyring_ = nullptr;   // the newest queued STARLING_KEYS_CHANGED
-  OwnedEvent current_;
-  std::vector<starling_pair> current_pairs_;
 };
 
 }  // namespace starling::capi

@@ -37,7 +37,7 @@ class PolledNode final : public starling_node {
   int on_stream(std::uint64_t now_ns, const StreamEvent& event);
   int next_stream_op(starling_stream_op& op);
 
-  int next_event(starling_event& event, int timeout_ms) override;
+  int next_events(std::span<starling_event> events, int timeout_ms) override;
   std::uint64_t deadline_ns() const {
     if (stopped_) return UINT64_MAX;
     const Instant latest = callers_[0].now;
@@ -151,17 +151,19 @@ int PolledNode::next_stream_op(starling_stream_op& op) {
 
 // Events stay in the engine until the application asks for one, so the engine's backpressure
 // applies.
-int PolledNode::next_event(starling_event& event, int timeout_ms) {
+int PolledNode::next_events(std::span<starling_event> events, int timeout_ms) {
   if (timeout_ms != 0) return fail(STARLING_EINVAL, "a polled node needs a timeout_ms of 0");
   return call_node(this, [&] {
     // A subscription refills the queue as it is read, so it must not keep the member waiting.
     for (bool more = pending.bytes() == 0; more && !stopped_;) {
-      more = member().drain(2) > 0 && pending.empty();  // one from each kind of ring
+      // At least one from each kind of ring.
+      const bool drained = member().drain(std::max<std::size_t>(events.size(), 2)) > 0;
+      const bool timer_due = member().context().timers.next() <= now();
       member_due_.store(member().run_timers(), std::memory_order_release);  // for deadline_ns()
+      if (drained || timer_due) report_readiness();
+      more = drained && pending.empty();
     }
-    if (pending.empty()) return 0;
-    event = pending.pop();
-    return 1;
+    return static_cast<int>(pending.pop(events));
   });
 }
 

@@ -92,7 +92,10 @@ starling_request starling_join(starling_node* node, const char* seed) {
 
 starling_request starling_leave(starling_node* node) {
   return request(node, [&](starling_request id) {
-    node->inner().leave({Node::drain_max, Node::drain_max}, completion(node, id));
+    node->inner().leave({Node::drain_max, Node::drain_max}, [=](const Error& error) {
+      node->has_left = true;
+      node->requests.complete(id, error);
+    });
     return STARLING_OK;
   });
 }
@@ -118,18 +121,38 @@ starling_request starling_set_tags(starling_node* node, const char* const* keys_
 
 starling_request starling_broadcast(starling_node* node, const char* name, const void* payload,
                                     size_t bytes, const starling_broadcast_options* options) {
-  if (name == nullptr) return fail_null();
+  const starling_user_event event{name, payload, bytes};
+  std::size_t count = 1;
+  return starling_broadcast_burst(node, &event, &count, options);
+}
+
+starling_request starling_broadcast_burst(starling_node* node, const starling_user_event* events,
+                                          size_t* count,
+                                          const starling_broadcast_options* options) {
+  if (count == nullptr) return fail_null();
+  const std::size_t offered = std::exchange(*count, 0);
+  if (events == nullptr) return fail_null();
+  if (offered == 0) return fail(STARLING_EINVAL, "`*count` is 0");
   starling_broadcast_options given{};
   if (const int code = read_versioned(options, &given, sizeof given)) return code;
-  return request(node, serf, [&](starling_request id) {
-    if (const int code = check_payload(payload, bytes, event_bytes_upper)) return code;
+  return request(node, serf, [&](starling_request id) -> int {
     const auto rule = given.stop_rule == nullptr ? StopRule() : parse_stop_rule(given.stop_rule);
     if (!rule) return fail(STARLING_EINVAL, std::string("invalid stop rule: ") + given.stop_rule);
-    return node->broadcast(id, {.name = name,
-                                .payload = bytes_at(payload, bytes),
-                                .coalesce = given.coalesce != 0,
+    commands::UserEvent command{.coalesce = given.coalesce != 0,
                                 .gossip = *rule,
-                                .starling_only = given.starling_only != 0});
+                                .starling_only = given.starling_only != 0};
+    const auto submit = [&] {
+      const auto& [name, payload, bytes] = events[*count];
+      if (name == nullptr) return fail_null();
+      if (const int code = check_payload(payload, bytes, event_bytes_upper)) return code;
+      command.name = name;
+      command.payload = bytes_at(payload, bytes);
+      return node->broadcast(id, command);
+    };
+    for (; *count < offered; ++*count) {
+      if (const int code = guarded(submit)) return *count == 0 ? code : STARLING_OK;
+    }
+    return STARLING_OK;
   });
 }
 

@@ -1,5 +1,6 @@
 lib_tests = files(
   'c/base_test.cc',
+  'c/bursts_test.cc',
   'c/config_test.cc',
   'c/introspection_test.cc',
   'c/kv_test.cc',

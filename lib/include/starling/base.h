@@ -55,7 +55,8 @@ enum {
   STARLING_ENOTREADY = -13,   /* the node has not yet loaded the cluster's members or KV entries */
   STARLING_ETIMEOUT = -14,    /* the deadline has passed; the request may still take effect */
   STARLING_EFAILED = -15,     /* the request failed for the reason in its message */
-  STARLING_ESTOPPED = -16     /* the node has left the cluster or has lost its name */
+  STARLING_ESTOPPED = -16,    /* the node has left the cluster or has lost its name */
+  STARLING_EINTR = -17        /* a signal handler or starling_interrupt() has ended the wait */
 };
 
 /* Returns a static string that describes the return code `error`. Never returns NULL. */

@@ -30,7 +30,8 @@ STARLING_API int starling_config_set(starling_config* config, const char* key, c
 STARLING_API int starling_config_restore(starling_config* config, const void* state, size_t bytes);
 
 /* Returns 1 if the regular expression `pattern` matches a part of `value`, and otherwise 0. Both
-   come from the network. Runs on the node's control thread, and must not call the node. */
+   come from the network. Runs on the control thread or in a call that reads events, and must not
+   call the node. */
 typedef int (*starling_tag_matcher)(void* context, const char* pattern, const char* value);
 
 /* Sets the function that evaluates the tag filters of incoming queries, in place of RE2 or,

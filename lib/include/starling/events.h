@@ -66,7 +66,9 @@ typedef enum {
   STARLING_LOG = 24,
   /* The queue was full, and `count` events were dropped. List the members and the KV store again.
    */
-  STARLING_OVERFLOW = 25
+  STARLING_OVERFLOW = 25,
+  /* starling_ready() has become true for the first time. Reported once, and never dropped. */
+  STARLING_READY = 26
 } starling_event_kind;
 
 typedef enum {
@@ -89,8 +91,8 @@ enum {
   STARLING_EVENT_VOID = 64       /* withdraws the tentative event with this `id` */
 };
 
-/* An event. The node owns its strings and arrays, which stay valid until the next call of
-   starling_next_event(). Fields that do not apply are zero, or empty strings. */
+/* An event. The node owns its strings and arrays, which stay valid until the next call that reads
+   events. Fields that do not apply are zero, or empty strings. */
 typedef struct {
   size_t size; /* in: sizeof(starling_event) */
   starling_event_kind kind;
@@ -132,8 +134,19 @@ typedef struct {
    and the sender of a reliable one gets an error.
 
    Returns 1 if an event was stored; 0 if none is pending; STARLING_EINVAL if `event->size` is too
-   small to include `kind`. */
+   small to include `kind`; STARLING_EINTR if a signal handler or starling_interrupt() ends the
+   wait. A wait without limit returns STARLING_ESTOPPED once the node has left or lost its name,
+   and no event or request is pending. */
 STARLING_API int starling_next_event(starling_node* node, starling_event* event, int timeout_ms);
+
+/* Like starling_next_event(), but stores up to `count` events in the array `events`, and returns
+   their number. It waits only for the first. `events[0].size` gives the size of all elements. A
+   result below `count` does not mean that the queue is empty.
+
+   Unordered user events of up to 16 KiB need no allocation unless they are signed. With "data_dir",
+   all returned events count as delivered. */
+STARLING_API int starling_next_events(starling_node* node, starling_event* events, size_t count,
+                                      int timeout_ms);
 
 #ifdef __cplusplus
 }

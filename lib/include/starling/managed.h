@@ -21,6 +21,10 @@ STARLING_API int starling_start(starling_config* config, starling_node** node);
    owns it: do not read or close it. Returns STARLING_EUNSUPPORTED for a polled node. */
 STARLING_API int starling_event_fd(starling_node* node);
 
+/* Makes the present or next read of events with a timeout other than 0 return STARLING_EINTR. Any
+   thread and any signal handler may call it. Does nothing unless `node` is a managed node. */
+STARLING_API void starling_interrupt(starling_node* node);
+
 /* Slows down the senders of user events and rejects messages for the next `milliseconds`, 0 to
    1000. Each call replaces the last. It is for an application that buffers events while it reads on
    to find a completion, and whose own buffer is filling. See starling_next_event() for the limits

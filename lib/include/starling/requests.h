@@ -52,6 +52,22 @@ STARLING_API starling_request starling_broadcast(starling_node* node, const char
                                                  const void* payload, size_t bytes,
                                                  const starling_broadcast_options* options);
 
+typedef struct {
+  const char* name;
+  const void* payload;
+  size_t payload_bytes;
+} starling_user_event;
+
+/* Like starling_broadcast(), for the first of `*count` events and as many of the following ones as
+   the node accepts now. Stores their number in `*count`, or 0 with an error. Pass the rest again.
+
+   They share one completion. If some have failed, it has the first error, and the keys of `pairs`
+   are their indexes. The others were sent. */
+STARLING_API starling_request starling_broadcast_burst(starling_node* node,
+                                                       const starling_user_event* events,
+                                                       size_t* count,
+                                                       const starling_broadcast_options* options);
+
 /* Sends a message to the library member named `to`. If `reliable` is 0, it must fit in a datagram,
    and may be lost. Otherwise it travels by TCP, and may have "message_size_limit" bytes.
 
@@ -113,7 +129,7 @@ STARLING_API starling_request starling_counters(starling_node* node);
 
 /* Returns STARLING_OK if the node has joined its cluster and loaded its members and KV entries, by
    the rule of the agent's GET /readyz. Otherwise returns STARLING_ENOTREADY or STARLING_ESTOPPED,
-   and starling_last_error() has the reason. Does not block. */
+   and starling_last_error() has the reason. Does not block; see also STARLING_READY. */
 STARLING_API int starling_ready(starling_node* node);
 
 /* Requests the state for starling_config_restore(): clocks, incarnation, some peers, the keys, and

@@ -8,7 +8,8 @@
 
 namespace starling::member {
 
-bool EventQueue::submit(commands::UserEvent event, const std::shared_ptr<EventSender>& sender) {
+bool EventQueue::submit(const commands::UserEvent& event,
+                        const std::shared_ptr<EventSender>& sender) {
   const bool in_turn = sender.get() == resumed_;
   if (!records_.empty() || (!waiting_.empty() && !in_turn) || !write(event)) {
     refused_in_turn_ |= in_turn;
@@ -22,15 +23,17 @@ bool EventQueue::submit(commands::UserEvent event, const std::shared_ptr<EventSe
   return true;
 }
 
-bool EventQueue::write(commands::UserEvent& event) {
+bool EventQueue::write(const commands::UserEvent& given) {
+  Command command{next_id_, given};
+  auto& event = *std::get_if<commands::UserEvent>(&command.what);
   // A longer name could exceed the ring. The engine still rejects the truncated name.
   event.name = event.name.substr(0, std::max(copied_bytes_max_, event_name_bytes_max + 1));
-  if (event.payload.size() <= copied_bytes_max_) return commands_.send({next_id_, event});
+  if (event.payload.size() <= copied_bytes_max_) return commands_.send(command);
   if (held_bytes_ >= held_bytes_max) return false;
   std::vector<std::byte> bytes(event.payload.begin(), event.payload.end());
   event.payload = {};
   event.borrowed_payload = bytes;
-  if (!commands_.send({next_id_, event})) return false;
+  if (!commands_.send(command)) return false;
   held_bytes_ += bytes.size();
   held_.push_back({next_id_, std::move(bytes)});
   return true;
@@ -69,9 +72,13 @@ bool EventQueue::complete(const events::Done& done) {
     held_bytes_ -= held_.front().bytes.size();
     held_.pop_front();
   }
-  Run& run = runs_.front();
-  if (!run.sender->takes_result(done)) report(done, *run.sender);
-  if (--run.events == 0) runs_.pop_front();
+  EventSender& sender = *runs_[runs_done_].sender;
+  if (!sender.takes_result(done)) report(done, sender);
+  if (--runs_[runs_done_].events > 0) return true;
+  const std::shared_ptr<EventSender> last_use = std::move(runs_[runs_done_].sender);
+  if (2 * ++runs_done_ >= runs_.size())
+    runs_.erase(runs_.begin(),
+                runs_.begin() + static_cast<std::ptrdiff_t>(std::exchange(runs_done_, 0)));
   return true;
 }
 

@@ -34,7 +34,7 @@ class EventQueue {
       : commands_(commands), copied_bytes_max_(std::min(ring_payload_bytes_max, ring_bytes / 8)) {}
 
   // Copies the event. Returns false if it has to wait; see EventAdmission::Status::full.
-  bool submit(commands::UserEvent event, const std::shared_ptr<EventSender>& sender);
+  bool submit(const commands::UserEvent& event, const std::shared_ptr<EventSender>& sender);
   // Queues a serialized UserEvent command whose result the caller handles. It precedes the events
   // of waiting senders.
   void submit_record(std::vector<std::byte> record);
@@ -67,7 +67,7 @@ class EventQueue {
     std::uint64_t request_id = 0;
     std::vector<std::byte> bytes;
   };
-  bool write(commands::UserEvent& event);
+  bool write(const commands::UserEvent& event);
   void write_records();
   void report(const events::Done& done, EventSender& sender);
   std::string_view warning_for(const events::Done& done);
@@ -75,7 +75,8 @@ class EventQueue {
   CommandWriter& commands_;
   const std::size_t copied_bytes_max_;
   std::uint64_t next_id_ = first_id, next_done_id_ = first_id;
-  std::deque<Run> runs_;
+  std::vector<Run> runs_;  // a deque would allocate as it advances
+  std::size_t runs_done_ = 0;
   std::deque<HeldPayload> held_;
   std::size_t held_bytes_ = 0;
   std::deque<std::vector<std::byte>> records_;

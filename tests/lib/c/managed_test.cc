@@ -1,5 +1,6 @@
 #include <poll.h>
 
+#include <csignal>
 #include <thread>
 #include <utility>
 
@@ -66,7 +67,7 @@ TEST(ManagedNode, DescriptorIsReadableOnlyWhileEventsArePending) {
   const Managed a("a", {});
   pollfd events{.fd = starling_event_fd(a.node), .events = POLLIN};
   EXPECT_EQ(poll(&events, 1, wait_ms), 1);
-  a.next(STARLING_MEMBER_JOIN);
+  a.next(STARLING_READY);
   EXPECT_EQ(poll(&events, 1, 0), 0);
 }
 
@@ -89,7 +90,7 @@ TEST(ManagedNode, EventsOfConcurrentThreadsAllArrive) {
 TEST(ManagedNode, ApplicationThatReadsNothingStillTakesKeysAndLearnsOfItsLoss) {
   const Managed idle("a", {{"event_queue_bytes", "65536"}});
   const Managed b("b", {{"start_join", idle.address()}});
-  for (int i = 0; i < 500; ++i) b.broadcast(i);
+  for (int i = 0; i < 3'000; ++i) b.broadcast(i);
   std::this_thread::sleep_for(std::chrono::seconds(2));  // the application stalls
   const starling_request install = starling_keys(b.node, STARLING_KEYS_INSTALL, second_key);
   EXPECT_EQ(b.next(STARLING_COMPLETE, install).count, 2u);
@@ -144,6 +145,38 @@ TEST(ManagedNode, OrderingContinuesWhileTheApplicationHoldsTheSenders) {
   const starling_publish_options options{.size = sizeof options, .order = STARLING_ORDER_FIFO};
   starling_publish(b.node, "e", nullptr, 0, &options);
   EXPECT_EQ(slow.next(STARLING_ORDERED_EVENT, subscription).name, "e");
+}
+
+// Reads without a timeout until that fails.
+int read_to_the_end(const Managed& managed) {
+  starling_event event{.size = sizeof event};
+  int result = 1;
+  while (result == 1) result = starling_next_event(managed.node, &event, -1);
+  return result;
+}
+
+TEST(ManagedNode, WaitEndsAtAnInterruptAndAfterALeave) {
+  const Managed a("a", {});
+  starling_interrupt(a.node);
+  EXPECT_EQ(read_to_the_end(a), STARLING_EINTR);
+  a.next(STARLING_READY);
+  std::jthread other([&] {
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    starling_interrupt(a.node);
+  });
+  EXPECT_EQ(read_to_the_end(a), STARLING_EINTR);
+  other = std::jthread([&] { starling_leave(a.node); });
+  EXPECT_EQ(read_to_the_end(a), STARLING_ESTOPPED);
+}
+
+TEST(ManagedNode, HandledSignalEndsAWait) {
+  const Managed a("a", {});
+  std::signal(SIGUSR1, [](int) {});
+  const std::jthread sender([reader = pthread_self()](std::stop_token stop) {
+    for (; !stop.stop_requested(); std::this_thread::sleep_for(std::chrono::milliseconds(10)))
+      pthread_kill(reader, SIGUSR1);
+  });
+  EXPECT_EQ(read_to_the_end(a), STARLING_EINTR);
 }
 
 }  // namespace

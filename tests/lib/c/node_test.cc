@@ -86,5 +86,15 @@ TEST_F(Cluster, PolicyAdmitsOnlyTheCommandsOfANodeWithTheSigningKey) {
   EXPECT_EQ(all(a, STARLING_KEYS_CHANGED).size(), 1u);
 }
 
+TEST_F(Cluster, ReadinessIsReportedOnceAfterTheJoin) {
+  Program& b = start("b", 2, {{"retry_join", "10.0.0.1:1"}});
+  run(500);
+  EXPECT_EQ(all(b, STARLING_READY).size(), 0u);
+  Program& a = start("a", 1);
+  run(40'000);
+  EXPECT_EQ(all(a, STARLING_READY).size(), 1u);
+  EXPECT_EQ(all(b, STARLING_READY).size(), 1u);
+}
+
 }  // namespace
 }  // namespace starling::test

@@ -11,7 +11,8 @@ TEST(OpenRequests, UnreadCompletionsCauseBackpressure) {
   for (std::size_t i = 0; i < requests.requests_max; ++i)
     requests.complete(requests.open(), Error());
   EXPECT_EQ(requests.open(), STARLING_EBUSY);
-  events.pop();
+  starling_event event;
+  events.pop({&event, 1});
   EXPECT_GT(requests.open(), 0);
 }
 
@@ -21,7 +22,9 @@ TEST(OpenRequests, StopCompletesEachRequestOnce) {
   const starling_request id = requests.open();
   requests.stop();
   requests.complete(id, Error());
-  EXPECT_EQ(events.pop().result, STARLING_ESTOPPED);
+  starling_event event{};
+  events.pop({&event, 1});
+  EXPECT_EQ(event.result, STARLING_ESTOPPED);
   EXPECT_TRUE(events.empty());
 }
 

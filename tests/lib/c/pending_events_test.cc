@@ -5,6 +5,12 @@
 namespace starling::test {
 namespace {
 
+starling_event pop_one(capi::PendingEvents& events) {
+  starling_event event{};
+  EXPECT_EQ(events.pop({&event, 1}), 1u);
+  return event;
+}
+
 TEST(PendingEvents, FullQueueCountsDropsAndKeepsCompletionsAndTheNewestKeyring) {
   capi::PendingEvents events(1);
   events.enforce_limit();
@@ -14,12 +20,12 @@ TEST(PendingEvents, FullQueueCountsDropsAndKeepsCompletionsAndTheNewestKeyring) 
       events.push({.fields = {.kind = kind}, .name = round});
     }
   }
-  EXPECT_EQ(events.pop().kind, STARLING_USER_EVENT);
-  const starling_event overflow = events.pop();
+  EXPECT_EQ(pop_one(events).kind, STARLING_USER_EVENT);
+  const starling_event overflow = pop_one(events);
   EXPECT_EQ(overflow.kind, STARLING_OVERFLOW);
   EXPECT_EQ(overflow.count, 3u);
-  EXPECT_STREQ(events.pop().name, "second");
-  for (int i = 0; i < 2; ++i) EXPECT_EQ(events.pop().kind, STARLING_COMPLETE);
+  EXPECT_STREQ(pop_one(events).name, "second");
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(pop_one(events).kind, STARLING_COMPLETE);
   EXPECT_TRUE(events.empty());
   EXPECT_EQ(events.bytes(), 0u);
 }
@@ -33,7 +39,26 @@ TEST(PendingEvents, BatchAboveTheLimitIsKeptForAnActiveReader) {
 TEST(PendingEvents, NameWithANulDoesNotReadAsAShorterName) {
   capi::PendingEvents events(1);
   events.push({.name = std::string("a\0x", 3)});
-  EXPECT_STREQ(events.pop().name, "a\x1ax");
+  EXPECT_STREQ(pop_one(events).name, "a\x1ax");
+}
+
+TEST(PendingEvents, BurstKeepsItsOrderAndItsDataWhileFurtherEventsArrive) {
+  capi::PendingEvents events(1);
+  events.push_plain({.name = {"a\0x", 3}, .sender = "s", .payload = "first"});
+  events.push({.fields = {.kind = STARLING_LOG}, .payload = "second"});
+  events.push_success(7);
+  std::array<starling_event, 4> burst;
+  ASSERT_EQ(events.pop(burst), 3u);
+  EXPECT_EQ(events.bytes(), 0u);
+  for (int i = 0; i < 1'000; ++i) {
+    events.push_plain({.payload = "later"});
+    events.push({.payload = "later"});
+  }
+  EXPECT_STREQ(burst[0].name, "a\x1ax");
+  EXPECT_STREQ(burst[0].sender, "s");
+  EXPECT_STREQ(burst[0].payload, "first");
+  EXPECT_STREQ(burst[1].payload, "second");
+  EXPECT_EQ(burst[2].request_id, 7);
 }
 
 }  // namespace

@@ -1,0 +1,83 @@
+#include "tests/lib/c/cluster.h"
+
+namespace starling::test {
+namespace {
+
+using Bursts = Cluster;
+
+TEST_F(Bursts, LargeOneIsAcceptedInPartsAndArrivesInOrder) {
+  Program &a = start("a", 1), &b = start("b", 2);
+  finish(b, join(b, 1));
+  run(1'000);
+  std::vector<std::string> texts;
+  for (int i = 0; i < 5'000; ++i) texts.push_back(std::to_string(i));
+  std::vector<starling_user_event> events;
+  for (const std::string& text : texts) events.push_back({"e", text.data(), text.size()});
+  long requests = 0;
+  for (std::size_t sent = 0, count = 0; sent < events.size(); sent += count, ++requests) {
+    count = events.size() - sent;
+    ASSERT_EQ(finish(a, starling_broadcast_burst(a.node, &events[sent], &count, nullptr)).result,
+              STARLING_OK);
+  }
+  run(1'000);
+  EXPECT_GT(requests, 1);
+  EXPECT_EQ(completed(a), requests);
+  EXPECT_TRUE(std::ranges::equal(all(b, STARLING_USER_EVENT), texts, {}, &ReportedEvent::text));
+}
+
+TEST_F(Bursts, CompletionNamesTheEventsThatHaveFailed) {
+  Program& a = start("a", 1);
+  const std::string long_name(70'000, 'n');
+  const starling_user_event events[] = {{"first"}, {long_name.c_str()}, {"third"}, {nullptr}};
+  std::size_t count = 4;
+  const ReportedEvent done = finish(a, starling_broadcast_burst(a.node, events, &count, nullptr));
+  EXPECT_EQ(count, 3u);
+  EXPECT_EQ(done.result, STARLING_ETOOLARGE);
+  EXPECT_TRUE(done.pairs.size() == 1 && done.pairs.contains("1"));
+  run(100);
+  EXPECT_EQ(names(a, STARLING_USER_EVENT), (std::set<std::string>{"first", "third"}));
+  count = 1;
+  EXPECT_EQ(starling_broadcast_burst(a.node, events + 3, &count, nullptr), STARLING_EINVAL);
+  EXPECT_EQ(count, 0u);
+}
+
+TEST_F(Bursts, FillTheArrayOfAnotherVersion) {
+  Program& a = start("a", 1);
+  run(100);
+  starling_request ids[3];
+  for (starling_request& id : ids) id = starling_keys(a.node, STARLING_KEYS_LOCAL, nullptr);
+  struct Older {
+    std::size_t size;
+    int kind, result;
+    starling_request request_id;
+  } events[3] = {{sizeof(Older)}};
+  ASSERT_EQ(starling_next_events(a.node, reinterpret_cast<starling_event*>(events), 3, 0), 3);
+  EXPECT_TRUE(std::ranges::equal(events, ids, {}, &Older::request_id));
+}
+
+TEST_F(Bursts, NeedNoAllocation) {
+  Program& a = start("a", 1);
+  run(100);
+  const std::vector<starling_user_event> sent(8, {"a name that needs the heap", first_key, 20});
+  long received = 0;
+  const auto exchange = [&] {
+    for (int round = 0; round < 200; ++round) {
+      std::size_t count = sent.size();
+      starling_broadcast_burst(a.node, sent.data(), &count, nullptr);
+      starling_poll_result result;
+      starling_poll(a.node, 0, now_ += 100'000, nullptr, 0, a.tx.data(), a.tx.size(), &result);
+      starling_event events[32] = {{.size = sizeof(starling_event)}};
+      for (int read = 0; (read = starling_next_events(a.node, events, 32, 0)) > 0;)
+        received +=
+            std::ranges::count(events, events + read, STARLING_USER_EVENT, &starling_event::kind);
+    }
+  };
+  exchange();
+  const AllocationCounter allocations;
+  exchange();
+  EXPECT_EQ(allocations.count(), 0u);
+  EXPECT_GT(received, 3'000);
+}
+
+}  // namespace
+}  // namespace starling::test
