@@ -201,7 +201,7 @@ struct Acknowledge {
   static constexpr auto views = std::tuple(&Acknowledge::name);
 };
 // Ends a query early, for example because all members have responded. Its events::QueryDone follows
-// within 200 ms. Succeeds even if the query is not open.
+// at once. Succeeds even if the query is not open.
 struct EndQuery {
   std::uint64_t query_request_id = 0;  // request id of the commands::Query
 };

@@ -604,14 +604,6 @@ void apply_query_replies(QueryState& queries, Instant now, const Endpoint& from,
   if (kept) send_extension(shard, from, {}, ReplyReceipt{message.id});
 }
 
-namespace {
-
-// Delay before an early QueryDone. Serf's client discards responses that it has not yet printed if
-// the end follows them immediately.
-constexpr Duration query_end_delay = std::chrono::milliseconds(200);
-
-}  // namespace
-
 void query_due(QueryState& queries, Instant now, std::uint32_t index) {
   OpenQuery& query = queries.started.at(index);
   if (!query.used) return;
@@ -624,10 +616,7 @@ void query_due(QueryState& queries, Instant now, std::uint32_t index) {
 void end_query(QueryState& queries, Instant now, std::uint64_t request_id,
                const commands::EndQuery& command) {
   const OpenQuery* const query = queries.started.find_by_request_id(command.query_request_id);
-  if (query != nullptr && !query->ended) {
-    queries.shard.wheel.arm(queries.timer(query->index),
-                            std::min(query->deadline, now + query_end_delay));
-  }
+  if (query != nullptr && !query->ended) queries.shard.wheel.arm(queries.timer(query->index), now);
   queries.shard.report.done(now, request_id, CommandResult::ok);
 }
 

@@ -190,7 +190,8 @@ starling_request starling_query(starling_node* node, const char* name, const voi
                                .tags = tags_from(given.tags, given.tag_count),
                                .timeout = std::chrono::milliseconds(given.timeout_ms),
                                .want_acks = given.want_acks != 0,
-                               .relay_factor = static_cast<std::uint8_t>(given.relay_factor)};
+                               .relay_factor = static_cast<std::uint8_t>(given.relay_factor),
+                               .end_delay = {}};
     params.nodes.assign(given.members, given.members + given.member_count);
     const std::string reserved = member::validate_query_name(params);
     if (!reserved.empty()) return fail(STARLING_EINVAL, reserved);

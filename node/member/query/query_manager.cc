@@ -19,7 +19,8 @@ constexpr std::size_t parts_bytes_max = 32'768;
 // Time budget for filter evaluation per poll.
 constexpr Duration filter_time_max = std::chrono::milliseconds(2);
 
-// Offers begin after two intervals. Each round visits the member list, if that is small enough.
+// Offers begin after two intervals, or at once for a single member, which gossip would take longest
+// to find. Each round visits the member list, if that is small enough.
 constexpr Duration query_offer_interval_max = std::chrono::milliseconds(500);
 constexpr std::uint32_t query_offer_rounds = 4;
 constexpr std::size_t query_offers_max = 256, offered_cluster_members_max = 16'384;
@@ -133,11 +134,11 @@ QueryTicket QueryManager::send_query(QueryParams params, QueryCallbacks callback
           ? std::min(params.timeout / (query_offer_rounds + 2), query_offer_interval_max)
           : query_offer_interval_max;
   Open& open = open_[*ticket] = {std::move(callbacks), std::move(awaited), std::move(params.nodes),
-                                 interval};
+                                 interval, params.end_delay};
   if (!open.nodes.empty() || members_.size() <= offered_cluster_members_max) {
     open.offer =
         std::make_unique<Timer>(context_, [this, id = *ticket] { offer_to_silent_members(id); });
-    open.offer->after(2 * interval);
+    open.offer->after(open.nodes.size() == 1 ? Duration::zero() : 2 * interval);
   }
   return *ticket;
 }
@@ -199,7 +200,9 @@ void QueryManager::record_reply(QueryTicket ticket, Open& query, PendingResponse
 void QueryManager::end_if_complete(QueryTicket ticket, Open& query) {
   if (!query.awaited.complete()) return;
   query.awaited = {};  // send EndQuery only once
-  context_.commands.send(commands::EndQuery{.query_request_id = ticket}, {});
+  context_.timers.after(query.end_delay, [&queue = context_.commands, ticket] {
+    queue.send(commands::EndQuery{.query_request_id = ticket}, {});
+  });
 }
 
 void QueryManager::on_member(std::string_view name, bool lived) {

@@ -44,6 +44,9 @@ struct QueryParams {
   Duration timeout{};              // zero: use Serf's formula, see core/query/protocol.h
   bool want_acks = false;
   std::uint8_t relay_factor = 0;
+  // From the last response to the end. Serf's client discards the responses that it has not yet
+  // printed if the end follows them at once.
+  Duration end_delay = std::chrono::milliseconds(200);
 };
 
 // Callbacks for the results of a query; each may be empty. on_done is called once and last, when
@@ -136,7 +139,7 @@ class QueryManager {
     PendingResponses awaited;
     // Gossip can miss a member, so the query is offered to those that have not replied.
     std::vector<std::string> nodes;
-    Duration offer_interval{};
+    Duration offer_interval{}, end_delay{};
     std::unique_ptr<Timer> offer = {};  // null after the last round
     std::uint32_t offer_rounds = 0;
     std::unordered_set<NameHash> replied = {};

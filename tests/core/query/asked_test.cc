@@ -142,9 +142,7 @@ TEST(LocalQueries, EndEarlyOnEndQueryCommand) {
   node.take_events();
   for (int twice = 0; twice < 2; ++twice) {
     node.command({.request_id = 10, .what = commands::EndQuery{.query_request_id = 9}});
-    EXPECT_TRUE(events_of<events::QueryDone>(node).empty())
-        << "QueryDone must be delayed for clients";
-    node.advance(200ms);
+    node.advance(2ms);
     EXPECT_EQ(events_of<events::QueryDone>(node).size(), twice == 0 ? 1u : 0u);
   }
   // Late relayed copies are neither counted as unmatched nor reported.

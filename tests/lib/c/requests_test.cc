@@ -75,5 +75,22 @@ TEST_F(Cluster, OversizedAndInvalidRequestsFail) {
   EXPECT_EQ(finish(a, starling_join(a.node, "seeds.example")).sender, "seeds.example");
 }
 
+TEST_F(Cluster, QueryToOneMemberEndsWithItsResponse) {
+  Program &a = start("a", 1), &b = start("b", 2);
+  finish(b, join(b, 1));
+  run(2'000);
+  const char* const member = "b";
+  const starling_query_options options{
+      .size = sizeof options, .members = &member, .member_count = 1};
+  for (long round = 1; round <= 20; ++round) {
+    ASSERT_GT(starling_query(a.node, "q", nullptr, 0, &options), 0);
+    run(60);
+    ASSERT_EQ(std::ssize(all(b, STARLING_QUERY)), round);
+    starling_respond(b.node, all(b, STARLING_QUERY).back().query_id, nullptr, 0);
+    run(60);
+    ASSERT_EQ(completed(a), round);
+  }
+}
+
 }  // namespace
 }  // namespace starling::test
