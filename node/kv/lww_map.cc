@@ -108,12 +108,22 @@ std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock
 }
 
 bool LwwMap::yields(const Stored& entry, Timestamp version) const {
-  if (!verified_time_ || entry.past.has(version)) return false;
+  if (!verified_time_) return false;
   const std::uint64_t clock = to_number(*verified_time_);
   const Timestamp limit{clock + timestamp_skew_us_max};
-  const auto age_us =
-      static_cast<std::uint64_t>((now_ - entry.stored_at) / std::chrono::microseconds(1));
-  return entry.timestamp > limit && version <= limit && to_number(version) + age_us >= clock;
+  const auto is_later = [&](Timestamp other) { return other >= version && other <= limit; };
+  if (entry.timestamp <= limit || version > limit ||
+      std::ranges::any_of(entry.past.versions, is_later))
+    return false;
+  const auto age_us = static_cast<std::uint64_t>((now_ - entry.stored_at.value_or(now_)) /
+                                                 std::chrono::microseconds(1));
+  return !entry.stored_at || to_number(version) + age_us >= clock;
+}
+
+void LwwMap::set_past(std::string_view key, const Past& past) {
+  Stored& entry = entries_.find(key)->second;
+  entry.past = past;
+  entry.stored_at.reset();
 }
 
 void LwwMap::mark_written(std::string_view key, Instant at) {

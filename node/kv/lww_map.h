@@ -153,7 +153,8 @@ class LwwMap {
   };
   // The key must have an entry.
   const Past& past(std::string_view key) const { return entries_.find(key)->second.past; }
-  void set_past(std::string_view key, const Past& past) { entries_.find(key)->second.past = past; }
+  // Marks the entry as one from an earlier run, with this past.
+  void set_past(std::string_view key, const Past& past);
 
   // Sets the time from which lifetimes count. Drops the tombstones that are due, and replaces each
   // expired value with a tombstone, which it passes to `on_expired`.
@@ -221,7 +222,7 @@ class LwwMap {
     Instant written_at = Instant::min();  // of a local write that is not signed
     Timestamp replaced{};                 // of the key's previous entry
     Past past = {};
-    Instant stored_at{};
+    std::optional<Instant> stored_at = {};  // unless that was in an earlier run
   };
   using Entries = std::map<std::string, Stored, std::less<>>;
 

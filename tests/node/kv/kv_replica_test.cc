@@ -628,5 +628,17 @@ TEST_F(SignedWrites, DoNotYieldToAnOldCopyWhileAllClocksAreSlow) {
   expect_value("new");
 }
 
+TEST_F(SignedWrites, FromTheFutureYieldToAWriteOfTheDowntime) {
+  set_clocks(seconds(300));
+  ASSERT_TRUE(write_signed(0, "fast"));
+  run(settled);
+  set_clocks({});
+  const std::string file = stop(2);
+  ASSERT_TRUE(write_signed(0, "later"));
+  run(settled);
+  start(2, file);
+  expect_value("later");
+}
+
 }  // namespace
 }  // namespace starling::kv
