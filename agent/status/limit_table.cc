@@ -38,7 +38,8 @@ std::span<const LimitRow> limit_table() {
        .option = "streams_max"},
       {.name = "sender_logs",
        .bound = "16,384 per shard",
-       .policy = "The least recently active log is evicted",
+       .policy = "The least recently active log is evicted; events from before its last one can "
+                 "then be missing without a gap",
        .counter = &LimitInputs::logs_evicted,
        .option = "sender_logs_max"},
       {.name = "retained_events",

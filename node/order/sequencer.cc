@@ -390,12 +390,18 @@ bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
     reply.reads_only =
         fetch->after <= archive_->head() && (consumer.empty() || archive_->is_durable(consumer));
     if (refuses_writes && !reply.reads_only) return refuse_write();
+    const bool is_new = !consumer.empty() && !archive_->consumers().contains(consumer);
     if (!consumer.empty() &&
         !archive_->register_consumer(*fetch, window_since(reply.subscribed_at))) {
       // A refusal appends no record, so that its retries do not displace events.
       reply.response.status = Response::Status::too_many_consumers;
       send_reply(reply);
       return true;
+    }
+    if (is_new) {
+      state_.host.log(
+          Host::Severity::info, "sequencer-consumers",
+          "Registered a new consumer: name=" + in_quotes(consumer) + " topics=" + topics_text_);
     }
     append_fields(*fetch, reply.fetch);
     // A deposed leader lacks the newest events and commits. A read that depends on their absence
