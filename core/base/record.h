@@ -126,9 +126,11 @@ class Records<Header, std::variant<Kinds...>> {
   template <class Kind>
   static Message read_kind(Bytes record) {
     CHECK(record.size() >= sizeof(Kind));
-    Message message(std::in_place_type<Kind>);
+    // A variant that is constructed from constants is cleared to the size of its largest kind.
+    Kind stored;
+    std::memcpy(&stored, record.data(), sizeof stored);
+    Message message(std::in_place_type<Kind>, stored);
     Kind& kind = *std::get_if<Kind>(&message);
-    std::memcpy(&kind, record.data(), sizeof kind);
     Bytes rest = record.subspan(sizeof kind);
     for_each_view(kind, [&rest](auto& view) {
       CHECK(view.size() <= rest.size());
