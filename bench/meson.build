@@ -28,3 +28,17 @@ executable('delay_line', 'links/delay_line.cc', build_by_default: false)
 executable('event_load', 'event_load.cc', include_directories: root, build_by_default: false)
 executable('order_load', 'order_load.cc', dependencies: dependency('libnghttp2'), include_directories: root,
   build_by_default: false)
+# Debian lacks Zenoh; see README.md.
+library_loads = []
+foreach name, parts : {
+  'managed_load': ['libraries/managed.cc', capi],
+  'polled_load': ['libraries/polled.cc', capi_static],
+  'zenoh_load': ['libraries/zenoh.cc', dependency('zenohc', required: false, include_type: 'system')],
+  'zeromq_load': ['libraries/zeromq.cc', dependency('libzmq', required: false)],
+}
+  if parts[1].found()
+    library_loads += executable(name, 'libraries/load.cc', parts[0], dependencies: parts[1],
+      include_directories: root, build_by_default: false)
+  endif
+endforeach
+alias_target('library_loads', library_loads)

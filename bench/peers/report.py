@@ -120,7 +120,25 @@ def broadcast(members, rate_goal):
     )
 
 
+def library(columns, large_goal="", latency_goal=""):
+    rows = [
+        Row(f"{members} members: {title}", f"{members}/{key}", goal)
+        for members in (3, 8)
+        for title, key, goal in (
+            ("CPU time per delivery, 64 B, ns", "64/cpu", "ratio ≤ 1"),
+            ("CPU time per delivery, 1 KB, ns", "1024/cpu", large_goal),
+            ("highest rate, 64 B, events/s", "64/rate", ""),
+            ("p50 at 1,000 events/s, µs", "64/p50", latency_goal),
+            ("breaks in the sequence, 64 B", "64/defects", "≤ 0"),
+            ("breaks in the sequence, 1 KB", "1024/defects", "≤ 0"),
+        )
+    ]
+    return Table("libraries", columns, tuple(columns), rows)
+
+
 TABLES = {
+    "polled": library({"polled": "polled node", "zeromq": "ZeroMQ"}),
+    "managed": library({"managed": "managed node", "zenoh": "Zenoh"}, "ratio ≤ 1.5", "ratio ≤ 1.2"),
     "detection": Table(
         "detection",
         {"starling": "starling, `-detect 1s`", "default": "starling, default", "serf": "Serf"},
