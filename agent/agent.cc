@@ -184,14 +184,15 @@ bool Agent::start_engine() {
   shards_ = static_cast<unsigned>(options->shards);
 
   log_.info("agent: starling agent starting");
-  auto engine = EngineRunner::start(
-      *options, std::move(transports_),
-      {.loop = loop_,
-       .log = log_,
-       .members = members_,
-       .member = {.resolve_name_conflicts = !config_.disable_name_resolution,
-                  .key_queries = *config_.key_queries},
-       .threads = {.pin = config_.pin_shards, .run = {.spin = *wait_mode_from(config_.wait)}}});
+  const Duration spin = *wait_mode_from(config_.wait, *io::transport_choice_from(config_.io));
+  auto engine =
+      EngineRunner::start(*options, std::move(transports_),
+                          {.loop = loop_,
+                           .log = log_,
+                           .members = members_,
+                           .member = {.resolve_name_conflicts = !config_.disable_name_resolution,
+                                      .key_queries = *config_.key_queries},
+                           .threads = {.pin = config_.pin_shards, .run = {.spin = spin}}});
   if (!engine) return failed(engine.error());
   engine_ = std::move(*engine);
   engine_->hooks().start_engine = std::bind_front(&Backbone::start, backbone);

@@ -59,7 +59,7 @@ struct Config : node::Options {
   std::vector<std::string> service_tags;  // empty: "role"
   std::string shards = "1";               // see shard_count()
   bool pin_shards = false;                // see io::ShardGroup
-  std::string wait = "block";
+  std::string wait = "auto";
   std::string io = "auto";
   std::string dpdk_args;
   std::string dpdk_device;
@@ -388,10 +388,11 @@ inline constexpr auto all_options = std::to_array<Option>({
       "with several agents on one host."}},
     {"wait",
      &Config::wait,
-     {"wait", "block|adaptive|busy",
+     {"wait", "auto|block|adaptive|busy",
       "How an idle shard waits: 'block' sleeps at once,\n"
       "'adaptive' spins for 50 us first, and 'busy' never sleeps.\n"
-      "Default: block."},
+      "'auto' is 'busy' with -io=dpdk, otherwise 'block'.\n"
+      "Default: auto."},
      {.choice = true}},
     {"io",
      &Config::io,

@@ -14,7 +14,8 @@ std::optional<std::uint32_t> shard_count(std::string_view text, unsigned cores) 
   return count;
 }
 
-std::optional<Duration> wait_mode_from(std::string_view text) {
+std::optional<Duration> wait_mode_from(std::string_view text, io::TransportChoice transport) {
+  if (text == "auto") text = transport == io::TransportChoice::dpdk ? "busy" : "block";
   if (text == "block") return Duration::zero();
   if (text == "adaptive") return std::chrono::microseconds(50);
   if (text == "busy") return Duration::max();

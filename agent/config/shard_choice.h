@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "core/base/time.h"
+#include "io/transport_options.h"
 
 namespace starling::agent {
 
@@ -13,6 +14,7 @@ namespace starling::agent {
 std::optional<std::uint32_t> shard_count(std::string_view text, unsigned cores);
 
 // Returns how long an idle shard spins (RunOptions::spin) for "block", "adaptive" or "busy".
-std::optional<Duration> wait_mode_from(std::string_view text);
+// "auto" is "busy" for DPDK, whose packets cannot end a sleep, and otherwise "block".
+std::optional<Duration> wait_mode_from(std::string_view text, io::TransportChoice transport);
 
 }  // namespace starling::agent

@@ -21,6 +21,9 @@ constexpr Duration nap_min = microseconds(50);
 // The longest sleep between two polls of the device. It bounds the extra delay of a ping to an idle
 // shard.
 constexpr Duration nap_max = std::chrono::milliseconds(1);
+// The time between two checks of idle kernel sockets. It bounds the extra delay of a stream event,
+// and of a datagram on the KernelPath.
+constexpr Duration kernel_interval = microseconds(250);
 // Caps the timeout so that the deadline does not overflow.
 constexpr Duration wait_max = std::chrono::hours(1);
 
@@ -69,22 +72,20 @@ void DpdkTransport::wait(Duration at_most) {
   if (datagrams_->gather()) {
     busy_at_ = MonotonicClock::now();
     nap_ = nap_min;
-    woken_.store(false, std::memory_order_relaxed);
+    take_wake();
     return;
   }
   Instant now = MonotonicClock::now();
   const Instant until = now + at_most;
   while (true) {
-    // Pairs with the store in wake(): writes made before wake() are visible after the wait.
-    if (woken_.exchange(false, std::memory_order_acquire)) return;
-    if (now >= until) return;
+    if (take_wake() || now >= until) return;
     bool disturbed = false;
     if (now - busy_at_ < spin_max) {
       rte_pause();
       now = MonotonicClock::now();
     } else {
       const Duration nap = std::min(datagrams_->searching() ? nap_min : nap_, until - now);
-      kernel_->wait(nap);
+      sleep(nap);
       const Instant woke = MonotonicClock::now();
       disturbed = woke - now < nap || kernel_->datagrams().may_receive();
       nap_ = Backoff{nap_min, nap_max}.after(nap_);
@@ -96,16 +97,30 @@ void DpdkTransport::wait(Duration at_most) {
       return;
     }
     if (disturbed) {
-      woken_.store(false, std::memory_order_relaxed);
+      take_wake();
       return;
     }
   }
 }
 
+void DpdkTransport::sleep(Duration at_most) {
+  // These pair with wake(). They are sequentially consistent, so at least one of the two threads
+  // reads the other's store.
+  sleeping_.store(true);
+  if (!woken_.load()) kernel_->wait(at_most);
+  sleeping_.store(false);
+  kernel_due_ = {};
+}
+
+bool DpdkTransport::take_wake() {
+  // Pairs with the store in wake(): writes made before wake() are visible after the wait.
+  return woken_.exchange(false);
+}
+
 void DpdkTransport::wake() {
-  // Pairs with the exchange in wait().
-  woken_.store(true, std::memory_order_release);
-  kernel_->wake();
+  // These pair with sleep() and take_wake().
+  woken_.store(true);
+  if (sleeping_.load()) kernel_->wake();
 }
 
 TransportStats DpdkTransport::stats() const {
@@ -154,11 +169,17 @@ void DpdkTransport::DatagramSide::send(std::span<const TxPacket> filled) {
 
 void DpdkTransport::StreamSide::submit(std::span<const StreamOp> ops) {
   transport_->kernel_->streams().submit(ops);
+  transport_->kernel_due_ = {};
   transport_->copy_stream_counts();
 }
 
 std::size_t DpdkTransport::StreamSide::deliver(Sink& sink) {
-  const std::size_t delivered = transport_->kernel_->streams().deliver(sink);
+  const Instant now = MonotonicClock::now();
+  if (now < transport_->kernel_due_) return 0;
+  Transport& kernel = *transport_->kernel_;
+  const std::size_t delivered = kernel.streams().deliver(sink);
+  const bool idle = delivered == 0 && !kernel.datagrams().may_receive();
+  if (idle) transport_->kernel_due_ = now + kernel_interval;
   if (delivered > 0) transport_->copy_stream_counts();
   return delivered;
 }

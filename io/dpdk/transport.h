@@ -1,10 +1,12 @@
 // DpdkTransport: a transport that carries datagrams through DPDK and streams through the kernel.
 //
 // It wraps a socket transport, which reserves the address and holds the TCP listener. That
-// transport's UDP socket carries the datagrams of the KernelPath. DPDK must be polled, so
-// wait() is adaptive: it spins for 50 microseconds after the last packet, and then sleeps for
-// intervals that grow to 1 ms. A stream event or wake() ends a sleep. An idle node uses 1 to 2 % of
-// a core.
+// transport's UDP socket carries the datagrams of the KernelPath. Idle kernel sockets are checked
+// on a timer, so the other polls make no system call.
+//
+// By default, the agent never calls wait(). A packet cannot end a sleep, so wait() spins for 50
+// microseconds after the last packet, and then sleeps for intervals that grow to 1 ms. A stream
+// event or wake() ends a sleep.
 //
 // Any thread may create it, one thread uses it, and any thread may call wake(). io/transport.h
 // documents the overrides.
@@ -75,6 +77,8 @@ class DpdkTransport final : public Transport {
 
   explicit DpdkTransport(std::unique_ptr<Transport> kernel);
   void start();
+  void sleep(Duration at_most);
+  bool take_wake();
   void copy_stream_counts();
 
   TransportCounters counters_;
@@ -83,10 +87,12 @@ class DpdkTransport final : public Transport {
   DatagramSide datagram_side_;
   StreamSide stream_side_;
   std::atomic<bool> woken_ = false;
+  std::atomic<bool> sleeping_ = false;
   bool started_ = false;
   bool registered_ = false;  // start() registered the thread with DPDK, so leave() unregisters it
   Duration nap_{};
   Instant busy_at_{};
+  Instant kernel_due_{};  // deliver() skips the kernel sockets until then
 };
 
 }  // namespace starling::io

@@ -9,6 +9,7 @@ import ctypes
 import json
 import os
 import pathlib
+import re
 import secrets
 
 import rpc
@@ -21,7 +22,7 @@ AF_PACKET = (
     "--no-huge --vdev=net_af_packet0,iface={iface},blocksz=4096,framesz=2048,framecnt=512,qpairs=1,qdisc_bypass=1"
 )
 AF_PACKET_PAIRS = AF_PACKET.replace("qpairs=1", "qpairs=2")
-AF_XDP = "--vdev=net_af_xdp0,iface={iface},start_queue=0,queue_count=1"
+AF_XDP = "--vdev=net_af_xdp0,iface={iface},start_queue=0,queue_count=1,busy_budget=0"
 TAP = "--vdev=net_tap0,iface={tap}"
 HUGE_PAGES = pathlib.Path("/proc/sys/vm/nr_hugepages")
 
@@ -49,12 +50,14 @@ class Cable:
             owner = self.tap
         self.spaces["star"].ip(f"addr add {self.address['star']}/{PREFIX_BITS} dev {owner}")
 
-    def agent(self, side, dpdk, name=None, shards=1, **options):
+    def agent(self, side, dpdk, name=None, shards=1, wait=("-wait=block",), **options):
+        """By default, the DPDK agent sleeps when idle, because concurrent checks share the CPUs."""
         extra = []
         if side == "star":
             extra = [
                 "-io=dpdk",
                 f"-shards={shards}",
+                *wait,
                 "-dpdk-args=" + dpdk.format(iface=self.iface["star"], tap=self.tap),
             ]
         return self.stage.agent(
@@ -160,6 +163,22 @@ def af_packet_basic_operations_work(stage, first):
     events_both_ways(stage, star, serf)
     for origin in (star, serf):
         expect_query_answered([star, serf], origin)
+
+
+@check(90, {"default": ((),), "block": (("-wait=block",),)})
+def af_packet_shard_sleeps_only_on_request(stage, wait):
+    star, serf = pair(stage, AF_PACKET, "star", wait=wait)
+    events_both_ways(stage, star, serf)
+    threads = pathlib.Path(f"/proc/{star.process.pid}/task").iterdir()
+    (shard,) = (thread for thread in threads if "shard" in (thread / "comm").read_text())
+
+    def sleeps():
+        return int(re.search(r"^voluntary_ctxt_switches:(.*)", (shard / "status").read_text(), re.M)[1])
+
+    before = sleeps()
+    probes_both_ways(stage, star, serf)
+    slept = sleeps() - before
+    expect_equal(slept > 50, bool(wait), f"the shard sleeps when idle ({slept} times)")
 
 
 @check(90)

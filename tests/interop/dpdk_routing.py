@@ -68,7 +68,8 @@ def dpdk_agent(stage, space, name, address, dpdk, *args, prefix=()):
             stage.run(["cc", "-shared", "-fPIC", "-o", library, source], 60).returncode, 0, "exit status of cc"
         )
         prefix = [*prefix, "env", f"LD_PRELOAD={library}"]
-    return agent_in(stage, space, name, address, "-io=dpdk", "-shards=2", f"-dpdk-args={dpdk}", *args, prefix=prefix)
+    flags = "-io=dpdk", "-shards=2", "-wait=block", f"-dpdk-args={dpdk}"  # concurrent checks share the CPUs
+    return agent_in(stage, space, name, address, *flags, *args, prefix=prefix)
 
 
 def udp_socket(space):

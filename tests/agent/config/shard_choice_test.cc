@@ -17,10 +17,13 @@ TEST(ShardChoice, ParsesShardCount) {
 }
 
 TEST(ShardChoice, ParsesWaitModes) {
-  EXPECT_EQ(wait_mode_from("block"), Duration::zero());
-  EXPECT_EQ(wait_mode_from("adaptive"), std::chrono::microseconds(50));
-  EXPECT_EQ(wait_mode_from("busy"), Duration::max());
-  EXPECT_EQ(wait_mode_from("poll"), std::nullopt);
+  using enum io::TransportChoice;
+  EXPECT_EQ(wait_mode_from("auto", automatic), Duration::zero());
+  EXPECT_EQ(wait_mode_from("auto", dpdk), Duration::max());
+  EXPECT_EQ(wait_mode_from("block", dpdk), Duration::zero());
+  EXPECT_EQ(wait_mode_from("adaptive", dpdk), std::chrono::microseconds(50));
+  EXPECT_EQ(wait_mode_from("busy", sockets), Duration::max());
+  EXPECT_EQ(wait_mode_from("poll", sockets), std::nullopt);
 }
 
 }  // namespace

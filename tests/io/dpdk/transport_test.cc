@@ -39,6 +39,46 @@ TEST_P(DpdkTransportTest, IdleWaitUsesLittleCpu) {
   EXPECT_LT(cpu_time() - before, std::chrono::milliseconds(150));
 }
 
+// A kernel transport that counts the calls that would be system calls.
+struct CountingKernel final : Transport, StreamTransport {
+  DatagramTransport& datagrams() override { return real->datagrams(); }
+  StreamTransport& streams() override { return *this; }
+  void wait(Duration) override {}
+  void wake() override { ++calls; }
+  Endpoint bound() const override { return real->bound(); }
+  std::string_view name() const override { return real->name(); }
+  const TransportCounters& counters() const override { return real->counters(); }
+  void submit(std::span<const StreamOp>) override {}
+  std::size_t deliver(Sink&) override {
+    ++calls;
+    return events;
+  }
+
+  std::unique_ptr<Transport> real = kernel_transport({.bind = loopback_v4()});
+  std::int64_t calls = 0;
+  std::size_t events = 0;
+};
+
+TEST_P(DpdkTransportTest, ChecksIdleKernelSocketsOnATimerAndActiveOnesInEachPoll) {
+  NEED_EAL();
+  auto owned = std::make_unique<CountingKernel>();
+  CountingKernel& kernel = *owned;
+  const DpdkTransport::Devices devices{ring_pair().a, std::nullopt};
+  const auto transport = DpdkTransport::create({}, devices, std::move(owned)).value();
+  const Instant before = MonotonicClock::now();
+  ASSERT_TRUE(until([&] { return kernel.calls >= 20; },
+                    [&] {
+                      for (int i = 0; i < 1000; ++i) {
+                        transport->wake();
+                        transport->streams().deliver(a.seen);
+                      }
+                    }));
+  EXPECT_LE(kernel.calls, 1 + (MonotonicClock::now() - before) / std::chrono::microseconds(250));
+  kernel.events = 1;
+  transport->streams().submit({});
+  for (int i = 0; i < 10; ++i) EXPECT_EQ(transport->streams().deliver(a.seen), 1U);
+}
+
 }  // namespace
 
 }  // namespace starling::io
