@@ -6,7 +6,9 @@
 #include <algorithm>
 #include <bit>
 #include <fstream>
+#include <thread>
 
+#include "io/clock.h"
 #include "io/errno_text.h"
 
 namespace starling::io {
@@ -217,13 +219,31 @@ void Device::read_stats(TransportStats& stats) const {
     stats.device_rx_errors = device.ierrors;
     stats.device_tx_errors = device.oerrors;
   }
+  stats.link_up = link_up();
+}
+
+bool Device::link_up() const {
   rte_eth_link link{};
-  stats.link_up =
-      rte_eth_link_get_nowait(number_, &link) != 0 || link.link_status == RTE_ETH_LINK_UP;
+  if (rte_eth_link_get_nowait(number_, &link) == 0 && link.link_status != RTE_ETH_LINK_UP)
+    return false;
   // Virtual devices report their link as up whatever the state of their kernel interface.
-  if (interface() == InterfaceIndex::none) return;
+  if (interface() == InterfaceIndex::none) return true;
   const std::optional<KernelLink> kernel = kernel_link(interface());
-  stats.link_up = stats.link_up && kernel && kernel->running;
+  return kernel && kernel->running;
+}
+
+std::expected<void, std::string> Device::await_link(std::chrono::seconds at_most) const {
+  if (driver() == "net_memif" || driver() == "net_vhost" || driver() == "net_virtio_user")
+    return {};
+  const Instant until = MonotonicClock::now() + at_most;
+  while (!link_up()) {
+    if (MonotonicClock::now() >= until) {
+      return std::unexpected("DPDK link is down; check the cable and the switch port: device=" +
+                             name() + " waited=" + std::to_string(at_most.count()) + "s");
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  }
+  return {};
 }
 
 std::size_t Device::tag(std::span<rte_mbuf*> frames) const {

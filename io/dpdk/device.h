@@ -114,6 +114,9 @@ class Device {
   std::optional<unsigned> numa_node() const { return numa_node_; }
   // Returns DPDK's socket id for memory that is used together with the pool.
   int memory_socket() const { return pool_->socket_id; }
+  // Blocks until the link is up, or returns an error after `at_most`. Does not wait for memif or
+  // vhost, whose peer is a process that may start later.
+  std::expected<void, std::string> await_link(std::chrono::seconds at_most) const;
   // Sets the device fields and the link state in `stats`. Any thread may call it, one at a time.
   void read_stats(TransportStats& stats) const;
   // Returns where the checksums of outgoing packets are computed.
@@ -126,6 +129,7 @@ class Device {
 
   explicit Device(DeviceNumber number) : number_(static_cast<std::uint16_t>(number)) {}
   std::string configure(const Options& options);
+  bool link_up() const;
   // Both move the usable frames to the front, free the others, and return the number of the former.
   std::size_t tag(std::span<rte_mbuf*> frames) const;
   std::size_t untag(std::span<rte_mbuf*> frames) const;

@@ -32,6 +32,9 @@ std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(TransportOptions o
   auto shared = SharedDevice::open(*main, tap, DpdkDatagrams::device_options(options));
   if (!shared) return std::unexpected(std::move(shared.error()));
   const Device& device = (*shared)->device();
+  // Starting a NIC resets its link. This is about twice the 9 s that DPDK's testpmd allows.
+  constexpr std::chrono::seconds link_wait_max{20};
+  if (const auto up = device.await_link(link_wait_max); !up) return std::unexpected(up.error());
   std::vector<OpenedDpdk> all;
   for (options.shard = 0; options.shard < kernels.size(); ++options.shard) {
     KernelSockets& kernel = kernels[options.shard];

@@ -34,8 +34,8 @@ struct KernelSockets {
 std::expected<void, std::string> start_dpdk(const TransportOptions& options);
 // Opens the transports of `options.shards` shards on one device, indexed by shard. Uses the device
 // that Device::select() returns for `options.dpdk_device`, with a free TAP device as the exception
-// path. Takes ownership of `kernels`, one per shard. Returns an error if no device can be selected
-// or the setup fails.
+// path. Takes ownership of `kernels`, one per shard. Returns an error if no device can be selected,
+// the setup fails, or the link stays down for 20 s.
 std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(TransportOptions options,
                                                               std::vector<KernelSockets> kernels);
 

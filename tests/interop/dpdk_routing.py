@@ -258,6 +258,24 @@ def link_state_is_reported(stage, dpdk):
     net.await_fast_path()
 
 
+@check(120, {"late": (True,), "never": (False,)})
+def startup_waits_for_the_link(stage, comes_up):
+    near, far = Space(stage, "near"), Space(stage, "far")
+    connect(near, far)
+    far.ip(f"addr add {GATEWAY}/24 dev wire")
+    star, peer = dpdk_agent(stage, near, "star", STAR, PACKET), agent_in(stage, far, "peer", GATEWAY)
+    peer.start()
+    far.ip("link set wire down")
+    star.start(join=[peer], wait=False)
+    stage.hold("the agent waits", lambda: (star.process.poll() is None, star.log_tail()), 6)
+    if comes_up:
+        far.ip("link set wire up")
+        stage.expect_all_alive([star, peer])
+    else:
+        star.expect_exit(1, 20)
+        star.expect_logged("DPDK link is down; check the cable and the switch port: device=net_af_packet0")
+
+
 @check(120, DRIVERS)
 def queue_overflow_is_reported(stage, dpdk):
     net = Routed(stage, dpdk)
