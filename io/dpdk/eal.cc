@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <rte_eal.h>
 #include <rte_errno.h>
+#include <rte_log.h>
 #include <sched.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -131,6 +132,31 @@ class CapturedOutput {
   std::array<File, 2> caught_, kept_;
 };
 
+// Returns true if a line of DPDK's log needs no action.
+bool is_harmless(std::string_view line) {
+  constexpr auto phrases = std::to_array<std::string_view>(
+      {// Progress.
+       "Detected ", "Multi-process socket", "Selected IOVA", "Static memory layout", "No available",
+       "VFIO support initialized", "Physical addresses are unavailable", "Probe PCI",
+       "Using IOMMU type", "Ignore mapping IO port",
+       // The transport needs no hugetlbfs, secondary processes, interrupts or TAP flow rules.
+       "no mounted hugetlbfs", "req to secondary", "MSI-X interrupts", "qdisc",
+       "Disabling rte flow"});
+  return std::ranges::any_of(phrases, [&](std::string_view each) { return line.contains(each); });
+}
+
+// Removes the harmless lines from DPDK's further log. DPDK flushes each message.
+void filter_log() {
+  cookie_io_functions_t functions{};
+  functions.write = [](void* cookie, const char* text, std::size_t bytes) {
+    auto* const log = static_cast<std::FILE*>(cookie);
+    if (!is_harmless({text, bytes})) std::fwrite(text, 1, bytes, log);
+    std::fflush(log);
+    return static_cast<ssize_t>(bytes);
+  };
+  rte_openlog_stream(::fopencookie(rte_log_get_stream(), "w", functions));
+}
+
 struct Started {
   std::string arguments;
   EalStart start;
@@ -201,15 +227,6 @@ std::vector<std::string> eal_arguments(const std::vector<std::string>& user_argu
 }
 
 std::string eal_failure(std::string_view printed) {
-  // Lines that only report progress.
-  constexpr std::array<std::string_view, 8> idle{"Detected ",
-                                                 "Multi-process socket",
-                                                 "Selected IOVA",
-                                                 "Static memory layout",
-                                                 "No available",
-                                                 "VFIO support",
-                                                 "Physical addresses are unavailable",
-                                                 "Probe PCI"};
   std::string failure;
   while (!printed.empty()) {
     const std::size_t end = std::min(printed.find('\n'), printed.size());
@@ -220,9 +237,7 @@ std::string eal_failure(std::string_view printed) {
       if (prefix == "EAL" || prefix == "starling") line.remove_prefix(colon + 2);
     }
     while (!line.empty() && (line.back() == ' ' || line.back() == '\r')) line.remove_suffix(1);
-    const bool progress =
-        std::ranges::any_of(idle, [&](std::string_view start) { return line.starts_with(start); });
-    if (line.empty() || progress || failure.find(line) != std::string::npos) continue;
+    if (line.empty() || is_harmless(line) || failure.find(line) != std::string::npos) continue;
     if (!failure.empty()) failure += "; ";
     failure += line;
   }
@@ -263,8 +278,11 @@ std::expected<EalStart, std::string> start_eal(std::string_view arguments, std::
     return std::unexpected("start DPDK with \"" + line +
                            "\": " + (failure.empty() ? errno_text(error_number) : failure));
   }
+  filter_log();
   started() = {std::string(arguments),
-               {.huge_pages = !any_names(words, {"--no-huge"}), .warnings = eal_failure(printed)}};
+               {.huge_pages = !any_names(words, {"--no-huge"}),
+                .pci = !any_names(words, {"--no-pci"}),
+                .warnings = eal_failure(printed)}};
   return started()->start;
 }
 

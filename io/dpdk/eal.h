@@ -25,12 +25,13 @@ std::vector<std::string> eal_arguments(const std::vector<std::string>& user_argu
                                        bool huge_pages, std::uint32_t shards = 1);
 
 // Extracts the errors of EAL and its option parser from `printed`, the captured stderr. Drops
-// progress lines and duplicates, and joins the remaining lines with "; ".
+// harmless lines and duplicates, and joins the remaining lines with "; ".
 std::string eal_failure(std::string_view printed);
 
 // The result of start_eal().
 struct EalStart {
   bool huge_pages = false;  // EAL runs without --no-huge
+  bool pci = false;         // EAL runs without --no-pci
   // Non-fatal errors that EAL printed, such as a device that it skipped. May be empty.
   std::string warnings;
 };

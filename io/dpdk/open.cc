@@ -15,8 +15,10 @@ std::expected<void, std::string> start_dpdk(const TransportOptions& options) {
   if (const auto tap = Device::first_free(true);
       tap && Device::name_of(*tap) == options.dpdk_device)
     return {};
-  std::string why =
-      "DPDK found no device: specify one with -dpdk-args, such as --vdev=net_af_packet0,iface=eth0";
+  std::string why = "DPDK found no device: ";
+  why += started->pci ? "check the PCI address, bind the device with dpdk-devbind.py "
+                        "--bind=vfio-pci, and install its DPDK driver"
+                      : "specify one with -dpdk-args, such as --vdev=net_af_packet0,iface=eth0";
   if (!started->warnings.empty()) why += " (" + started->warnings + ")";
   return std::unexpected(std::move(why));
 }

@@ -303,6 +303,21 @@ def named_device_is_used(stage):
 
 
 @check(120)
+def missing_pci_device_error_advises_binding(stage):
+    star = dpdk_agent(stage, Space(stage, "unwired"), "star", STAR, "--no-huge -a ffff:ff:1f.7" + TAP)
+    star.start(wait=False)
+    star.expect_exit(1, 30)
+    star.expect_logged("--bind=vfio-pci")
+
+
+@check(120)
+def healthy_start_prints_no_dpdk_messages(stage):
+    star = Routed(stage, PACKET + TAP).star
+    star.expect_logged("EventMemberJoin")
+    expect(not re.search(r"secondary|qdisc|pages \(", star.log()), f"misleading startup output: {star.log()!r}")
+
+
+@check(120)
 def tap_does_not_replace_a_device_that_failed(stage):
     star = dpdk_agent(stage, Space(stage, "unwired"), "star", STAR, PACKET + TAP)
     star.start(wait=False)
