@@ -1,8 +1,10 @@
 #include "io/dpdk/kernel_path.h"
 
 #include <linux/filter.h>
-#include <netinet/udp.h>
+#include <netinet/in.h>
 #include <sys/socket.h>
+
+#include "io/address.h"
 
 namespace starling::io {
 
@@ -13,6 +15,13 @@ constexpr std::uint32_t whole_ipv4_bytes_max = 1500 - ipv4_bytes;
 constexpr std::uint32_t whole_ipv6_bytes_max = 1280 - ipv6_bytes;
 constexpr int ipv4_flags_offset = 6;
 constexpr std::uint16_t dont_fragment = 0x4000;
+// The last four bytes of the source address.
+constexpr int ipv4_source_offset = 12, ipv6_source_offset = 20;
+
+bool attach_program(const File& socket, int option, std::span<sock_filter> code) {
+  const sock_fprog program{static_cast<unsigned short>(code.size()), code.data()};
+  return ::setsockopt(socket.descriptor(), SOL_SOCKET, option, &program, sizeof program) == 0;
+}
 
 }  // namespace
 
@@ -23,34 +32,55 @@ bool may_be_reassembled(Bytes frame, const Frame& datagram) {
          (big16(frame, ethernet_bytes + ipv4_flags_offset) & dont_fragment) == 0;
 }
 
-bool filter_copies(int udp_socket, InterfaceIndex interface, KernelShare share) {
+std::expected<File, int> divert_copies(int udp_socket, std::uint32_t shards,
+                                       InterfaceIndex interface, KernelShare share) {
   const auto at = [](int offset) { return static_cast<std::uint32_t>(offset); };
-  constexpr std::uint32_t keep = UINT32_MAX, drop = 0;
-  // The same rule as may_be_reassembled(). A jump gives the instructions to skip if true and if
-  // false.
-  auto code = std::to_array<sock_filter>({
+  const std::uint32_t skip_rule = share == KernelShare::none ? 8 : 0;
+  // Returns the index of a socket in the order of binding. A jump gives the instructions to skip if
+  // true and if false.
+  auto select = std::to_array<sock_filter>({
       BPF_STMT(BPF_LD | BPF_W | BPF_ABS, at(SKF_AD_OFF + SKF_AD_IFINDEX)),
-      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, static_cast<std::uint32_t>(interface), 1, 0),
-      BPF_STMT(BPF_RET | BPF_K, keep),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, static_cast<std::uint32_t>(interface), 0, 10),
+      BPF_STMT(BPF_JMP | BPF_JA, skip_rule),
+      // The same rule as may_be_reassembled().
       BPF_STMT(BPF_LD | BPF_W | BPF_ABS, at(SKF_AD_OFF + SKF_AD_PROTOCOL)),
       BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ethertype_ipv4, 2, 0),
       // IPv6
       BPF_STMT(BPF_LD | BPF_W | BPF_LEN, 0),
-      BPF_JUMP(BPF_JMP | BPF_JGT | BPF_K, whole_ipv6_bytes_max, 4, 5),
+      BPF_JUMP(BPF_JMP | BPF_JGT | BPF_K, whole_ipv6_bytes_max - udp_bytes, 5, 4),
       // IPv4
       BPF_STMT(BPF_LD | BPF_W | BPF_LEN, 0),
-      BPF_JUMP(BPF_JMP | BPF_JGT | BPF_K, whole_ipv4_bytes_max, 2, 0),
+      BPF_JUMP(BPF_JMP | BPF_JGT | BPF_K, whole_ipv4_bytes_max - udp_bytes, 3, 0),
       BPF_STMT(BPF_LD | BPF_H | BPF_ABS, at(SKF_NET_OFF + ipv4_flags_offset)),
-      BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, dont_fragment, 1, 0),
-      // Results
-      BPF_STMT(BPF_RET | BPF_K, share == KernelShare::reassembled ? keep : drop),
-      BPF_STMT(BPF_RET | BPF_K, drop),
+      BPF_JUMP(BPF_JMP | BPF_JSET | BPF_K, dont_fragment, 0, 1),
+      // A copy goes to the new socket.
+      BPF_STMT(BPF_RET | BPF_K, shards),
+      // Otherwise the source address selects a shard.
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, at(SKF_AD_OFF + SKF_AD_PROTOCOL)),
+      BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ethertype_ipv4, 2, 0),
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, at(SKF_NET_OFF + ipv6_source_offset)),
+      BPF_STMT(BPF_JMP | BPF_JA, 1),
+      BPF_STMT(BPF_LD | BPF_W | BPF_ABS, at(SKF_NET_OFF + ipv4_source_offset)),
+      BPF_STMT(BPF_ALU | BPF_MOD | BPF_K, shards),
+      BPF_STMT(BPF_RET | BPF_A, 0),
   });
-  // With UDP_GRO, the kernel would merge datagrams before the packet socket receives them.
-  const int off = 0;
-  ::setsockopt(udp_socket, SOL_UDP, UDP_GRO, &off, sizeof off);
-  const sock_fprog program{static_cast<unsigned short>(code.size()), code.data()};
-  return ::setsockopt(udp_socket, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program) == 0;
+  auto drop = std::to_array<sock_filter>({BPF_STMT(BPF_RET | BPF_K, 0)});
+  SocketAddress address;
+  address.bytes = sizeof address.storage;
+  if (::getsockname(udp_socket, address.get(), &address.bytes) != 0) return std::unexpected(errno);
+  File sink(::socket(address.storage.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  if (!sink.open()) return std::unexpected(errno);
+  const int on = 1, off = 0;
+  ::setsockopt(sink.descriptor(), IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
+  for (const int socket : {udp_socket, sink.descriptor()}) {
+    ::setsockopt(socket, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
+  }
+  if (!attach_program(sink, SO_ATTACH_FILTER, drop) ||
+      ::bind(sink.descriptor(), address.get(), address.bytes) != 0 ||
+      !attach_program(sink, SO_ATTACH_REUSEPORT_CBPF, select)) {
+    return std::unexpected(errno);
+  }
+  return sink;
 }
 
 std::size_t KernelPath::receive(std::span<RxPacket> burst) {

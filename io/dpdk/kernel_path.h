@@ -6,7 +6,10 @@
 // thread-safe.
 #pragma once
 
+#include <expected>
+
 #include "io/dpdk/rtnetlink.h"
+#include "io/file.h"
 #include "io/transport.h"
 
 namespace starling::io {
@@ -18,9 +21,12 @@ namespace starling::io {
 bool may_be_reassembled(Bytes frame, const Frame& datagram);
 // The datagrams from the device's interface that the kernel's socket delivers.
 enum class KernelShare : std::uint8_t { none, reassembled };
-// Makes the kernel drop the datagrams for `udp_socket` that arrive on `interface`, except for
-// `share`. Returns false and sets errno on failure.
-bool filter_copies(int udp_socket, InterfaceIndex interface, KernelShare share);
+// Diverts the datagrams that arrive on `interface`, except for `share`, to a new socket that drops
+// them. The shards' sockets therefore count only real losses. `udp_socket` is one of the `shards`
+// sockets on the node's address, which must all be bound. Returns the new socket, which must stay
+// open, or errno.
+std::expected<File, int> divert_copies(int udp_socket, std::uint32_t shards,
+                                       InterfaceIndex interface, KernelShare share);
 
 class KernelPath {
  public:

@@ -1,5 +1,7 @@
 #include "io/dpdk/open.h"
 
+#include <netinet/udp.h>
+
 #include "io/dpdk/eal.h"
 #include "io/dpdk/module.h"
 #include "io/dpdk/transport.h"
@@ -34,17 +36,23 @@ std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(TransportOptions o
   auto shared = SharedDevice::open(*main, tap, DpdkDatagrams::device_options(options));
   if (!shared) return std::unexpected(std::move(shared.error()));
   const Device& device = (*shared)->device();
+  if (device.kernel_gets_copies()) {
+    // With UDP_GRO, the kernel would merge datagrams before the packet socket receives them.
+    for (const int off = 0; const KernelSockets& kernel : kernels) {
+      ::setsockopt(kernel.udp_socket, SOL_UDP, UDP_GRO, &off, sizeof off);
+    }
+    auto sink = divert_copies(kernels.front().udp_socket, options.shards, device.interface(),
+                              tap ? KernelShare::none : KernelShare::reassembled);
+    if (!sink)
+      return std::unexpected("attach a filter to the udp socket: " + errno_text(sink.error()));
+    (*shared)->keep(std::move(*sink));
+  }
   // Starting a NIC resets its link. This is about twice the 9 s that DPDK's testpmd allows.
   constexpr std::chrono::seconds link_wait_max{20};
   if (const auto up = device.await_link(link_wait_max); !up) return std::unexpected(up.error());
   std::vector<OpenedDpdk> all;
   for (options.shard = 0; options.shard < kernels.size(); ++options.shard) {
     KernelSockets& kernel = kernels[options.shard];
-    if (device.kernel_gets_copies() &&
-        !filter_copies(kernel.udp_socket, device.interface(),
-                       tap ? KernelShare::none : KernelShare::reassembled)) {
-      return std::unexpected("attach a filter to the udp socket: " + errno_text(errno));
-    }
     auto transport = DpdkTransport::create(options, *shared, std::move(kernel.transport));
     if (!transport) return std::unexpected(std::move(transport.error()));
     std::string text =

@@ -23,6 +23,7 @@
 
 #include "io/dpdk/exception_path.h"
 #include "io/dpdk/route_monitor.h"
+#include "io/file.h"
 
 namespace starling::io {
 
@@ -49,6 +50,8 @@ class SharedDevice {
   // Returns the monitor of interface(), which this object owns. The first call starts it for
   // `local` and returns the errors of RouteMonitor::start(). Call it before the shards run.
   std::expected<const RouteMonitor*, std::string> routes(const LocalAddress& local);
+  // Takes ownership of the socket from divert_copies().
+  void keep(File copy_sink) { copy_sink_ = std::move(copy_sink); }
   // Sets the device fields, `forward_failed` and the link state in `stats`. Thread-safe.
   void read_stats(TransportStats& stats) const;
 
@@ -105,6 +108,7 @@ class SharedDevice {
   Frames outgoing_, for_kernel_;     // from the other shards to shard 0
   std::vector<Frames> discoveries_;  // indexed by shard
   std::unique_ptr<RouteMonitor> routes_;
+  File copy_sink_;
   std::atomic<std::uint64_t> forward_failed_ = 0;  // written by all shards
   mutable std::mutex stats_mutex_;                 // DPDK's control functions are not thread-safe
 };

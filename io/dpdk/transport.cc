@@ -129,8 +129,7 @@ TransportStats DpdkTransport::stats() const {
   stats.send_failed += kernel.send_failed;
   stats.too_large += kernel.too_large;
   stats.accept_failed = kernel.accept_failed;
-  // The kernel counts the copies that filter_copies() discards together with the real losses.
-  if (!datagrams_->device().kernel_gets_copies()) stats.socket_drops = kernel.socket_drops;
+  stats.socket_drops = kernel.socket_drops;
   // The loads pair with the store in count().
   stats.kernel_sent = kernel_->counters().datagrams_sent;
   stats.kernel_received = kernel_->counters().datagrams_received;

@@ -289,6 +289,19 @@ def queue_overflow_is_reported(stage, dpdk):
     net.star.expect_logged("transport_device_missed=", 30)
 
 
+@check(120, {"two-shards": (), "wildcard": ("-shards=1", "-bind=0.0.0.0", f"-advertise={STAR}")})
+def socket_overflow_is_reported_without_the_copies(stage, *args):
+    net = Routed(stage, PACKET, *args)
+    net.await_fast_path()
+    expect_equal(counters(net.star)["transport_socket_drops"], 0, "transport_socket_drops")
+    net.star.pause()
+    with udp_socket(net.near) as udp:
+        for _ in range(1000):
+            udp.sendto(bytes(60_000), (STAR, 7946))
+    net.star.resume()
+    expect(counters(net.star)["transport_socket_drops"] > 0, "the overflow was not counted")
+
+
 @check(120)
 def eight_queues_start_without_huge_pages(stage):
     net = Routed(stage, PACKET.replace("qpairs=2", "qpairs=8"), "-shards=4")

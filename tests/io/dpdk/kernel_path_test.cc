@@ -36,8 +36,9 @@ TEST(KernelPath, EitherTheFilterOrDpdkDeliversADatagram) {
        {std::pair(loopback_v4(), 1472U), std::pair(loopback_v6(), 1232U)}) {
     auto sockets = bind_sockets({.bind = address});
     if (!sockets) GTEST_SKIP() << sockets.error();
-    ASSERT_TRUE(filter_copies(sockets->datagrams.descriptor(), InterfaceIndex{1},
-                              KernelShare::reassembled));
+    const auto sink = divert_copies(sockets->datagrams.descriptor(), 1, InterfaceIndex{1},
+                                    KernelShare::reassembled);
+    ASSERT_TRUE(sink) << sink.error();
     const auto kernel = SocketTransport::create({}, std::move(*sockets)).value();
     for (const std::size_t bytes : {limit, limit + 1}) {
       send_text(*kernel, kernel->bound(), std::string(bytes, 'x'));
@@ -48,6 +49,7 @@ TEST(KernelPath, EitherTheFilterOrDpdkDeliversADatagram) {
                 bytes > limit);
     }
     EXPECT_EQ(receive_texts(*kernel, 1).at(0).text.size(), limit + 1);
+    EXPECT_EQ(kernel->stats().socket_drops, 0U);
   }
 }
 
