@@ -3,7 +3,9 @@
 #include <dirent.h>
 #include <linux/if_packet.h>
 #include <linux/if_xdp.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -21,26 +23,42 @@ Value read_socket_option(int socket, int level, int name) {
   return value;
 }
 
-}  // namespace
-
-DriverSockets DriverSockets::find(InterfaceIndex interface) {
-  DriverSockets found;
+std::vector<int> sockets_of_domain(int domain) {
+  std::vector<int> found;
   DIR* const directory = ::opendir("/proc/self/fd");
   if (directory == nullptr) return found;
   while (const dirent* const entry = ::readdir(directory)) {
     if (entry->d_name[0] == '.') continue;
     const int socket = std::atoi(entry->d_name);
-    const int domain = read_socket_option<int>(socket, SOL_SOCKET, SO_DOMAIN);
-    if (domain == AF_XDP) found.xdp_sockets_.push_back(socket);
+    if (read_socket_option<int>(socket, SOL_SOCKET, SO_DOMAIN) == domain) found.push_back(socket);
+  }
+  ::closedir(directory);
+  return found;
+}
+
+}  // namespace
+
+void fill_descriptors_below_packet_sockets() {
+  for (const int socket : sockets_of_domain(AF_PACKET)) {
+    int filler = 0;
+    do {
+      filler = ::eventfd(0, EFD_CLOEXEC);
+    } while (filler >= 0 && filler < socket);
+    if (filler >= 0) ::close(filler);
+  }
+}
+
+DriverSockets DriverSockets::find(InterfaceIndex interface) {
+  DriverSockets found;
+  found.xdp_sockets_ = sockets_of_domain(AF_XDP);
+  for (const int socket : sockets_of_domain(AF_PACKET)) {
     sockaddr_ll address{};
     socklen_t bytes = sizeof address;
-    if (domain == AF_PACKET &&
-        ::getsockname(socket, reinterpret_cast<sockaddr*>(&address), &bytes) == 0 &&
+    if (::getsockname(socket, reinterpret_cast<sockaddr*>(&address), &bytes) == 0 &&
         address.sll_ifindex == static_cast<int>(interface)) {
       found.packet_sockets_.push_back(socket);
     }
   }
-  ::closedir(directory);
   return found;
 }
 

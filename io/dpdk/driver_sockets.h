@@ -24,4 +24,10 @@ class DriverSockets {
   std::uint64_t packet_drops_ = 0;
 };
 
+// Occupies the free descriptors below the process's packet sockets until the process exits. Call it
+// before opening the TCP listener. At an exit, the kernel closes descriptors in sequence and takes
+// about 40 ms per packet socket. If that delay separated the liveness connections from the
+// listener, observers would reconnect successfully and miss the exit.
+void fill_descriptors_below_packet_sockets();
+
 }  // namespace starling::io

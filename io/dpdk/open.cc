@@ -12,6 +12,7 @@ namespace starling::io {
 std::expected<void, std::string> start_dpdk(const TransportOptions& options) {
   auto started = start_eal(options.dpdk_arguments, options.shards);
   if (!started) return std::unexpected(std::move(started.error()));
+  fill_descriptors_below_packet_sockets();
   // A lone TAP device usually means that the main device failed to start, so it must be named.
   if (Device::first_free(false)) return {};
   if (const auto tap = Device::first_free(true);

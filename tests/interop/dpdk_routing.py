@@ -8,6 +8,7 @@ import secrets
 import socket
 import time
 
+from detecting import SLOW_SECONDS, await_heartbeats, time_to_fail
 from dpdk import client_in, counters, in_namespace, start
 from harness import ROOT, Space, check, expect, expect_equal
 
@@ -154,6 +155,23 @@ def router_failover_fails_no_member(stage, dpdk):
     stage.hold("no member fails", lambda: (not any("EventMemberFailed" in agent.log() for agent in agents), None), 3)
 
 
+@check(120, {"shared": (PACKET, SLOW_SECONDS), "owned": (XDP, 12 + SLOW_SECONDS)})
+def exit_is_detected(stage, dpdk, seconds):
+    """With a shared interface, liveness connections reveal the exit. With an owned device, only heartbeats do."""
+    flags = "-detect=12s", "-profile=wan"
+    net = Routed(stage, dpdk, *flags)
+    peers = [agent_in(stage, net.far, f"peer-{host}", f"10.79.1.{host}", *flags) for host in (1, 2, 3)]
+    for peer in peers:
+        peer.start(join=[net.star])
+    stage.expect_all_alive(agents := [net.star, *peers])
+    await_heartbeats(stage, agents)
+    time.sleep(3)  # a quarter of the detection time
+    took = time_to_fail(agents, [net.star], net.star.process.kill, seconds)
+    exits = sum(counters(peer)["process_exits_detected"] for peer in peers)
+    expect_equal(exits > 0, dpdk == PACKET, "a peer detected the process exit")
+    return f"detected after {took:.2f} s"
+
+
 @check(120, DRIVERS)
 def source_route_serves_new_destinations_without_the_kernel(stage, dpdk):
     """The only route is in a table that a rule selects by source. The first ack to each of 100 addresses uses DPDK."""
@@ -266,6 +284,8 @@ def startup_waits_for_the_link(stage, comes_up):
     star, peer = dpdk_agent(stage, near, "star", STAR, PACKET), agent_in(stage, far, "peer", GATEWAY)
     peer.start()
     far.ip("link set wire down")
+    state = [*near.prefix, "cat", "/sys/class/net/wire/operstate"]  # follows the carrier within a second
+    stage.wait("the link is down", lambda: ("down" in (seen := stage.run(state).stdout), seen), 5)
     star.start(join=[peer], wait=False)
     stage.hold("the agent waits", lambda: (star.process.poll() is None, star.log_tail()), 6)
     if comes_up:
