@@ -116,7 +116,9 @@ EventAdmission AgentBackend::submit_event(const EventView& event,
   if (event.benchmark && parts_.config.disable_bench) {
     return {Status::finished, "benchmark events are disabled: the agent runs with -disable-bench"};
   }
-  const auto rule = rule_for(event.name, event.gossip);
+  // A benchmark reports the rule that it has requested, so event_gossip must not replace that.
+  const auto rule =
+      rule_for(event.name, event.benchmark && event.gossip.empty() ? "auto" : event.gossip);
   if (!rule) return {Status::finished, {ErrorCode::invalid, rule.error()}};
   const commands::UserEvent command{.name = event.name,
                                     .payload = as_bytes(event.payload),

@@ -40,6 +40,7 @@ struct Config : node::Options {
   std::string rpc_auth;
   std::string rpc_auth_file, rpc_read_auth_file;
   bool read_only = false;
+  int event_gossip_rate = 250;      // events per second
   int consumer_memory = 256 << 20;  // bytes
   int rpc_clients_max = 128;
   int rpc_request_bytes_max = 1 << 20;
@@ -637,6 +638,13 @@ inline constexpr auto all_options = std::to_array<Option>({
       "event -help' for the rules. May be repeated; the first\n"
       "match wins."},
      {.takes_effect = TakesEffect::at_reload}},
+    {"event_gossip_rate",
+     &Config::event_gossip_rate,
+     {"event-gossip-rate", "250",
+      "Events with a stop rule that this agent sends per second, 1\n"
+      "to 50000. Further events wait. A higher rate risks losses\n"
+      "without a gap. Default: 250."},
+     {.min = 1, .max = 50'000}},
     shared("event_rate_limit", {"event-rate-limit", "bytes",
                                 "Maximum bytes per second of the user events sent through\n"
                                 "this agent. Further events wait. Default: 0 (no limit)."}),

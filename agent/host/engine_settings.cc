@@ -197,6 +197,8 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
   options.shards =
       shard_count(in.config.shards, in.config.shards == "auto" ? in.cores : 1).value_or(1);
   options.capacity.reserve_largest_rows = true;
+  options.serf.gossiped_events_per_second_max =
+      static_cast<std::uint32_t>(in.config.event_gossip_rate);
   options.serf.broadcast_timeout = broadcast_timeout(in.config, in.files.hosted.size());
   if (in.earlier != nullptr) restore(*in.earlier, options);
 

@@ -86,7 +86,9 @@ struct UserEvent {
   // size. They must stay valid and unchanged until the command completes.
   Bytes borrowed_payload;
   bool starling_only = false;  // accept an event that is too large for Serf members
-  bool benchmark = false;      // marks the event as test load, which Serf members never receive
+  // Marks the event as test load. Serf members receive it only if it has a stop rule. It must then
+  // have events::benchmark_name and fit a datagram.
+  bool benchmark = false;
   // Marks a stamped message of a protocol that repairs its own losses. It is not a user event, so
   // no events::Gap counts it. It gets a Serf copy only if `for_serf` is set.
   bool auxiliary = false;

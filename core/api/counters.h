@@ -109,6 +109,7 @@ struct Stats {
   std::uint64_t slowest_reporter = 0;
   bool table_loading = false;  // see JoinEvidence
   UnknownProber unknown_prober;
+  std::uint32_t peers_without_logs = 0;  // live peers without sender logs, such as Serf members
 
   // Merges the statistics of another shard of the same node into this object.
   void add(const Stats& other);
@@ -120,6 +121,7 @@ inline void Stats::add(const Stats& other) {
 #undef COUNTER
   table_loading |= other.table_loading;
   if (other.unknown_prober.time > unknown_prober.time) unknown_prober = other.unknown_prober;
+  peers_without_logs = std::max(peers_without_logs, other.peers_without_logs);
   members += other.members;
   members_alive += other.members_alive;
   members_failed += other.members_failed;

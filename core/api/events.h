@@ -151,6 +151,9 @@ struct Member {
   static constexpr auto views = std::tuple(&Member::name, &Member::meta);
 };
 
+// The name of test load. It marks gossiped and ordered events, which have no flag for that.
+inline constexpr std::string_view benchmark_name = "_starling_bench";
+
 // A user event, from a peer or from this node.
 struct User {
   LamportTime time{};

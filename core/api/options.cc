@@ -209,6 +209,7 @@ std::optional<std::string> validate(const EngineOptions& options) {
   }
   if (capacity.logs_max < 16) return "logs_max is below 16";
   if (auto error = at_most("logs_max", capacity.logs_max, 1u << 20)) return error;
+  if (options.serf.gossiped_events_per_second_max < 1) return "gossiped_events_per_second_max is 0";
   if (options.serf.event_slots < 1 || options.serf.query_slots < 1) {
     return "event_slots or query_slots is 0";
   }

@@ -122,6 +122,8 @@ struct SerfOptions {
   // The default query timeout is gossip_interval * query_timeout_mult * ceil(log10(members + 1)).
   unsigned query_timeout_mult = 16;
   std::size_t user_event_bytes_max = 512;  // encoded size of a gossiped event; at most 9216
+  // Events with a stop rule that this node sends per second, after a burst; at least 1.
+  std::uint32_t gossiped_events_per_second_max = 250;
   // Encoded sizes of a query and of a response, including the type byte; each at most 32768.
   std::size_t query_bytes_max = 1024;
   std::size_t query_response_bytes_max = 1024;

@@ -27,7 +27,8 @@ bool deliver_user_event(EventGossipState& event_gossip, Instant now,
   const events::User report{.time = event.time,
                             .coalesce = event.coalesce,
                             .name = event.event.name,
-                            .payload = event.event.payload};
+                            .payload = event.event.payload,
+                            .benchmark = event.event.name == events::benchmark_name};
   if (event_gossip.shard.report.send(now, report)) return true;
   // Drops an event that can never fit in the ring, because it would block all later events.
   if (event_gossip.shard.report.can_ever_fit(report)) return false;

@@ -103,11 +103,11 @@ bool UserEventQueue::submit(Instant now, std::uint64_t request_id,
     shard_.report.done(now, request_id, CommandResult::wrong_protocol);
     return true;
   }
-  const bool needs_log = command.benchmark || command.auxiliary || !command.stamp.empty();
-  const bool to_log =
-      needs_log ||
-      (logs_.enabled() && !command.bypass_log &&
-       (clamped(command.gossip) == StopRule{} || is_too_large_to_gossip(shard_, command)));
+  const bool has_rule = clamped(command.gossip) != StopRule{};
+  const bool needs_log =
+      (command.benchmark && !has_rule) || command.auxiliary || !command.stamp.empty();
+  const bool to_log = needs_log || (logs_.enabled() && !command.bypass_log &&
+                                    (!has_rule || is_too_large_to_gossip(shard_, command)));
   if (!appending_ && logs_.finishing()) {
     ++shard_.counters.commands;
     gossip_waits_since_ = Instant::max();
@@ -120,6 +120,14 @@ bool UserEventQueue::submit(Instant now, std::uint64_t request_id,
                        command.benchmark
                            ? "a benchmark requires digests"
                            : "an ordered event requires digests, which enable sender logs");
+    return true;
+  }
+  if (command.benchmark && has_rule && (to_log || command.name != events::benchmark_name)) {
+    ++shard_.counters.commands;
+    gossip_waits_since_ = Instant::max();
+    shard_.report.done(now, request_id, CommandResult::refused, 0,
+                       to_log ? "benchmark event with a stop rule does not fit a datagram"
+                              : "benchmark event with a stop rule lacks the reserved name");
     return true;
   }
   if (!appending_) {
@@ -144,12 +152,16 @@ bool UserEventQueue::submit(Instant now, std::uint64_t request_id,
 }
 
 bool UserEventQueue::may_gossip(Instant now) {
+  const Duration gossip_interval =
+      Duration(std::chrono::seconds(1)) / shard_.options.serf.gossiped_events_per_second_max;
+  const bool queue_is_full = shard_.event_queue.size() >= gossip_burst && shard_.has_live_peers();
   if (const Instant since = std::exchange(gossip_waits_since_, now); since != Instant::max()) {
-    shard_.counters.event_wait_rate_nanoseconds +=
+    (queue_is_full ? shard_.counters.event_wait_peers_nanoseconds
+                   : shard_.counters.event_wait_rate_nanoseconds) +=
         static_cast<std::uint64_t>((now - since).count());
   }
   if (gossip_spent_until_ > now + (gossip_burst - 1) * gossip_interval) return false;
-  if (shard_.event_queue.size() >= gossip_burst && shard_.has_live_peers()) return false;
+  if (queue_is_full) return false;
   gossip_spent_until_ = std::max(gossip_spent_until_, now) + gossip_interval;
   gossip_waits_since_ = Instant::max();
   return true;

@@ -5,7 +5,7 @@
 // backpressure that the application sees.
 //
 // Gossip has no flow control, and members remember only 512 Lamport times. Events with a stop rule
-// are therefore limited to a rate at which each outlasts its gossip and one round of anti-entropy.
+// therefore have a rate limit. By default, each outlasts its gossip and one round of anti-entropy.
 #pragma once
 
 #include "core/api/budget.h"
@@ -15,9 +15,8 @@ namespace starling {
 
 class UserEventQueue {
  public:
-  // The rate limit of events with a stop rule: a burst, then one per interval.
+  // Events with a stop rule that may exceed the rate limit, or wait in the broadcast queue.
   static constexpr std::uint32_t gossip_burst = 128;
-  static constexpr Duration gossip_interval = std::chrono::milliseconds(4);
 
   // The shard and the components must outlive the queue.
   UserEventQueue(ShardState& shard, SenderLogs& logs, EventGossipState& event_gossip,

@@ -110,6 +110,7 @@ Stats stats_of(const StatsState& collector) {
   stats.suspicions = shard.suspicions.size();
   stats.paths_degraded = shard.paths_degraded;
   stats.slowest_reporter = shard.slowest_reporter;
+  stats.peers_without_logs = shard.peers_without_logs();
   stats.streams = open_streams(collector.sync);
   stats.encrypted = shard.cipher.enabled();
   if (shard.digests) {

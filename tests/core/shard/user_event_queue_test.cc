@@ -85,5 +85,34 @@ TEST(UserEventQueue, BurstWithAStopRuleIsHeldBackAndLosesNothing) {
   EXPECT_TRUE(cluster.run_until_delivered(1'000, 5s));
 }
 
+TEST(UserEventQueue, RaisedRateLimitAdmitsMoreEventsWithAStopRule) {
+  LogCluster cluster({.configure = [](int, EngineOptions& options) {
+    options.serf.gossiped_events_per_second_max = 1'000;
+  }});
+  for (std::size_t i = 0; i < 1'000; ++i) {
+    cluster.send(0, LogCluster::numbered(i), {.gossip = {.kind = StopKind::hops}});
+  }
+  cluster.run(500ms);
+  EXPECT_GT(cluster.completions(0).size(), 500U);
+  EXPECT_LE(cluster.completions(0).size(), UserEventQueue::gossip_burst + 500);
+}
+
+TEST(UserEventQueue, BenchmarkEventWithAStopRuleIsGossipedOrRefused) {
+  LogCluster cluster({.configure = [](int, EngineOptions& options) {
+    options.serf.user_event_bytes_max = 9'216;
+  }});
+  commands::UserEvent event{
+      .name = events::benchmark_name, .gossip = {.kind = StopKind::hops}, .benchmark = true};
+  cluster.send(0, "small", event);
+  cluster.send(0, std::string(4'000, 'x'), event);
+  event.name = "deploy";
+  cluster.send(0, "small", event);
+  cluster.run(50ms);
+  EXPECT_EQ(cluster.completions(0).at(0).result(), CommandResult::ok);
+  EXPECT_EQ(cluster.completions(0).at(1).result(), CommandResult::refused);
+  EXPECT_EQ(cluster.completions(0).at(2).result(), CommandResult::refused);
+  EXPECT_EQ(cluster.counters(0).log_events_sent, 0U);
+}
+
 }  // namespace
 }  // namespace starling
