@@ -1,5 +1,6 @@
 #include "node/order/subscriber.h"
 #include "core/api/cluster_time.h"
+#include "core/api/events.h"
 
 #include <algorithm>
 #include <ranges>
@@ -406,6 +407,7 @@ const Delivery* Subscriber::read_place(GroupId id, Place& place) {
   const Position before = std::exchange(place.position, {batch.epoch, place.position.counter + 1});
   moved_ = true;
   if (!matches(entry.topic)) return nullptr;
+  if (role_ == Role::client && entry.name == events::benchmark_name) return nullptr;
   // A sequencer is trusted only for the topics of its group.
   if (!matched_prefix_length(state_.groups.at(id).topics, entry.topic)) {
     state_.reject("topic=" + in_quotes(entry.topic), "outside the sequencer's topics");
@@ -449,6 +451,7 @@ const Delivery* Subscriber::read_local() {
   }
   local_event_ = log.at(local_index_++);
   delivery_ = local_event_->delivery;
+  if (role_ == Role::client && delivery_.name == events::benchmark_name) return nullptr;
   if (delivery_.kind == Delivery::Kind::gap) delivery_.topic = subscription_.topic;
   const bool wanted = delivery_.order == Order::total
                           ? subscription_.optimistic || delivery_.sequenced()

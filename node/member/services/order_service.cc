@@ -126,7 +126,13 @@ void OrderService::advertise(std::string_view topics, std::uint64_t since) {
 }
 
 void OrderService::deliver(const order::Delivery& delivery) {
-  if (callbacks_.deliver) callbacks_.deliver(delivery);
+  if (delivery.name != events::benchmark_name) {
+    if (callbacks_.deliver) callbacks_.deliver(delivery);
+  } else if (delivery.kind == order::Delivery::Kind::event && !delivery.already_delivered) {
+    context_.host.on_event(
+        {context_.host.now(),
+         events::User{.name = delivery.name, .payload = delivery.payload, .benchmark = true}});
+  }
 }
 
 void OrderService::broadcast(const commands::UserEvent& event) {
