@@ -180,6 +180,7 @@ cli_sources = files(
   'cli/kv.cc',
   'cli/lab_program.cc',
   'cli/leave.cc',
+  'cli/list_flags.cc',
   'cli/man.cc',
   'cli/man_page.cc',
   'cli/member_printer.cc',

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 
 #include <fmt/format.h>
 
@@ -54,6 +55,14 @@ std::string time_text(Duration time) {
   const auto whole = static_cast<std::uint64_t>(seconds);
   if (whole < 3600) return fmt::format("{}m{:02}s", whole / 60, whole % 60);
   return fmt::format("{}h{:02}m", whole / 3600, whole / 60 % 60);
+}
+
+std::string reached_text(double missed) {
+  if (missed <= 0) return "100 %";
+  // Show two significant digits of the missed share. Truncate instead of rounding.
+  const int digits = std::clamp(1 - static_cast<int>(std::floor(std::log10(100 * missed))), 1, 4);
+  const double scale = std::pow(10, digits);
+  return fmt::format("{:.{}f} %", std::floor(100 * (1 - missed) * scale + 1e-6) / scale, digits);
 }
 
 std::string bar(double share, std::size_t width) {

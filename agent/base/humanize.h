@@ -17,6 +17,9 @@ std::string grouped(std::uint64_t count);
 std::string bytes_text(double bytes);
 // "3.2 ms", "53 ms", "1.23 s", "12.3 s", "2m05s", "1h02m"
 std::string time_text(Duration time);
+// Formats the share reached, which is 1 - `missed`: "100 %", "94.1 %", "99.996 %". Never rounds up
+// to 100 %.
+std::string reached_text(double missed);
 // Returns a bar that is `width` columns wide, with the fraction `share` (0 to 1) filled. The
 // resolution is an eighth of a column.
 std::string bar(double share, std::size_t width);

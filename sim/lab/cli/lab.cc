@@ -44,14 +44,6 @@ class ProgressLine {
   Instant begin_ = io::MonotonicClock::now();
 };
 
-// Opens the result file at `path`. Returns nullopt if `path` is empty.
-std::expected<std::optional<io::ResultFile>, std::string> open_results(const std::string& path) {
-  if (path.empty()) return std::nullopt;
-  auto file = io::ResultFile::open(path);
-  if (!file) return std::unexpected(file.error());
-  return std::move(*file);
-}
-
 unsigned requested_threads(const LabOptions& options) {
   if (options.threads > 0) return options.threads;
   return worth_of(std::thread::hardware_concurrency(), container_limits());

@@ -1,10 +1,8 @@
 #include "sim/lab/cli/lab_options.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 
-#include "agent/config/event_rules.h"
 #include "core/serf/event_limits.h"
 #include "io/storage/text_file.h"
 #include "node/member/base/durations.h"
@@ -22,35 +20,6 @@ constexpr Duration interval_max = std::chrono::seconds(60);
 // Above this mean latency, the experiment uses the timings of the `wan` profile.
 constexpr Duration lan_latency_max = std::chrono::milliseconds(10);
 
-using ParseError = std::optional<std::string>;
-
-// Parses all of `text` as a finite number. Returns nullopt on failure.
-std::optional<double> number_in(std::string_view text) {
-  double value = 0;
-  const char* const end = text.data() + text.size();
-  const auto [at, error] = std::from_chars(text.data(), end, value, std::chars_format::fixed);
-  if (error != std::errc() || at != end || !std::isfinite(value)) return std::nullopt;
-  return value;
-}
-
-// "1000", "10k", "2.5m"
-std::optional<double> count_in(std::string_view text) {
-  double unit = 1;
-  if (text.ends_with('k') || text.ends_with('K')) unit = 1e3;
-  if (text.ends_with('m') || text.ends_with('M')) unit = 1e6;
-  if (unit > 1) text.remove_suffix(1);
-  const auto number = number_in(text);
-  if (!number) return std::nullopt;
-  return *number * unit;
-}
-
-// Like count_in(), but the result must be an integer: accepts 2.5k, rejects 2.5.
-std::optional<double> whole_in(std::string_view text) {
-  const auto number = count_in(text);
-  if (!number || std::abs(*number - std::round(*number)) > 1e-6) return std::nullopt;
-  return std::round(*number);
-}
-
 // Accepts "5%", "0.05" and "0". Rejects "5" as ambiguous.
 ParseError read_share(std::string_view text, double max, double& target) {
   const bool percent = text.ends_with('%');
@@ -66,79 +35,12 @@ ParseError read_share(std::string_view text, double max, double& target) {
   return std::nullopt;
 }
 
-// Calls `take` for each comma-separated part. Stops at the first error and returns it.
-template <class Take>
-ParseError each_part(std::string_view text, Take&& take) {
-  while (true) {
-    const std::size_t comma = std::min(text.find(','), text.size());
-    if (ParseError error = take(text.substr(0, comma))) return error;
-    if (comma == text.size()) return std::nullopt;
-    text.remove_prefix(comma + 1);
-  }
-}
-
-FlagSet::Setter member_counts(std::vector<std::uint32_t>& target) {
-  return [&target](std::string_view text) {
-    target.clear();
-    return each_part(text, [&](std::string_view part) -> ParseError {
-      const auto count = whole_in(part);
-      if (!count) return "parse error";
-      if (!(*count >= 1 && *count <= sim::lab::model_members_max)) {
-        return "must be 1 to 10m members";
-      }
-      target.push_back(static_cast<std::uint32_t>(*count));
-      return std::nullopt;
-    });
-  };
-}
-
-FlagSet::Setter stop_rules(std::vector<StopRule>& target) {
-  return [&target](std::string_view text) {
-    target.clear();
-    if (text == "all") {
-      target = all_rules();
-      return ParseError();
-    }
-    std::string whole;
-    const auto finish = [&]() -> ParseError {
-      const auto rule = parse_gossip(whole);
-      if (!rule) return rule.error();
-      target.push_back(*rule);
-      return std::nullopt;
-    };
-    // A comma followed by a digit is part of a rule and gives its fanout: hops:7,10.
-    ParseError error = each_part(text, [&](std::string_view part) -> ParseError {
-      const bool fanout = !part.empty() && part[0] >= '0' && part[0] <= '9';
-      if (!whole.empty() && !fanout) {
-        if (ParseError rule_error = finish()) return rule_error;
-        whole.clear();
-      }
-      whole += (whole.empty() ? "" : ",") + std::string(part);
-      return std::nullopt;
-    });
-    return error ? error : finish();
-  };
-}
-
 FlagSet::Setter shares(std::vector<double>& target) {
   return [&target](std::string_view text) {
     target.clear();
     return each_part(text, [&](std::string_view part) {
       return read_share(part, loss_max, target.emplace_back());
     });
-  };
-}
-
-template <class Number>
-FlagSet::Setter whole_number(Number& target, std::uint64_t min, std::uint64_t max) {
-  return [&target, min, max](std::string_view text) -> ParseError {
-    const auto number = whole_in(text);
-    if (!number) return "parse error";
-    if (*number < static_cast<double>(min) || *number > static_cast<double>(max)) {
-      return "must be " + std::to_string(min) + " to " + std::to_string(max);
-    }
-    target = static_cast<Number>(*number);
-    return std::nullopt;
   };
 }
 
@@ -196,16 +98,6 @@ ParseError read_network(std::string_view text, LabOptions& options) {
 
 }  // namespace
 
-std::vector<StopRule> all_rules() {
-  std::vector<StopRule> rules;
-  for (const StopKind kind :
-       {StopKind::automatic, StopKind::hops, StopKind::compare, StopKind::digest,
-        StopKind::saturate, StopKind::decay, StopKind::count}) {
-    rules.push_back({.kind = kind});
-  }
-  return rules;
-}
-
 std::vector<sim::lab::Experiment> experiments(const LabOptions& options) {
   std::vector<sim::lab::Experiment> all;
   for (const std::uint32_t members : options.members) {
@@ -245,8 +137,9 @@ LabFlags::LabFlags() {
 
 FlagSet LabFlags::flags() {
   FlagSet set;
-  set.custom({"members", "1k,10k,...", "Cluster sizes to test, at most 10m. Default: 1000."},
-             member_counts(options_.members));
+  set.custom(
+      {"members", "1k,10k,...", "Cluster sizes to test, at most 10m. Default: 1000."},
+      whole_numbers(options_.members, 1, sim::lab::model_members_max, "must be 1 to 10m members"));
   set.custom({"gossip", "all|rule,...",
               "Stop rules to compare, with optional parameters, such as\n"
               "auto,hops:7. See 'starling event -h' for the rules."},

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "agent/base/flags.h"
+#include "agent/cli/list_flags.h"
 #include "sim/lab/experiment.h"
 
 namespace starling::agent::lab {
@@ -38,9 +38,6 @@ struct LabOptions {
   std::optional<Duration> within;
   std::string json_path, csv_path;  // empty: write no file
 };
-
-// Every stop rule, with its default parameters.
-std::vector<StopRule> all_rules();
 
 // Every combination of members, loss and rule. The rule varies fastest, so the experiments to
 // compare are adjacent. `count` models unmodified memberlist and therefore runs without repair.

@@ -125,14 +125,6 @@ std::string block(std::span<const Series> cluster, const LabOptions& options,
 
 }  // namespace
 
-std::string reached_text(double missed) {
-  if (missed <= 0) return "100 %";
-  // Show two significant digits of the missed share. Truncate instead of rounding.
-  const int digits = std::clamp(1 - static_cast<int>(std::floor(std::log10(100 * missed))), 1, 4);
-  const double scale = std::pow(10, digits);
-  return fmt::format("{:.{}f} %", std::floor(100 * (1 - missed) * scale + 1e-6) / scale, digits);
-}
-
 std::string table(std::span<const Series> all, const LabOptions& options, bool colored) {
   const Colorizer colorizer(colored);
   std::string text;

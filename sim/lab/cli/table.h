@@ -11,10 +11,6 @@
 
 namespace starling::agent::lab {
 
-// Formats the share reached, which is 1 - `missed`: "100 %", "94.1 %", "99.996 %". Never rounds up
-// to 100 %.
-std::string reached_text(double missed);
-
 // Returns one block per cluster and one line per rule. With LabOptions::within, the rules that meet
 // the deadline come first, ordered by cost, and a recommendation follows.
 std::string table(std::span<const Series> all, const LabOptions& options, bool colored);
