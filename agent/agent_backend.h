@@ -152,11 +152,14 @@ class AgentBackend : public Backend {
   PathQuery path_query_;
   BacklogPool backlogs_;
   BurstCounter event_requests_, event_warnings_;  // limit the log lines
-  BenchParticipant bench_participant_{{.engine = parts_.engine,
-                                       .dispatcher = member_.direct(),
-                                       .members = parts_.members,
-                                       .own_name = parts_.config.node_name,
-                                       .disabled = parts_.config.disable_bench}};
+  BenchParticipant bench_participant_{
+      {.engine = parts_.engine,
+       .dispatcher = member_.direct(),
+       .members = parts_.members,
+       .own_name = parts_.config.node_name,
+       .disabled = parts_.config.disable_bench,
+       .ordering = &parts_.member_services.ordering(),
+       .gossip_rate_max = static_cast<std::uint64_t>(parts_.config.event_gossip_rate)}};
   BenchCoordinator bench_coordinator_{{.loop = parts_.engine.loop(),
                                        .dispatcher = member_.direct(),
                                        .members = parts_.members,

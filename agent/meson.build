@@ -152,6 +152,7 @@ agent = declare_dependency(link_with: agent_lib, dependencies: agent_dependencie
 cli_sources = files(
   'cli/agent.cc',
   'cli/bench.cc',
+  'cli/bench_report.cc',
   'cli/bench_run.cc',
   'cli/cells.cc',
   'cli/check.cc',
@@ -170,6 +171,7 @@ cli_sources = files(
   'cli/go_value.cc',
   'cli/host.cc',
   'cli/hosted.cc',
+  'cli/html_report.cc',
   'cli/info.cc',
   'cli/inspect.cc',
   'cli/interrupt.cc',
@@ -181,6 +183,7 @@ cli_sources = files(
   'cli/lab_program.cc',
   'cli/leave.cc',
   'cli/list_flags.cc',
+  'cli/local_cluster.cc',
   'cli/man.cc',
   'cli/man_page.cc',
   'cli/member_printer.cc',

@@ -16,6 +16,10 @@ struct BenchLoad {
   std::uint64_t rate = 0;    // events per second, of all senders together
   std::uint64_t events = 0;  // of all senders together
   std::uint64_t payload_bytes = 0;
+  // A stop rule other than `auto`, or an order. If both are empty, the load uses the sender log.
+  std::string gossip = {}, order = {};
+
+  bool plain() const { return gossip.empty() && order.empty(); }
 };
 
 struct BenchRequest {
@@ -52,7 +56,13 @@ struct BenchReport {
   std::uint64_t wait_peers_ns = 0;
   std::uint64_t wait_local_ns = 0;
   std::uint64_t wait_rate_ns = 0;
-  std::string slowest_reporter;  // set only by `close`; empty if not known
+  std::string slowest_reporter;                       // set only by `close`; empty if not known
+  std::uint64_t gossip_copies = 0;                    // transmissions of gossiped events
+  std::uint64_t log_packets = 0, log_duplicates = 0;  // received packets of sender logs
+  std::uint64_t bytes_out = 0;                        // in datagrams and streams
+
+  std::uint64_t gossip_rate_max = 0;  // the option event_gossip_rate
+  std::uint64_t serf_members = 0;     // live peers without sender logs
 };
 
 struct BenchResponse {

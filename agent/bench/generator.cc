@@ -4,14 +4,20 @@
 
 #include <algorithm>
 
+#include "agent/config/event_rules.h"
+#include "agent/handlers/event.h"
+
 namespace starling::agent {
 
-BenchGenerator::BenchGenerator(EngineRunner& engine, const BenchSchedule& schedule)
+BenchGenerator::BenchGenerator(EngineRunner& engine, const BenchSchedule& schedule,
+                               order::Ordering* ordering)
     : engine_(engine),
+      ordering_(ordering),
       loop_(engine.loop()),
       schedule_(schedule),
       payload_(random_payload(schedule.payload_bytes())),
       timer_(timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK)) {
+  if (ordering_ == nullptr && !schedule.load().order.empty()) timer_.close();
   if (!timer_.open()) {
     sent_ = refused_ = schedule_.events();
     return;
@@ -36,19 +42,41 @@ void BenchGenerator::wake_at(Instant due) {
 void BenchGenerator::send_due() {
   const Instant now = EventLoop::now();
   if (!timer_.open() || now >= schedule_.deadline()) return stop();
-  const std::shared_ptr<EventSender> self = shared_from_this();
-  const commands::UserEvent event{
-      .name = bench_event_name, .payload = as_bytes(payload_), .benchmark = true};
   const std::uint64_t due = schedule_.due_by(now);
-  for (; sent_ < due; ++sent_) {
+  const std::uint64_t end = std::min(due, accepted_ + refused_ + schedule_.pending_max());
+  schedule_.load().order.empty() ? submit(end) : publish(end);
+  if (sent_ == schedule_.events()) return stop();
+  // Only the event queue calls on_space(), so the other bounds are polled.
+  wake_at(sent_ < due ? now + std::chrono::milliseconds(1)
+                      : std::max(schedule_.due(sent_), now + bench_batch_interval));
+}
+
+void BenchGenerator::submit(std::uint64_t end) {
+  const std::shared_ptr<EventSender> self = shared_from_this();
+  const std::string& rule = schedule_.load().gossip;
+  const commands::UserEvent event{.name = schedule_.event_name(),
+                                  .payload = as_bytes(payload_),
+                                  .gossip = rule.empty() ? StopRule{} : *parse_gossip(rule),
+                                  .benchmark = true};
+  for (; sent_ < end && !awaits_space_; ++sent_) {
     schedule_.header(sent_).write(std::as_writable_bytes(std::span(payload_)));
-    if (!engine_.commands().user_events().submit(event, self)) break;
+    awaits_space_ = !engine_.commands().user_events().submit(event, self);
+    if (awaits_space_) break;
   }
   engine_.commands().flush();
-  if (sent_ == schedule_.events()) return stop();
-  // If the queue is full, on_space() continues before the deadline.
-  wake_at(sent_ < due ? schedule_.deadline()
-                      : std::max(schedule_.due(sent_), now + bench_batch_interval));
+}
+
+void BenchGenerator::publish(std::uint64_t end) {
+  const order::Now now = order_now();
+  const order::Publication event{.order = *parse_order(schedule_.load().order),
+                                 .topic = schedule_.event_name(),
+                                 .name = schedule_.event_name(),
+                                 .payload = as_bytes(payload_),
+                                 .starling_only = true};
+  for (; sent_ < end && ordering_->has_space(); ++sent_) {
+    schedule_.header(sent_).write(std::as_writable_bytes(std::span(payload_)));
+    if (!ordering_->publish(now, event, shared_from_this(), sent_)) ++refused_;
+  }
 }
 
 }  // namespace starling::agent

@@ -59,12 +59,13 @@ BenchStatus BenchParticipant::apply(const BenchCall& call) {
   // Sender 0 is the RPC client.
   if (call.operation == BenchOperation::start && run_->leased && !run_->generator &&
       call.sender > 0 && call.sender < run_->senders) {
-    run_->generator =
-        std::make_shared<BenchGenerator>(parts_.engine, BenchSchedule({.load = call.load,
-                                                                       .run = run_->id,
-                                                                       .sender = call.sender,
-                                                                       .senders = run_->senders,
-                                                                       .offset = run_->offset}));
+    run_->generator = std::make_shared<BenchGenerator>(parts_.engine,
+                                                       BenchSchedule({.load = call.load,
+                                                                      .run = run_->id,
+                                                                      .sender = call.sender,
+                                                                      .senders = run_->senders,
+                                                                      .offset = run_->offset}),
+                                                       parts_.ordering);
   }
   if (call.operation == BenchOperation::close || !run_->leased) {
     release();
@@ -96,6 +97,12 @@ BenchReport BenchParticipant::report(const starling::Stats& stats, BenchOperatio
   report.wait_peers_ns = stats.counters.event_wait_peers_nanoseconds;
   report.wait_local_ns = stats.counters.event_wait_local_nanoseconds;
   report.wait_rate_ns = stats.counters.event_wait_rate_nanoseconds;
+  report.gossip_copies = stats.counters.user_events_out;
+  report.log_packets = stats.counters.log_packets_in;
+  report.log_duplicates = stats.counters.log_packets_duplicate;
+  report.bytes_out = stats.counters.bytes_out + stats.counters.stream_bytes_out;
+  report.gossip_rate_max = parts_.gossip_rate_max;
+  report.serf_members = stats.peers_without_logs;
   // The lookup scans all members, so it must not run during the measurement.
   if (operation == BenchOperation::close && stats.slowest_reporter != 0) {
     report.slowest_reporter = parts_.members.name_of(NameHash{stats.slowest_reporter});

@@ -31,6 +31,8 @@ class BenchParticipant {
     std::string own_name;
     bool disabled = false;  // refuse every call
     Duration lease = std::chrono::seconds(3);
+    order::Ordering* ordering = nullptr;  // null: refuse ordered load
+    std::uint64_t gossip_rate_max = 0;    // for BenchReport
   };
   // Calls of peers that wait for the engine. Further ones are dropped, and the coordinator retries.
   static constexpr std::size_t calls_max = 16;

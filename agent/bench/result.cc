@@ -63,9 +63,12 @@ std::optional<BenchLimit> longest_wait(const BenchMeasurement& measurement) {
   };
   for (std::size_t i = 0; i < std::min(measurement.senders, measurement.after.size()); ++i) {
     const BenchReport &before = measurement.before[i], &after = measurement.after[i];
-    consider(excess_of(after.wait_peers_ns, before.wait_peers_ns), "peers", after.slowest_reporter);
+    const bool gossips = !measurement.load.gossip.empty();
+    consider(excess_of(after.wait_peers_ns, before.wait_peers_ns),
+             gossips ? "gossip_queue" : "peers", gossips ? after.member : after.slowest_reporter);
     consider(excess_of(after.wait_local_ns, before.wait_local_ns), "local", after.member);
-    consider(excess_of(after.wait_rate_ns, before.wait_rate_ns), "rate_limit", after.member);
+    consider(excess_of(after.wait_rate_ns, before.wait_rate_ns),
+             gossips ? "gossip_rate" : "rate_limit", after.member);
   }
   return limit;
 }
@@ -78,17 +81,54 @@ std::optional<BenchLimit> limit_of(const BenchMeasurement& measurement, const Be
     const auto remote = std::ranges::max_element(measurement.after, {}, &BenchReport::refused);
     return BenchLimit{"refusal", remote->member};
   }
+  // In a short run, the initial burst can hide the rate limit of stop rules.
+  for (std::size_t i = 0; i < std::min(measurement.senders, measurement.after.size()); ++i) {
+    const BenchReport& sender = measurement.after[i];
+    if (!result.load.gossip.empty() &&
+        result.load.rate > sender.gossip_rate_max * measurement.senders)
+      return longest_wait(measurement).value_or(BenchLimit{"gossip_rate", sender.member});
+  }
   // A rate that exceeds the capacity by 2 % builds this backlog.
   const Duration time = duration_of(measurement.load);
   const Duration backlog_max = time / 50;
   if (result.held_back == 0 && result.total.backlog <= backlog_max) return std::nullopt;
   if (auto limit = longest_wait(measurement)) return limit;
   if (measurement.client.cpu_time > time * 9 / 10) return BenchLimit{"generator", ""};
+  if (!result.load.order.empty()) return BenchLimit{"ordering", ""};
+  if (!result.load.gossip.empty() && result.held_back == 0) return BenchLimit{"gossip", ""};
   // The coordinator delivers its own events, so its backlog shows a delay before the log.
   if (result.held_back > 0 || members.front().backlog > backlog_max) {
     return BenchLimit{"rpc", members.front().member};
   }
   return BenchLimit{"receiver", std::ranges::max(members, {}, &BenchDelivery::backlog).member};
+}
+
+// Sets the coverage and the traffic.
+void add_spread(const BenchMeasurement& measurement, BenchResult& result) {
+  const auto growth = [&](std::uint64_t BenchReport::*counter) {
+    double sum = 0;
+    for (std::size_t i = 0; i < measurement.after.size(); ++i) {
+      if (!measurement.after[i].responded) continue;
+      sum += static_cast<double>(
+          excess_of(measurement.after[i].*counter, measurement.before[i].*counter));
+    }
+    return sum;
+  };
+  const auto members =
+      static_cast<double>(std::ranges::count_if(measurement.after, &BenchReport::responded));
+  const auto events = static_cast<double>(result.accepted);
+  if (events == 0 || members == 0) return;
+  const auto lost = static_cast<double>(result.total.lost_with_gap + result.total.lost_without_gap);
+  result.coverage = 1 - lost / (events * members);
+  const double deliveries = events * (members - 1);
+  if (deliveries == 0) return;
+  result.bytes = growth(&BenchReport::bytes_out) / deliveries;
+  const double packets = growth(&BenchReport::log_packets);
+  if (!result.load.gossip.empty()) {
+    result.copies = growth(&BenchReport::gossip_copies) / deliveries;
+  } else if (const double distinct = packets - growth(&BenchReport::log_duplicates); distinct > 0) {
+    result.copies = packets / distinct;
+  }
 }
 
 }  // namespace
@@ -112,17 +152,24 @@ BenchResult evaluate(const BenchMeasurement& measurement) {
   for (const BenchReport& report : measurement.after) {
     BenchDelivery& member = result.members.emplace_back(delivery_of(report, result.accepted));
     member.clock_uncertainty += measurement.client_uncertainty;
+    result.total.in_order = member.in_order = result.load.gossip.empty();
     add_delivery(result.total, member);
     add_latencies(report, latencies);
     if (!report.responded) continue;
+    // Time order holds every event for the same time, which does not lower its throughput.
+    const double held = result.load.order == "time" && !report.latency_us.empty()
+                            ? static_cast<double>(report.latency_us.front()) / 1e6
+                            : 0;
     const double seconds =
         (static_cast<double>(report.last_received_ns) - static_cast<double>(result.load.start_ns)) /
         1e9;
-    const double rate = static_cast<double>(report.received) / std::max(seconds, offered_seconds);
+    const double rate =
+        static_cast<double>(report.received) / std::max(seconds - held, offered_seconds);
     slowest = std::min(slowest.value_or(rate), rate);
   }
   result.total.latency = latency_of(latencies);
   result.throughput = slowest.value_or(0);
+  add_spread(measurement, result);
   result.limit = limit_of(measurement, result);
   return result;
 }

@@ -26,15 +26,17 @@ struct BenchDelivery {
   BenchLatency latency;
   Duration backlog{};            // BenchReport::backlog_us; the maximum for all members
   Duration clock_uncertainty{};  // the maximum for all members
+  bool in_order = true;          // the mode guarantees each sender's order
 
-  // Returns true if every accepted event arrived once and in order.
+  // Returns true if every accepted event arrived once, and in order if the mode guarantees that.
   bool intact() const {
-    return responded && lost_with_gap + lost_without_gap + duplicates + reordered == 0;
+    return responded && lost_with_gap + lost_without_gap + duplicates == 0 &&
+           (!in_order || reordered == 0);
   }
 };
 
 struct BenchLimit {
-  std::string kind;    // loss, refusal, peers, local, rate_limit, receiver, generator or rpc
+  std::string kind;    // see docs/reference/bench.md
   std::string member;  // empty for the generator
 };
 
@@ -42,6 +44,9 @@ struct BenchResult {
   BenchLoad load;
   std::uint64_t offered = 0, accepted = 0, refused = 0, held_back = 0;
   double throughput = 0;  // events per second at the slowest sampled member
+  double coverage = 0;    // share of the accepted events that the responding members received
+  // Per event and receiving member; nullopt if there was no such delivery to measure.
+  std::optional<double> copies, bytes;
   BenchDelivery total;
   std::vector<BenchDelivery> members;
   std::optional<BenchLimit> limit;  // nullopt if the rate was sustained

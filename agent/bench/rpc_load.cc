@@ -31,20 +31,34 @@ Duration thread_cpu_time() {
 
 RpcLoad::RpcLoad(int socket, const BenchSchedule& schedule, Duration timeout)
     : socket_(socket), schedule_(schedule), timeout_(timeout) {
+  const BenchLoad& load = schedule_.load();
   RpcWriter out(request_);
   out.map(2);
   out.text("Command");
-  out.text("event");
+  out.text(load.order.empty() ? "event" : "publish");
   out.text("Seq");
   out.number(UINT64_MAX);
   sequence_at_ = request_.size() - sizeof(std::uint64_t);
-  out.map(4);
-  out.text("Benchmark");
-  out.boolean(true);
-  out.text("Coalesce");
-  out.boolean(false);
+  out.map(load.plain() ? 4 : 5);
+  if (load.order.empty()) {
+    out.text("Benchmark");
+    out.boolean(true);
+    out.text("Coalesce");
+    out.boolean(false);
+  } else {
+    out.text("Order");
+    out.text(load.order);
+    out.text("Topic");
+    out.text(schedule_.event_name());
+    out.text("StarlingOnly");
+    out.boolean(true);
+  }
+  if (!load.gossip.empty()) {
+    out.text("Gossip");
+    out.text(load.gossip);
+  }
   out.text("Name");
-  out.text(bench_event_name);
+  out.text(schedule_.event_name());
   out.text("Payload");
   out.bytes(as_bytes(random_payload(schedule_.payload_bytes())));
   payload_at_ = request_.size() - schedule_.payload_bytes();
@@ -75,15 +89,16 @@ void RpcLoad::run(const std::stop_token& stop) {
       result_.error = "agent did not respond to events";
       return;
     }
+    const std::uint64_t end = std::min(schedule_.events(), completed() + schedule_.pending_max());
     if (offering && output_.empty() && now >= next_batch) {
       const std::uint64_t due = schedule_.due_by(now);
-      add_requests(due);
+      add_requests(std::min(due, end));
       if (!output_.empty() && requested_ == due) next_batch = now + bench_batch_interval;
     }
     write_requests();
 
     Duration wait = load_wait_max;
-    if (offering && output_.empty() && requested_ < schedule_.events()) {
+    if (offering && output_.empty() && requested_ < end) {
       const Instant wake = std::max(schedule_.due(requested_), next_batch);
       wait = std::clamp(wake - EventLoop::now(), Duration::zero(), wait);
     }
@@ -128,11 +143,15 @@ void RpcLoad::read_responses() {
   input_.append(buffer.data(), static_cast<std::size_t>(count));
   Reader in(as_bytes(input_));
   std::size_t consumed = 0;
+  // A response to `publish` has a body, and a refusal can overtake earlier responses.
+  const bool publishes = !schedule_.load().order.empty();
   while (in.left() > 0) {
     ResponseHeader header;
     read_value(in, header);
+    if (publishes) msgpack::skip_value(in);
     if (!in.ok()) break;
-    if (header.sequence != completed() || completed() == requested_) {
+    if ((publishes ? header.sequence >= requested_ : header.sequence != completed()) ||
+        completed() == requested_) {
       result_.error = "invalid response from the agent";
       return;
     }

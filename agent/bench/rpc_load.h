@@ -1,4 +1,4 @@
-// Sends one sender's share of a benchmark load as pipelined RPC `event` requests.
+// Sends one sender's share of a benchmark load as pipelined RPC `event` or `publish` requests.
 //
 // Runs on its own thread, so that polling for reports never delays an event. All methods are for
 // the thread that owns the object.

@@ -5,12 +5,18 @@
 #include <fmt/format.h>
 
 #include "agent/base/random_seed.h"
+#include "agent/config/event_rules.h"
+#include "core/api/events.h"
+#include "wire/stamp.h"
 
 namespace starling::agent {
 namespace {
 
 // A sender that is descheduled near the end of a run can still send its last events.
 constexpr Duration sending_grace = std::chrono::milliseconds(250);
+// The agent's buffers hold minutes of rate-limited gossip, which a run could not withdraw.
+constexpr std::uint64_t pending_gossip_max = 64;
+constexpr std::size_t rule_text_bytes_max = 32;  // a load must fit in a direct message
 
 Duration time_of_event(std::uint64_t event, std::uint64_t rate) {
   constexpr std::uint64_t second_ns = 1'000'000'000;
@@ -33,6 +39,11 @@ std::optional<std::string> validate(const BenchLoad& load) {
   }
   if (load.start_ns < 0 || load.start_ns > bench_clock_ns_max)
     return "benchmark start out of range";
+  if (!load.gossip.empty() && (!load.order.empty() || load.gossip.size() > rule_text_bytes_max ||
+                               parse_gossip(load.gossip).value_or(StopRule{}) == StopRule{}))
+    return "invalid benchmark stop rule";
+  if (!load.order.empty() && parse_order(load.order).value_or(Order::none) == Order::none)
+    return "invalid benchmark order";
   return std::nullopt;
 }
 
@@ -51,6 +62,14 @@ BenchSchedule::BenchSchedule(const Options& options)
     : options_(options),
       start_(Duration(options.load.start_ns) - options.offset),
       events_((options.load.events + options.senders - 1 - options.sender) / options.senders) {}
+
+std::string_view BenchSchedule::event_name() const {
+  return load().plain() ? "bench" : events::benchmark_name;
+}
+
+std::uint64_t BenchSchedule::pending_max() const {
+  return load().gossip.empty() ? events_ : pending_gossip_max;
+}
 
 Instant BenchSchedule::due(std::uint64_t sequence) const {
   return start_ + time_of_event(sequence * options_.senders + options_.sender, options_.load.rate);

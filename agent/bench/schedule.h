@@ -16,7 +16,6 @@
 
 namespace starling::agent {
 
-inline constexpr std::string_view bench_event_name = "bench";
 // The hashes of all senders must fit in one direct message.
 inline constexpr std::size_t bench_senders_max = 64;
 // Each sampled member is polled four times per second.
@@ -60,7 +59,7 @@ struct BenchHeader {
   }
 };
 
-// Returns an error message if `load` exceeds a bound of this file, otherwise nullopt.
+// Returns an error message if `load` exceeds a bound of this file or has an invalid mode.
 std::optional<std::string> validate(const BenchLoad& load);
 // Returns the time that the events of a valid `load` span.
 Duration duration_of(const BenchLoad& load);
@@ -79,6 +78,11 @@ class BenchSchedule {
   };
   explicit BenchSchedule(const Options& options);
 
+  const BenchLoad& load() const { return options_.load; }
+  // Returns the name of the events, which is also the topic of ordered ones.
+  std::string_view event_name() const;
+  // Returns the number of events that may await their completion.
+  std::uint64_t pending_max() const;
   std::uint64_t events() const { return events_; }
   std::size_t payload_bytes() const { return options_.load.payload_bytes; }
   Instant due(std::uint64_t sequence) const;

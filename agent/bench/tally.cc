@@ -33,7 +33,8 @@ bool BenchTally::Sender::fill(std::uint64_t sequence) {
   if (hole == holes.end() || hole->second > sequence) return false;
   const std::uint64_t start = std::exchange(hole->second, sequence + 1);
   if (hole->second == hole->first) holes.erase(hole);
-  if (start < sequence && holes.size() < holes_max) holes.emplace(sequence, start);
+  if (start < sequence) holes.emplace(sequence, start);
+  if (holes.size() > holes_max) holes.erase(holes.begin());
   return true;
 }
 
@@ -52,7 +53,8 @@ void BenchTally::take(Instant polled, const events::User& event) {
   if (!header || header->run != run.id || header->sender >= run.senders.size()) return;
   Sender& sender = run.senders[header->sender];
   if (header->sequence >= sender.next) {
-    if (header->sequence > sender.next && sender.holes.size() < holes_max) {
+    if (header->sequence > sender.next) {
+      if (sender.holes.size() == holes_max) sender.holes.erase(sender.holes.begin());
       sender.holes.emplace(header->sequence, sender.next);
     }
     sender.next = header->sequence + 1;

@@ -33,8 +33,8 @@ void add_latencies(const BenchReport& report, Histogram& histogram);
 
 class BenchTally {
  public:
-  // Ranges of missing events that are remembered per sender. A late event outside them counts as a
-  // duplicate instead of as reordered. Either one is a defect, so the bound hides none.
+  // The newest ranges of missing events are remembered per sender. A late event outside them counts
+  // as a duplicate. Gossip delivers no such event, because members keep only 512 Lamport times.
   static constexpr std::size_t holes_max = 1'024;
 
   // Starts counting from zero. `offset` is the coordinator's clock minus the local clock.

@@ -1,44 +1,76 @@
 #include <algorithm>
 #include <cmath>
+#include <sstream>
 
 #include <fmt/format.h>
 
 #include "agent/base/humanize.h"
+#include "agent/cli/bench_report.h"
 #include "agent/cli/bench_run.h"
-#include "agent/cli/columns.h"
-#include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
+#include "agent/cli/list_flags.h"
+#include "agent/cli/local_cluster.h"
+#include "io/storage/text_file.h"
 #include "node/member/base/durations.h"
-#include "node/member/base/go_text.h"
+#include "wire/stamp.h"
 
 namespace starling::agent::cli {
 namespace {
 
-constexpr Duration search_run_time = std::chrono::seconds(2);
+constexpr Duration short_run_time = std::chrono::seconds(2);
+constexpr std::uint32_t stop_rule_rate = 100;  // below the default of event_gossip_rate
+constexpr std::size_t local_agents_max = 64;   // each is a process with its own buffers
+
+FlagSet::Setter order_names(std::vector<std::string>& target) {
+  return [&target](std::string_view text) {
+    target.clear();
+    return each_part(text == "all" ? "fifo,causal,time,total" : text,
+                     [&](std::string_view part) -> ParseError {
+                       if (parse_order(part).value_or(Order::none) == Order::none)
+                         return "must be fifo, causal, time or total";
+                       target.emplace_back(part);
+                       return std::nullopt;
+                     });
+  };
+}
 
 struct BenchFlags {
   RpcFlags rpc;
   FormatFlag format;
-  int size = 64, rate = 1'000, senders = 1, sample = 32, budget_mib = 8'192;
-  bool find = false;
+  std::vector<StopRule> rules;
+  std::vector<std::string> orders, agent_flags;
+  std::vector<std::uint32_t> sizes{64}, rates{1'000}, senders{1};
+  int sample = 32, budget_mib = 8'192;
+  std::size_t local = 0;
+  bool find = false, force = false;
   Duration time = std::chrono::seconds(10);
+  std::string json_path, html_path;
 
   FlagSet flags() {
     FlagSet set;
-    set.integer({"size", "64", "Payload size in bytes, at least 24."}, size);
-    set.integer({"rate", "1000", "Events per second, of all senders together."}, rate);
+    set.custom({"gossip", "all|rule,...",
+                "Stop rules to compare, such as auto,hops:7. The\n"
+                "rule auto is the sender log, which is the default."},
+               stop_rules(rules));
+    set.custom({"order", "all|order,...", "Orders to compare: fifo, causal, time or total."},
+               order_names(orders));
+    set.custom({"size", "64,1k,...", "Payload sizes in bytes, at least 24. Default: 64."},
+               whole_numbers(sizes, BenchHeader::bytes, bench_payload_bytes_max,
+                             "must be 24 to 16777216"));
+    set.custom({"rate", "1k,10k,...",
+                "Events per second, of all senders together.\n"
+                "Default: 1000, or 100 with a stop rule."},
+               whole_numbers(rates, 1, bench_rate_max, "must be 1 to 100m"));
     set.boolean(
         {"find", "",
          "Search for the highest rate without loss or a\ngrowing backlog, and name its limit."},
         find);
-    set.duration(
-        {"time", "10s",
-         "Duration of the load. With -find, the duration of\neach run; the default is then 2s."},
-        time);
-    set.integer({"senders", "1",
-                 "Number of agents that send, at most 64. This\ncommand sends through the first; "
-                 "the others\ngenerate their share themselves."},
-                senders);
+    set.duration({"time", "10s", "Duration of each run. With several runs, the\ndefault is 2s."},
+                 time);
+    set.custom({"senders", "1,3,...",
+                "Numbers of agents that send, at most 64. This\ncommand sends through the first; "
+                "the others\ngenerate their share themselves. Default: 1."},
+               whole_numbers(senders, 1, bench_senders_max, "must be 1 to 64"));
     set.integer({"sample", "32",
                  "Number of members to measure, at most 250. The\nsample includes all senders."},
                 sample);
@@ -46,38 +78,76 @@ struct BenchFlags {
         {"budget", "8192",
          "Maximum payload of all events, in MiB. Every\nstarling member receives all of it."},
         budget_mib);
+    set.boolean({"force", "",
+                 "Allow load that Serf members receive, and ordered\n"
+                 "load, which displaces retained ordered events."},
+                force);
+    set.custom({"local", "N", "Measure a temporary cluster of N agents on\nloopback, at most 64."},
+               whole_number(local, 1, local_agents_max));
+    set.list({"agent-flag", "flag",
+              "Flag for the agents of -local, such as\n"
+              "-event-gossip-rate=1000. May be repeated."},
+             agent_flags);
+    set.text({"json", "file", "Write the results to this file as JSON."}, json_path);
+    set.text({"html", "file", "Write the results to this file as a page with plots."}, html_path);
     format.define(set);
     rpc.define(set);
     return set;
   }
 
-  BenchLoad load_at(std::uint64_t events_per_second) const {
-    const double events =
-        std::ceil(in_seconds(time) * static_cast<double>(events_per_second) - 1e-6);
-    return {.rate = events_per_second,
-            .events = static_cast<std::uint64_t>(std::max(events, 1.0)),
-            .payload_bytes = static_cast<std::uint64_t>(size)};
+  void apply_defaults(const FlagSet& set) {
+    if (rules.empty() && orders.empty()) rules = {StopRule{}};
+    const bool gossips =
+        std::ranges::any_of(rules, [](StopRule rule) { return rule != StopRule{}; });
+    if (gossips && !set.given("rate")) rates[0] = stop_rule_rate;
+    if ((find || plan().size() * rates.size() > 1) && !set.given("time")) time = short_run_time;
+  }
+  std::vector<BenchSeries> plan() const {
+    std::vector<BenchSeries> all;
+    for (const std::uint32_t size : sizes) {
+      for (const std::uint32_t count : senders) {
+        for (const StopRule rule : rules)
+          all.push_back(
+              {{.payload_bytes = size, .gossip = rule == StopRule{} ? "" : to_text(rule)}, count});
+        for (const std::string& order : orders)
+          all.push_back({{.payload_bytes = size, .order = order}, count});
+      }
+    }
+    return all;
+  }
+  BenchLoad load_at(BenchLoad load, std::uint64_t rate) const {
+    const double events = std::ceil(in_seconds(time) * static_cast<double>(rate) - 1e-6);
+    load.rate = rate;
+    load.events = static_cast<std::uint64_t>(std::max(events, 1.0));
+    return load;
   }
   // A search starts at no more than 1 MB/s, which is safe on a slow network.
-  std::uint64_t first_rate() const {
-    return static_cast<std::uint64_t>(find ? std::clamp(1'000'000 / std::max(size, 1), 1, 1'000)
-                                           : rate);
+  std::uint64_t first_rate(const BenchLoad& load) const {
+    return std::clamp<std::uint64_t>(1'000'000 / load.payload_bytes, 1, rates[0]);
   }
-  std::uint64_t events_budget() const {
-    return (static_cast<std::uint64_t>(budget_mib) << 20) / static_cast<std::uint64_t>(size);
+  std::uint64_t budget_bytes() const {
+    return static_cast<std::uint64_t>(std::max(budget_mib, 0)) << 20;
   }
-  std::optional<std::string> usage_error() const {
-    if (senders < 1 || senders > int{bench_senders_max})
-      return "-senders must be between 1 and 64.";
+  std::optional<std::string> usage_error(const FlagSet& set) const {
+    if (find && set.given("rate")) return "-rate and -find cannot be combined.";
     if (sample < 1 || sample > int{bench_sample_max}) return "-sample must be between 1 and 250.";
-    if (size < int{BenchHeader::bytes} || size > int{bench_payload_bytes_max}) {
-      return "-size must be between 24 and 16777216.";
-    }
-    if (rate < 1 || rate > int{bench_rate_max}) return "-rate must be between 1 and 100000000.";
     if (time <= Duration::zero() || time > bench_time_max)
       return "-time must be positive and at most 1h.";
-    if (budget_mib < 1 || load_at(first_rate()).events > events_budget()) {
-      return "The load exceeds -budget. Lower -rate, -size or -time, or raise -budget.";
+    if (local > 0 && set.given("rpc-addr")) return "-local and -rpc-addr cannot be combined.";
+    if (local > 0 && std::ranges::max(senders) > local) return "-senders must not exceed -local.";
+    if (local == 0 && !agent_flags.empty()) return "-agent-flag requires -local.";
+    if (local == 0 && !orders.empty() && !force) {
+      return "-order requires -local or -force. Ordered load displaces retained ordered events, "
+             "also in the journal, and Serf members run their handlers for it.";
+    }
+    std::uint64_t bytes = 0;
+    for (const BenchSeries& series : plan()) {
+      for (const std::uint32_t rate : rates) {
+        const BenchLoad load = load_at(series.load, find ? first_rate(series.load) : rate);
+        bytes += load.events * load.payload_bytes;
+        if (bytes > budget_bytes())
+          return "The load exceeds -budget. Lower -rate, -size or -time, or raise -budget.";
+      }
     }
     return std::nullopt;
   }
@@ -85,157 +155,76 @@ struct BenchFlags {
 
 Help bench_help() {
   BenchFlags options;
-  return help_text("bench [options]",
-                   "  Measures the throughput, latency and loss of user events on a running\n"
-                   "  cluster. The load reaches every starling member, but no handler, stream or\n"
-                   "  Serf member. It competes with real events. The command stops when a member\n"
-                   "  is suspected, fails or leaves. It exits with status 1 if it stopped early,\n"
-                   "  or if an event was refused, lost, duplicated or reordered. See\n"
-                   "  docs/reference/bench.md. In a fleet, it measures the agent's cell.\n",
-                   options.flags());
+  return help_text(
+      "bench [options]",
+      "  Measures the throughput, latency, coverage and traffic of user events on a\n"
+      "  running cluster, for each mode in -gossip and -order and each combination of\n"
+      "  -size, -senders and -rate. The load competes with real events. It reaches no\n"
+      "  handler or stream of a starling member, and Serf members only with -force.\n"
+      "  The command stops when a member is suspected, fails or leaves. It exits with\n"
+      "  status 1 if it stopped early, or if an event was refused, lost, duplicated or\n"
+      "  wrongly ordered. See docs/reference/bench.md. In a fleet, it measures the\n"
+      "  agent's cell.\n",
+      options.flags());
 }
 
-// All runs of one command.
-struct BenchSeries {
-  std::vector<BenchResult> runs;
-  std::uint64_t cluster_members = 0;
-  std::string stopped;
-  bool budget_spent = false;
+// Executes all runs of one command.
+struct BenchSweep {
+  const BenchFlags& options;
+  BenchClients clients;
+  const InterruptDescriptor& interrupt;
+  std::ostream& progress;
+  BenchComparison all{.searched = options.find};
+  std::vector<BenchSeries> plan = options.plan();
+  std::uint64_t bytes_left = options.budget_bytes();
+  bool failed = false;
 
-  // A search only raises the sustained rate, so the last sustained run is the fastest.
-  const BenchResult* best() const {
-    const auto run = std::find_if(runs.rbegin(), runs.rend(),
-                                  [](const BenchResult& each) { return !each.limit; });
-    return run == runs.rend() ? nullptr : &*run;
-  }
-  // The first run that was not sustained had the highest overload, and shows the limit best.
-  std::optional<BenchLimit> limit() const {
-    for (const BenchResult& run : runs) {
-      if (run.limit) return run.limit;
+  void run() {
+    for (BenchSeries& series : plan) {
+      if (options.find) {
+        RateSearch search(options.first_rate(series.load));
+        while (search.next() && measure(series, *search.next())) search.add(series.runs.back());
+      } else {
+        for (const std::uint32_t rate : options.rates) {
+          if (!measure(series, rate)) break;
+        }
+      }
+      if (!series.runs.empty() || series.budget_spent) all.series.push_back(series);
+      if (!all.stopped.empty()) return;
     }
-    return budget_spent ? std::optional(BenchLimit{"budget", ""}) : std::nullopt;
   }
-  bool failed() const {
-    return !stopped.empty() || std::ranges::any_of(runs, [](const BenchResult& run) {
-      return !run.total.intact() || run.refused > 0;
-    });
+
+  // Adds a run to the series. Returns false if the series must end.
+  bool measure(BenchSeries& series, std::uint64_t rate) {
+    const BenchLoad load = options.load_at(series.load, rate);
+    series.budget_spent = load.events * load.payload_bytes > bytes_left;
+    if (series.budget_spent) {
+      progress << "The search ended early, because the next run exceeds -budget\n";
+      return false;
+    }
+    progress << fmt::format("[{}/{}] Sending {} events/s for {}: {}\n", all.series.size() + 1,
+                            plan.size(), grouped(rate), format_duration(options.time),
+                            series.label())
+             << std::flush;
+    auto run =
+        run_benchmark(clients,
+                      {.load = load,
+                       .sample = std::max(static_cast<std::size_t>(options.sample), series.senders),
+                       .senders = series.senders,
+                       .interrupted = [&] { return interrupt.interrupted(); },
+                       .may_reach_serf = options.force},
+                      progress);
+    all.stopped = run ? run->stopped : run.error();
+    failed |= !all.stopped.empty() || !run->result.total.intact() || run->result.refused > 0;
+    if (!run) return false;
+    all.members = run->cluster_members;
+    all.sampled = run->result.members.size();
+    bytes_left -= std::min(bytes_left, run->result.accepted * load.payload_bytes);
+    series.refusal = run->refusal;
+    series.runs.push_back(std::move(run->result));
+    return all.stopped.empty() && series.refusal.empty();
   }
 };
-
-std::string limit_text(const BenchLimit& limit) {
-  const std::string member = limit.member.empty() ? "" : " (" + printable(limit.member) + ")";
-  if (limit.kind == "peers") return "flow control or congestion control for a peer" + member;
-  if (limit.kind == "local") return "a sender's own delivery of events" + member;
-  if (limit.kind == "rate_limit") return "a sender's configured byte rate" + member;
-  if (limit.kind == "receiver") return "a growing backlog at a receiver" + member;
-  if (limit.kind == "generator") return "the CPU time of this command";
-  if (limit.kind == "rpc") return "the RPC path into the agent" + member;
-  if (limit.kind == "budget") return "the byte budget; raise -budget";
-  return limit.kind + member;
-}
-
-double bench_ms(Duration time) {
-  return std::chrono::duration<double, std::milli>(time).count();
-}
-
-nlohmann::ordered_json limit_json(const std::optional<BenchLimit>& limit) {
-  if (!limit) return nullptr;
-  return {{"kind", limit->kind}, {"member", limit->member}};
-}
-
-void add_delivery_json(nlohmann::ordered_json& shown, const BenchDelivery& delivery) {
-  const BenchLatency& latency = delivery.latency;
-  shown["responded"] = delivery.responded;
-  shown["received"] = delivery.received;
-  shown["lost_with_gap"] = delivery.lost_with_gap;
-  shown["lost_without_gap"] = delivery.lost_without_gap;
-  shown["duplicates"] = delivery.duplicates;
-  shown["reordered"] = delivery.reordered;
-  shown["latency_ms"] = {{"p50", bench_ms(latency.p50)},
-                         {"p90", bench_ms(latency.p90)},
-                         {"p99", bench_ms(latency.p99)},
-                         {"p999", bench_ms(latency.p999)},
-                         {"max", bench_ms(latency.max)}};
-  shown["backlog_ms"] = bench_ms(delivery.backlog);
-  shown["clock_uncertainty_ms"] = bench_ms(delivery.clock_uncertainty);
-}
-
-nlohmann::ordered_json series_json(const BenchSeries& series, const BenchFlags& options) {
-  nlohmann::ordered_json shown{{"size", options.size},
-                               {"senders", options.senders},
-                               {"members", series.cluster_members},
-                               {"sustained_rate", series.best() ? series.best()->load.rate : 0},
-                               {"limit", limit_json(series.limit())},
-                               {"stopped", series.stopped}};
-  for (const BenchResult& run : series.runs) {
-    nlohmann::ordered_json entry{{"rate", run.load.rate},         {"offered", run.offered},
-                                 {"accepted", run.accepted},      {"held_back", run.held_back},
-                                 {"refused", run.refused},        {"throughput", run.throughput},
-                                 {"limit", limit_json(run.limit)}};
-    add_delivery_json(entry, run.total);
-    for (const BenchDelivery& member : run.members) {
-      nlohmann::ordered_json sampled{{"member", member.member}};
-      add_delivery_json(sampled, member);
-      entry["sample"].push_back(std::move(sampled));
-    }
-    shown["runs"].push_back(std::move(entry));
-  }
-  return shown;
-}
-
-Cell problem_cell(std::uint64_t count) {
-  return {grouped(count), count > 0 ? Color::red : Color::none};
-}
-
-void print_series(const BenchSeries& series, const BenchFlags& options, const Console& console) {
-  console.out << fmt::format("{} bytes per event, {} sending, {} of {} members sampled\n\n",
-                             options.size, options.senders, series.runs.back().members.size(),
-                             grouped(series.cluster_members));
-  Columns columns;
-  columns.add({{"rate"},
-               {"throughput"},
-               {"p50 ms"},
-               {"p99 ms"},
-               {"max ms"},
-               {"held back"},
-               {"refused"},
-               {"lost with gap"},
-               {"lost without gap"},
-               {"sustained"}});
-  Duration uncertainty{};
-  std::string defects;
-  for (const BenchResult& run : series.runs) {
-    const auto ms = [](Duration time) { return Cell{fmt::format("{:.2f}", bench_ms(time))}; };
-    columns.add({{grouped(run.load.rate)},
-                 {grouped(static_cast<std::uint64_t>(std::llround(run.throughput)))},
-                 ms(run.total.latency.p50),
-                 ms(run.total.latency.p99),
-                 ms(run.total.latency.max),
-                 {grouped(run.held_back)},
-                 problem_cell(run.refused),
-                 problem_cell(run.total.lost_with_gap),
-                 problem_cell(run.total.lost_without_gap),
-                 {run.limit ? "no" : "yes"}});
-    uncertainty = std::max(uncertainty, run.total.clock_uncertainty);
-    for (const BenchDelivery& member : run.members) {
-      if (member.intact()) continue;
-      defects += fmt::format(
-          "incomplete delivery: rate={} member={} responded={} lost_with_gap={} "
-          "lost_without_gap={} duplicates={} reordered={}\n",
-          run.load.rate, go_quote(member.member), member.responded, member.lost_with_gap,
-          member.lost_without_gap, member.duplicates, member.reordered);
-    }
-  }
-  columns.print(console.out, console.colored);
-  console.out << fmt::format("\n\nclock uncertainty: {:.2f} ms\n", bench_ms(uncertainty))
-              << defects;
-  if (options.find) {
-    console.out << "highest sustained rate: "
-                << (series.best() ? grouped(series.best()->load.rate) + " events/s\n" : "none\n");
-  }
-  if (const auto limit = series.limit()) console.out << "limit: " << limit_text(*limit) << "\n";
-  if (!series.stopped.empty()) console.out << "stopped: " << printable(series.stopped) << "\n";
-}
 
 int run_bench(std::span<const std::string> arguments, Console& console) {
   BenchFlags options;
@@ -244,52 +233,45 @@ int run_bench(std::span<const std::string> arguments, Console& console) {
   if (!positional) return positional.error();
   if (!positional->empty())
     return refuse("Too many command line arguments.", bench_help(), console);
-  if (options.find && flags.given("rate")) {
-    return refuse("-rate and -find cannot be combined.", bench_help(), console);
-  }
-  if (options.find && !flags.given("time")) options.time = search_run_time;
-  if (const auto error = options.usage_error()) return refuse(*error, bench_help(), console);
+  options.apply_defaults(flags);
+  if (const auto error = options.usage_error(flags)) return refuse(*error, bench_help(), console);
   if (const auto error = options.format.validate()) return console.fail(*error);
+  auto json_file = open_results(options.json_path), html_file = open_results(options.html_path);
+  if (!json_file) return console.fail("Error: " + json_file.error());
+  if (!html_file) return console.fail("Error: " + html_file.error());
+
+  const InterruptDescriptor interrupt;
+  LocalCluster cluster(interrupt);
+  if (options.local > 0) {
+    console.err << "Starting " << options.local << " local agents\n" << std::flush;
+    const auto started =
+        cluster.start({.agents = options.local,
+                       .sequencer = std::ranges::count(options.orders, "total") > 0,
+                       .flags = options.agent_flags});
+    if (!started) return console.fail("Error starting the local cluster: " + started.error());
+    options.rpc.address = cluster.address();
+    options.rpc.token = cluster.token();
+  }
   std::optional<RpcClient> control = connect(options.rpc, console);
   std::optional<RpcClient> sender = control ? connect(options.rpc, console) : std::nullopt;
   if (!sender) return 1;
 
-  const InterruptDescriptor interrupt;
-  BenchSeries series;
-  std::uint64_t events_left = options.events_budget();
-  for (RateSearch search(options.first_rate()); search.next();) {
-    const BenchLoad load = options.load_at(*search.next());
-    series.budget_spent = load.events > events_left;
-    if (series.budget_spent) break;
-    console.err << fmt::format("Sending {} events/s for {}\n", grouped(load.rate),
-                               format_duration(options.time))
-                << std::flush;
-    auto run = run_benchmark(
-        {.control = *control, .load = *sender},
-        {.load = load,
-         .sample = static_cast<std::size_t>(std::max(options.sample, options.senders)),
-         .senders = static_cast<std::size_t>(options.senders),
-         .interrupted = [&] { return interrupt.interrupted(); }},
-        console.err);
-    if (!run && series.runs.empty())
-      return console.fail("Error running the benchmark: " + run.error());
-    series.stopped = run ? run->stopped : run.error();
-    if (!run) break;
-    if (!run->refusal.empty()) series.stopped = "agent refused an event: " + run->refusal;
-    series.cluster_members = run->cluster_members;
-    events_left -= std::min(events_left, run->result.accepted);
-    search.add(run->result);
-    series.runs.push_back(std::move(run->result));
-    if (!options.find || !series.stopped.empty()) break;
-  }
-  if (series.budget_spent)
-    console.err << "The search ended early, because the next run exceeds -budget\n";
+  BenchSweep sweep{options, {.control = *control, .load = *sender}, interrupt, console.err};
+  sweep.run();
+  if (sweep.all.series.empty())
+    return console.fail("Error running the benchmark: " + sweep.all.stopped);
+  std::ostringstream json;
+  print_json(json, comparison_json(sweep.all));
   if (options.format.json()) {
-    print_json(console.out, series_json(series, options));
+    console.out << json.str();
   } else {
-    print_series(series, options, console);
+    print_comparison(sweep.all, console);
   }
-  return series.failed() ? 1 : 0;
+  std::expected<void, std::string> written;
+  if (*json_file) written = (*json_file)->write(json.str());
+  if (*html_file && written) written = (*html_file)->write(comparison_html(sweep.all));
+  if (!written) return console.fail("Error: " + written.error());
+  return sweep.failed ? 1 : 0;
 }
 
 }  // namespace

@@ -20,6 +20,11 @@ constexpr Duration bench_poll_interval = std::chrono::milliseconds(250);
 // Missing events count as lost once no member has received an event for this long. Probes repair a
 // log within a few seconds.
 constexpr Duration bench_quiet_time = std::chrono::seconds(5);
+// Gossip continues after the last delivery, and its copies belong to the run. It has ended after
+// two rounds of the `wan` profile without a copy. Real events can prevent that, so the wait is
+// bounded.
+constexpr Duration gossip_quiet_time = std::chrono::seconds(1);
+constexpr Duration gossip_tail_max = std::chrono::seconds(30);
 // Backpressure may delay an event of 16 MiB on a slow link for this long.
 constexpr Duration event_response_timeout = std::chrono::minutes(1);
 
@@ -87,13 +92,23 @@ class BenchRunner {
                     .before = opened->reports,
                     .after = opened->reports,
                     .senders = options_.senders};
+    if (const std::uint64_t serf = opened->reports[0].serf_members;
+        serf > 0 && !options_.load.plain()) {
+      const std::string warning = fmt::format(
+          "Serf members receive this load and run their handlers for it: members={}", serf);
+      if (!options_.may_reach_serf) {
+        call("close");
+        return std::unexpected(warning + "; add -force to accept that");
+      }
+      progress_ << "Warning: " << warning << "\n";
+    }
     BenchSchedule::Options share{
         .load = options_.load, .run = static_cast<std::uint32_t>(id_), .offset = clock->offset()};
     const BenchSchedule whole(share);
     share.senders = static_cast<std::uint16_t>(options_.senders);
     RpcLoad load(clients_.load.socket(), BenchSchedule(share), event_response_timeout);
 
-    const bool watched = call("start") && watch(load, whole);
+    const bool watched = call("start") && watch(load, whole) && await_end_of_gossip();
     load.stop();
     const bool closed = call("close");
     if (!watched || !closed) return std::unexpected(error_);
@@ -148,6 +163,28 @@ class BenchRunner {
                                grouped(std::min(state.settled_min, state.settled)))
                 << std::flush;
     }
+  }
+
+  bool await_end_of_gossip() {
+    if (options_.load.plain()) return true;
+    const Instant began = EventLoop::now();
+    Instant changed = began;
+    for (std::uint64_t before = 0; stopped_.empty();) {
+      std::uint64_t copies = 0;
+      for (const BenchReport& report : measurement_.after) copies += report.gossip_copies;
+      const Instant now = EventLoop::now();
+      if (std::exchange(before, copies) != copies) changed = now;
+      if (now - changed >= gossip_quiet_time) break;
+      if (now - began > gossip_tail_max) {
+        progress_ << "Warning: gossip has not ended, so the copies of this run and the next are "
+                     "inexact\n";
+        break;
+      }
+      std::this_thread::sleep_for(bench_poll_interval);
+      if (!call("report")) return false;
+      stopped_ = options_.interrupted() ? "interrupted" : disruption_in(measurement_);
+    }
+    return true;
   }
 
   const BenchClients clients_;

@@ -16,6 +16,7 @@ struct BenchRunOptions {
   BenchLoad load;  // valid; the run sets start_ns
   std::size_t sample = 1, senders = 1;
   std::function<bool()> interrupted;
+  bool may_reach_serf = false;  // otherwise a load that Serf members would receive does not start
 };
 
 struct BenchRun {

@@ -10,7 +10,9 @@ template <>
 inline constexpr auto form_of<BenchLoad> = form("bench load", field("Start", &BenchLoad::start_ns),
                                                 field("Rate", &BenchLoad::rate),
                                                 field("Events", &BenchLoad::events),
-                                                field("Size", &BenchLoad::payload_bytes));
+                                                field("Size", &BenchLoad::payload_bytes),
+                                                field("Gossip", &BenchLoad::gossip),
+                                                field("Order", &BenchLoad::order));
 
 template <>
 inline constexpr auto form_of<BenchRequest> = form("bench", field("Op", &BenchRequest::operation),
@@ -31,7 +33,12 @@ inline constexpr auto form_of<BenchReport> = form(
     field("Refused", &BenchReport::refused), field("Disruptions", &BenchReport::disruptions),
     field("WaitPeers", &BenchReport::wait_peers_ns),
     field("WaitLocal", &BenchReport::wait_local_ns), field("WaitRate", &BenchReport::wait_rate_ns),
-    field("SlowestReporter", &BenchReport::slowest_reporter));
+    field("SlowestReporter", &BenchReport::slowest_reporter),
+    field("GossipCopies", &BenchReport::gossip_copies),
+    field("LogPackets", &BenchReport::log_packets),
+    field("LogDuplicates", &BenchReport::log_duplicates),
+    field("BytesOut", &BenchReport::bytes_out), field("GossipRate", &BenchReport::gossip_rate_max),
+    field("SerfMembers", &BenchReport::serf_members));
 
 template <>
 inline constexpr auto form_of<BenchResponse> = form("bench response",

@@ -8,7 +8,7 @@ namespace {
 using namespace std::chrono_literals;
 
 TEST(BenchGenerator, BacklogOfSmallOrLargeEventsIsSentInOrder) {
-  for (const BenchLoad load :
+  for (const BenchLoad& load :
        {BenchLoad{0, 20'000, 60'000'000, 64}, BenchLoad{0, 1, 3'000, 400'000}}) {
     // Events that were due in the past are sent at once, and the deadline is far away.
     const std::uint64_t overdue = load.rate * 5;

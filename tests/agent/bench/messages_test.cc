@@ -10,14 +10,14 @@ namespace starling::agent {
 namespace {
 
 TEST(BenchCall, LargestCallRoundTripsWithinDirectMessage) {
-  const BenchCall call{
-      .id = UINT64_MAX,
-      .operation = BenchOperation::start,
-      .run = UINT32_MAX,
-      .offset_ns = -bench_clock_ns_max,
-      .sender_hashes = std::vector(bench_senders_max, UINT64_MAX),
-      .sender = 63,
-      .load = {bench_clock_ns_max, bench_rate_max, bench_rate_max * 3'600, 1'000'000}};
+  const BenchCall call{.id = UINT64_MAX,
+                       .operation = BenchOperation::start,
+                       .run = UINT32_MAX,
+                       .offset_ns = -bench_clock_ns_max,
+                       .sender_hashes = std::vector(bench_senders_max, UINT64_MAX),
+                       .sender = 63,
+                       .load = {bench_clock_ns_max, bench_rate_max, bench_rate_max * 3'600,
+                                1'000'000, "saturate:16,32"}};
   const std::string message = encode_bench_call(call);
   EXPECT_LE(message.size(), direct_message_bytes_max);
   const auto decoded = decode_bench_call(as_bytes(message));
@@ -46,7 +46,13 @@ TEST(BenchReply, LargestReplyRoundTripsWithinDirectMessage) {
                  .wait_peers_ns = most,
                  .wait_local_ns = most,
                  .wait_rate_ns = most,
-                 .slowest_reporter = std::string(255, 'x')}};
+                 .slowest_reporter = std::string(255, 'x'),
+                 .gossip_copies = most,
+                 .log_packets = most,
+                 .log_duplicates = most,
+                 .bytes_out = most,
+                 .gossip_rate_max = most,
+                 .serf_members = most}};
   const std::string message = encode_bench_reply(reply);
   EXPECT_LE(message.size(), direct_message_bytes_max);
   const auto decoded = decode_bench_reply(as_bytes(message));

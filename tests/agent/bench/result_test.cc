@@ -99,5 +99,31 @@ TEST(RateSearch, FindsAnyCapacityWithinTenPercent) {
   }
 }
 
+TEST(BenchResult, StopRuleMayReorderButNotExceedItsRateLimit) {
+  BenchMeasurement measurement = complete_measurement();
+  measurement.after[1].reordered = 1;
+  EXPECT_EQ(limit_in(measurement), "loss b");
+  measurement.load.gossip = "hops";
+  measurement.after[0].gossip_rate_max = 1'000;
+  EXPECT_EQ(limit_in(measurement), "none");
+  measurement.after[0].gossip_rate_max = 999;
+  EXPECT_EQ(limit_in(measurement), "gossip_rate a");
+  measurement.after[0].wait_peers_ns = 500'000'000;
+  EXPECT_EQ(limit_in(measurement), "gossip_queue a");
+}
+
+TEST(BenchResult, CopiesComeFromTheCountersOfTheMode) {
+  BenchMeasurement measurement = complete_measurement();
+  measurement.before[0].gossip_copies = 500;
+  measurement.after[0].gossip_copies = 3'500;
+  measurement.after[1].log_packets = 30;
+  measurement.after[1].log_duplicates = 10;
+  measurement.after[1].received = 500;
+  EXPECT_EQ(evaluate(measurement).copies, 1.5);
+  measurement.load.gossip = "hops";
+  EXPECT_EQ(evaluate(measurement).copies, 3);
+  EXPECT_EQ(evaluate(measurement).coverage, 0.75);
+}
+
 }  // namespace
 }  // namespace starling::agent

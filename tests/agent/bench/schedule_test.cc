@@ -9,7 +9,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr BenchLoad load_of_100{
+const BenchLoad load_of_100{
     .start_ns = 7'000'000'000, .rate = 1'000, .events = 100, .payload_bytes = 64};
 
 TEST(BenchSchedule, SendersTakeTurnsAndTogetherSendEveryEvent) {
@@ -48,7 +48,9 @@ TEST(BenchLoad, ValuesBeyondBoundsAreRejectedAndLargestLoadDoesNotOverflow) {
   for (const BenchLoad& load :
        {BenchLoad{0, 0, 1, 64}, BenchLoad{0, bench_rate_max + 1, 1, 64}, BenchLoad{0, 1, 0, 64},
         BenchLoad{0, 1, 3'601, 64}, BenchLoad{0, 1, 1, 23},
-        BenchLoad{0, 1, 1, bench_payload_bytes_max + 1}, BenchLoad{-1, 1, 1, 64}}) {
+        BenchLoad{0, 1, 1, bench_payload_bytes_max + 1}, BenchLoad{-1, 1, 1, 64},
+        BenchLoad{0, 1, 1, 64, "auto"}, BenchLoad{0, 1, 1, 64, "x"},
+        BenchLoad{0, 1, 1, 64, "", "x"}, BenchLoad{0, 1, 1, 64, "hops", "fifo"}}) {
     EXPECT_TRUE(validate(load));
   }
 }

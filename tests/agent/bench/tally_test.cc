@@ -63,5 +63,12 @@ TEST_F(OpenTally, LatencyCountsFromDueTimeAndSurvivesMerging) {
   EXPECT_NEAR(in_seconds(std::chrono::microseconds(report.backlog_us)) / 60, 900, 1);
 }
 
+TEST_F(OpenTally, LateEventAfterManyLossesIsNoDuplicate) {
+  constexpr std::uint64_t last = 4 * BenchTally::holes_max;
+  for (std::uint64_t i = 0; i <= last; i += 2) take({.run = 7, .sequence = i});
+  take({.run = 7, .sequence = last - 1});
+  EXPECT_EQ(tally_.report().duplicates, 0U);
+}
+
 }  // namespace
 }  // namespace starling::agent
