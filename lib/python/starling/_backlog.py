@@ -2,7 +2,7 @@
 from collections import deque
 from typing import Generic, TypeVar
 
-from .events import Event, KeysChanged, NameLost, Overflow
+from .events import Event, KeysChanged, NameLost, Overflow, Ready
 
 T = TypeVar("T")
 
@@ -34,7 +34,7 @@ class Backlog(Generic[T]):
 
 
 class EventBacklog(Backlog[Event]):
-    """Replaces the events that do not fit by an Overflow. Like the library, keeps NameLost and the newest keyring."""
+    """Replaces the events that do not fit by an Overflow. Keeps Ready, NameLost and the newest keyring."""
 
     def __init__(self, bytes_max: int) -> None:
         super().__init__(bytes_max)
@@ -44,7 +44,7 @@ class EventBacklog(Backlog[Event]):
     def push(self, item: Event, size: int) -> None:
         if not self.full():
             super().push(item, size)
-        elif isinstance(item, (KeysChanged, NameLost)):
+        elif isinstance(item, (KeysChanged, NameLost, Ready)):
             self._deferred[type(item)] = item, size
         else:
             self._dropped += item.count if isinstance(item, Overflow) else 1

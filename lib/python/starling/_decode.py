@@ -110,4 +110,6 @@ def event(raw: native.Event, memberlist: bool) -> events.Event | None:
             return events.Log(name, text(payload(raw)))
         case Kind.OVERFLOW:
             return events.Overflow(raw.count)
+        case Kind.READY:
+            return events.Ready()
     return None

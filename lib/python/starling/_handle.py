@@ -16,7 +16,7 @@ from . import _decode as decode
 from . import _native as native
 from ._backlog import EventBacklog
 from .errors import ClosedError, ForkError, InvalidError
-from .events import Event
+from .events import Event, Ready
 
 Option = str | int | bool | Sequence[str] | Mapping[str, str] | None
 # The events that a caller reads before it lets other threads or tasks run.
@@ -63,7 +63,7 @@ class _Owner:
 
     def __init__(self, node: ctypes.c_void_p) -> None:
         self.lock = threading.RLock()
-        self.wakers: set[Callable[[], None]] = set()
+        self.wakers: set[Callable[[object], None]] = set()
         self._node: ctypes.c_void_p | None = node
         self._process = os.getpid()
 
@@ -87,9 +87,10 @@ class _Owner:
         """Returns True in a signal handler that has interrupted use() on this thread."""
         return bool(self.lock._is_owned())  # type: ignore[attr-defined]
 
-    def wake(self) -> None:
+    def wake(self, subject: object = None) -> None:
+        """Wakes the callers that wait for `subject`: a receiver, the backlog or Ready. None wakes all callers."""
         for wake in list(self.wakers):
-            wake()
+            wake(subject)
 
     def stop(self, leave_ms: int, raises: bool = False) -> bool:
         if os.getpid() != self._process:
@@ -127,7 +128,8 @@ class Handle:
         self._owner = _Owner(_start(options, kv, ordering, state, meta))
         self.use, self.wake, self.stop = self._owner.use, self._owner.wake, self._owner.stop
         self.node = self._owner.node
-        self.wakers = self._owner.wakers  # called on any thread when events were routed or the node was closed
+        self.wakers = self._owner.wakers  # called by the reader of events, or with None on any thread
+        self.was_ready = False
         self._taken_at = time.monotonic()
         self._holding = False
         weakref.finalize(self, self._owner.stop, 0)
@@ -150,7 +152,7 @@ class Handle:
             # map() runs no bytecode between the two calls, so a KeyboardInterrupt cannot leak the descriptor.
             return next(map(io.FileIO, map(os.dup, [native.call("event_fd", node)])))
 
-    def remove_waker(self, wake: Callable[[], None]) -> None:
+    def remove_waker(self, wake: Callable[[object], None]) -> None:
         """Removes `wake` from `wakers`, and waits for a call of it that is in progress."""
         with self._owner.lock:
             self.wakers.discard(wake)
@@ -162,18 +164,22 @@ class Handle:
             node = self.node()
             count = 0
             while not (done := ready()) and count < _BATCH and native.call("next_event", node, raw, 0):
-                if count == 0:
-                    self.wake()
                 count += 1
                 self._route(raw)
             return done
 
     def _route(self, raw: native.Event) -> None:
         if (receiver := self.receivers.get(raw.request_id)) is not None:
+            self.wake(receiver)
             if raw.kind == native.Kind.COMPLETE:
                 del self.receivers[raw.request_id]
             receiver(raw)
         elif (event := decode.event(raw, self.memberlist)) is not None:
+            if isinstance(event, Ready):
+                self.wake(Ready)
+                self.was_ready = True
+            if not self.backlog:
+                self.wake(self.backlog)
             self.backlog.push(event, decode.size(raw))
             self._hold_senders()
 

@@ -31,7 +31,7 @@ Kind = enum.IntEnum(
     """
     MEMBER_JOIN MEMBER_LEAVE MEMBER_FAILED MEMBER_UPDATE MEMBER_REAP MEMBER_SUSPECT MEMBER_REFUSED NAME_CONFLICT NAME_LOST
     COMPLETE USER_EVENT USER_EVENT_GAP MESSAGE QUERY QUERY_ACK QUERY_RESPONSE KEYS_CHANGED KV_SET KV_DELETED
-    ORDERED_EVENT ORDERED_GAP ORDERED_PROGRESS PEER_STATE LOG OVERFLOW""",
+    ORDERED_EVENT ORDERED_GAP ORDERED_PROGRESS PEER_STATE LOG OVERFLOW READY""",
 )
 
 
@@ -84,6 +84,10 @@ class Event(Structure):
 
 class BroadcastOptions(Structure):
     _fields_ = [("size", c_size_t), ("stop_rule", c_char_p), ("coalesce", c_int), ("starling_only", c_int)]
+
+
+class UserEvent(Structure):
+    _fields_ = [("name", c_char_p), ("payload", c_char_p), ("payload_bytes", c_size_t)]
 
 
 class QueryOptions(Structure):
@@ -151,6 +155,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "force_leave": (c_int64, c_void_p, c_char_p, c_int),
     "set_tags": (c_int64, c_void_p, POINTER(c_char_p), c_size_t),
     "broadcast": (c_int64, c_void_p, c_char_p, c_char_p, c_size_t, POINTER(BroadcastOptions)),
+    "broadcast_burst": (c_int64, c_void_p, POINTER(UserEvent), POINTER(c_size_t), POINTER(BroadcastOptions)),
     "send": (c_int64, c_void_p, c_char_p, c_char_p, c_size_t, c_int),
     "query": (c_int64, c_void_p, c_char_p, c_char_p, c_size_t, POINTER(QueryOptions)),
     "respond": (c_int64, c_void_p, c_uint64, c_char_p, c_size_t),

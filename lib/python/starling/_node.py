@@ -7,6 +7,7 @@ from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 from ._handle import Handle, Option
 from ._native import milliseconds
+from ._options import signature
 from ._requests import Reads, Requests
 from ._subscription import AsyncSubscription
 from ._waiters import LoopWaiter, ThreadWaiter
@@ -39,6 +40,11 @@ def _blocking(
     return call
 
 
+def _typed_as(_: Callable[P, None]) -> Callable[[Callable[..., T]], Callable[Concatenate[Any, P], T]]:
+    """Gives a method the parameters of a function. typing.Unpack would need Python 3.11 and a recent type checker."""
+    return lambda method: method
+
+
 class Subscription:
     """An iterator over Delivery objects, and a context manager that closes the subscription."""
 
@@ -68,6 +74,7 @@ class Subscription:
 class Node(Reads):
     """A cluster member with blocking methods, which any thread may call. As a context manager, it leaves on exit."""
 
+    @_typed_as(signature)
     def __init__(
         self,
         *,
@@ -93,11 +100,13 @@ class Node(Reads):
         self._requests = Requests(ThreadWaiter(handle, busy_timeout))
 
     next_event = _blocking(Requests.next_event)
+    wait_ready = _blocking(Requests.wait_ready)
     join = _blocking(Requests.join)
     leave = _blocking(Requests.leave)
     force_leave = _blocking(Requests.force_leave)
     set_tags = _blocking(Requests.set_tags)
     broadcast = _blocking(Requests.broadcast)
+    broadcast_burst = _blocking(Requests.broadcast_burst)
     send = _blocking(Requests.send)
     query = _blocking(Requests.query)
     respond = _blocking(Requests.respond)
@@ -160,6 +169,7 @@ class AsyncNode(Requests):
     """
 
     @classmethod
+    @_typed_as(signature)
     async def start(
         cls,
         *,

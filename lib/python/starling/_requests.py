@@ -1,6 +1,7 @@
 """The operations of a node. AsyncNode inherits the coroutines, and Node runs them with a waiter that blocks."""
 import ctypes
-from collections.abc import Mapping, Sequence
+import time
+from collections.abc import Iterable, Mapping, Sequence
 from ctypes import POINTER, sizeof
 from itertools import chain
 
@@ -10,8 +11,8 @@ from ._handle import Handle
 from ._native import Kind, milliseconds, sized, string, strings
 from ._subscription import AsyncSubscription
 from ._waiters import Waiter, deadline_after
-from .errors import InvalidError, NotFoundError, from_code
-from .events import Event, Member, Order, Publication, Query, QueryResult
+from .errors import InvalidError, NotFoundError, NotReadyError, from_code
+from .events import Event, Member, Order, Publication, Query, QueryResult, Ready
 
 
 class Reads:
@@ -95,7 +96,7 @@ class Requests(Reads):
         async def attempt() -> decode.Completion:
             outcome.completion = None
             self._handle.submit(outcome.receive, name, *arguments)
-            await self._waiter.until(lambda: outcome.completion is not None)
+            await self._waiter.until(outcome.receive, lambda: outcome.completion is not None)
             return outcome.result()
 
         return await self._waiter.retry(attempt)
@@ -112,11 +113,24 @@ class Requests(Reads):
     async def next_event(self, timeout: float | None = None) -> Event | None:
         """Returns the next event, or None after `timeout`. With several readers, each event goes to one of them."""
         deadline, backlog = deadline_after(timeout), self._handle.backlog
-        while await self._waiter.until(lambda: bool(backlog), deadline):
+        while await self._waiter.until(backlog, lambda: bool(backlog), deadline):
             with self._handle.use():
                 if backlog:
                     return self._handle.take_event()
         return None
+
+    async def wait_ready(self, timeout: float | None = None) -> None:
+        """Waits until check_ready() succeeds. Raises NotReadyError after `timeout`, or StoppedError. Consumes no event."""
+        deadline, handle = deadline_after(timeout), self._handle
+        while True:
+            was_ready = handle.was_ready
+            try:
+                return self.check_ready()
+            except NotReadyError:
+                if time.monotonic() >= deadline:
+                    raise
+            # The event reports only the first readiness, and neither a later one nor a stop.
+            await self._waiter.until(Ready, lambda: handle.was_ready != was_ready, min(deadline, deadline_after(0.5)))
 
     async def join(self, seed: str) -> int:
         """Joins through "HOST" or "HOST:PORT". Returns how many were reached, or raises FailedError or TimedOutError."""
@@ -151,6 +165,30 @@ class Requests(Reads):
         options = native.BroadcastOptions(sizeof(native.BroadcastOptions), string(stop_rule), coalesce, starling_only)
         return (await self._request("broadcast", name, *sized(payload), options)).count
 
+    async def broadcast_burst(
+        self,
+        events: Iterable[tuple[str, bytes | str]],
+        *,
+        coalesce: bool = False,
+        starling_only: bool = False,
+        stop_rule: str | None = None,
+    ) -> None:
+        """Works like broadcast() for each name and payload, in order. After an error, any others may have been sent."""
+        options = native.BroadcastOptions(sizeof(native.BroadcastOptions), string(stop_rule), coalesce, starling_only)
+        fields = [native.UserEvent(string(name), *sized(payload)) for name, payload in events]
+        array, sent = (native.UserEvent * len(fields))(*fields), 0
+
+        async def submit() -> int:
+            count = ctypes.c_size_t(len(array) - sent)
+            self._handle.submit(outcome.receive, "broadcast_burst", array[sent], count, options)
+            return count.value
+
+        while sent < len(array):
+            outcome = _Outcome()
+            sent += await self._waiter.retry(submit)
+            await self._waiter.until(outcome.receive, lambda: outcome.completion is not None)
+            outcome.result()
+
     async def send(self, to: str, payload: bytes | str, *, reliable: bool = True) -> None:
         """Sends a Message to the library member `to`: by TCP if `reliable`, otherwise in one datagram that may be lost."""
         await self._request("send", to, *sized(payload), reliable)
@@ -160,7 +198,7 @@ class Requests(Reads):
         name: str,
         payload: bytes | str = b"",
         *,
-        members: Sequence[str] = (),
+        members: Sequence[str] | None = None,
         tags: Mapping[str, str] | None = None,
         timeout: float | None = None,
         acks: bool = False,
@@ -170,10 +208,13 @@ class Requests(Reads):
 
         `members` and `tags`, whose values are regular expressions, select the receivers. The default timeout grows with
         the cluster. `relay_factor` members, at most 255, relay a copy of each response.
+        With an empty list of `members`, it sends no query and returns an empty result.
         """
         if not 0 <= relay_factor <= 255:
             raise InvalidError(f"relay factor out of range: relay_factor={relay_factor}")
-        names, filters = [members] if isinstance(members, str) else members, tags or {}
+        names, filters = [members] if isinstance(members, str) else members or [], tags or {}
+        if members is not None and not names:
+            return QueryResult(set(), {}, 0)
         options = native.QueryOptions(
             sizeof(native.QueryOptions),
             strings(names),

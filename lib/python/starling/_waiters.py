@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 from ._handle import Handle
-from .errors import BusyError
+from .errors import BusyError, Error
 
 T = TypeVar("T")
 # Keeps a timeout within the range of poll(2).
@@ -29,8 +29,11 @@ class Waiter(abc.ABC):
         self._busy_timeout = busy_timeout
 
     @abc.abstractmethod
-    async def until(self, ready: Callable[[], bool], deadline: float = math.inf) -> bool:
-        """Reads events until `ready` returns True, or returns False at the deadline. Never suspends after a True."""
+    async def until(self, subject: object, ready: Callable[[], bool], deadline: float = math.inf) -> bool:
+        """Reads events until `ready` returns True, or returns False at the deadline. Never suspends after a True.
+
+        `subject` is the argument of Handle.wake() when `ready` may change. Callers that share it have the same condition.
+        """
 
     async def retry(self, attempt: Callable[[], Awaitable[T]]) -> T:
         """Repeats `attempt` with exponential backoff while it raises BusyError."""
@@ -41,23 +44,24 @@ class Waiter(abc.ABC):
             except BusyError:
                 if time.monotonic() >= deadline:
                     raise
-            await self.until(lambda: False, deadline_after(delay))
+            await self.until(object(), lambda: False, deadline_after(delay))
             delay = min(2 * delay, 0.1)
 
 
 class ThreadWaiter(Waiter):
     """Blocks the calling thread, so its coroutines never suspend."""
 
-    async def until(self, ready: Callable[[], bool], deadline: float = math.inf) -> bool:
+    async def until(self, subject: object, ready: Callable[[], bool], deadline: float = math.inf) -> bool:
         if self.handle.read_until(ready):
             return True
         # Objects own the descriptors, because a KeyboardInterrupt can skip any cleanup. See also Handle.descriptor().
         ends = itertools.chain.from_iterable(map(os.pipe2, [os.O_CLOEXEC | os.O_NONBLOCK]))
         wakeup, waker = map(io.FileIO, ends, ["r", "w"])
 
-        def wake() -> None:
-            with contextlib.suppress(OSError, ValueError):  # the wait has ended
-                waker.write(b"!")
+        def wake(changed: object) -> None:
+            if changed in (None, subject):
+                with contextlib.suppress(OSError, ValueError):  # the wait has ended
+                    waker.write(b"!")
 
         with wakeup, waker, self.handle.descriptor() as events:
             poller = select.poll()
@@ -81,40 +85,58 @@ class LoopWaiter(Waiter):
     def __init__(self, handle: Handle, busy_timeout: float | None) -> None:
         super().__init__(handle, busy_timeout)
         self._loop = asyncio.get_running_loop()
-        self._changed = asyncio.Event()
         self._registration = contextlib.ExitStack()
-        self._tasks = 0
+        self._waiting: dict[object, list[asyncio.Event]] = {}  # by subject
+        self._has_woken = False
 
-    def _wake(self) -> None:
-        if not self._loop.is_closed():
-            self._loop.call_soon_threadsafe(self._changed.set)
+    def _wake(self, subject: object) -> None:
+        if tasks := self._waiting.get(subject):
+            tasks[0].set()  # a task wakes the next one when its wait ends
+            self._has_woken = True
+        elif subject is None and not self._loop.is_closed():
+            self._loop.call_soon_threadsafe(self._wake_all)
+
+    def _wake_all(self) -> None:
+        for subject in self._waiting:
+            self._wake(subject)
+
+    def _read(self) -> None:
+        self._has_woken = False
+        try:
+            self.handle.read_until(lambda: self._has_woken)
+        except Error:
+            self._wake_all()  # each task gets the error from its own read
 
     def _register(self) -> None:
         events = self._registration.enter_context(self.handle.descriptor())
-        self._loop.add_reader(events, self._changed.set)
+        self._loop.add_reader(events, self._read)
         self._registration.callback(self._loop.remove_reader, events)
         self.handle.wakers.add(self._wake)
         self._registration.callback(self.handle.remove_waker, self._wake)
 
-    async def until(self, ready: Callable[[], bool], deadline: float = math.inf) -> bool:
+    async def until(self, subject: object, ready: Callable[[], bool], deadline: float = math.inf) -> bool:
         await asyncio.sleep(0)  # a steady stream of events must not starve other tasks
         if self.handle.read_until(ready):
             return True
-        self._tasks += 1
+        if not self._waiting:
+            self._register()
+        tasks = self._waiting.setdefault(subject, [])
+        tasks.append(changed := asyncio.Event())
         try:
-            if self._tasks == 1:
-                self._register()
             while not self.handle.read_until(ready):
                 if (seconds := deadline - time.monotonic()) <= 0:
                     return False
-                self._changed.clear()
-                timer = self._loop.call_later(min(seconds, _SLEEP_SECONDS_MAX), self._changed.set)
+                changed.clear()
+                timer = self._loop.call_later(min(seconds, _SLEEP_SECONDS_MAX), changed.set)
                 try:
-                    await self._changed.wait()
+                    await changed.wait()
                 finally:
                     timer.cancel()
             return True
         finally:
-            self._tasks -= 1
-            if self._tasks == 0:
+            tasks.remove(changed)
+            if not tasks:
+                del self._waiting[subject]
+            self._wake(subject)
+            if not self._waiting:
                 self._registration.close()

@@ -217,6 +217,11 @@ class Overflow(Event):
 
 
 @dataclass(frozen=True)
+class Ready(Event):
+    """The node has joined its cluster and loaded its members and KV entries. Reported once."""
+
+
+@dataclass(frozen=True)
 class Delivery:
     """An item of a subscription: an `event`, a `gap`, or with neither only a new cursor."""
 

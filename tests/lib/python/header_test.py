@@ -7,6 +7,7 @@ import unittest
 
 import starling
 from starling import _native as native
+from starling import _options
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 HEADERS = re.sub(
@@ -88,6 +89,12 @@ class HeaderTest(unittest.TestCase):
         )
         kinds = re.findall(r"STARLING_(\w+)", re.search(r"{([^}]*)} starling_event_kind", HEADERS)[1])
         self.assertCountEqual(kinds, native.Kind.__members__)
+
+    def test_typed_options_are_the_keys_of_the_library(self):
+        tables = (ROOT / "node/options.h").read_text() + (ROOT / "lib/c/options.cc").read_text()
+        keys = set(re.findall(r'^    {"(\w+)",', tables, re.M))
+        for start in (starling.Node.__init__, starling.AsyncNode.start):
+            self.assertEqual(set(_options.signature.__kwdefaults__), keys | set(start.__kwdefaults__))
 
     def test_both_interfaces_have_the_same_methods(self):
         difference = set(dir(starling.Node)) ^ set(dir(starling.AsyncNode))

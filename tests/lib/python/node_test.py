@@ -12,6 +12,7 @@ import tempfile
 import time
 import unittest
 import warnings
+from unittest import mock
 
 import starling
 from starling import Order
@@ -122,6 +123,29 @@ class NodeTest(unittest.TestCase):
             event = next_of(two, starling.UserEvent)
             self.assertEqual((event.name, event.payload, event.flags), ("deploy", payload, starling.Flags.COALESCE))
 
+    def test_wait_ready_ends_after_the_join_and_a_full_backlog_keeps_the_event(self):
+        one, two = self.node(kv=True), self.node("two", kv=True, retry_join="127.0.0.1:1", backlog_bytes=1)
+        one.wait_ready(SECONDS)
+        one.kv_set("k", "v")
+        self.assertRaises(starling.NotReadyError, two.wait_ready, 0.05)
+        two.join(one.address)
+        two.wait_ready(SECONDS)
+        self.assertEqual(two.kv_get("k"), b"v")
+        next_of(two, starling.Ready)
+
+    def test_query_to_no_members_reaches_none(self):
+        node = self.node()
+        self.assertEqual(node.query("none", members=[], acks=True), starling.QueryResult(set(), {}, 0))
+        node.query("all", timeout=0.1)
+        self.assertEqual(next_of(node, starling.Query).name, "all")
+
+    def test_burst_arrives_in_order(self):
+        node, events = self.node(), [(str(number), BINARY * 100) for number in range(5000)]
+        node.broadcast_burst(events)
+        received = (next_of(node, starling.UserEvent) for _ in events)
+        self.assertEqual([(each.name, each.payload) for each in received], events)
+        self.assertRaises(starling.TooLargeError, node.broadcast_burst, [("a", ""), ("n" * 70_000, "")])
+
     def test_kv_writes_replicate_and_expire(self):
         one, two = self.pair(kv=True)
         one.kv_set("a/long", BINARY * 100)
@@ -175,8 +199,7 @@ class NodeTest(unittest.TestCase):
         self.assertGreater(dropped, 0)
         self.assertEqual(kept + dropped, 100)
 
-    def test_subscription_with_full_backlog_loses_nothing_and_resumes_after_commit(self):
-        node = self.node(ordering=True, backlog_bytes=3000)
+    def start_sequencer(self, node):
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
         agent = subprocess.Popen(
@@ -195,6 +218,34 @@ class NodeTest(unittest.TestCase):
         self.addCleanup(agent.wait)
         self.addCleanup(agent.kill)
         wait(lambda: len(node.members()) == 2)
+        return agent
+
+    @mock.patch("starling._subscription._TENTATIVE_SECONDS", 0.5)
+    def test_paused_subscription_voids_only_the_unconfirmed_event(self):
+        def take():
+            while not (event := subscription.next(10).event):
+                pass
+            return event.name, event.flags
+
+        node = self.node(ordering=True, backlog_bytes=1)
+        agent = self.start_sequencer(node)
+        node.publish("first", order=Order.TOTAL, topic="other", timeout=SECONDS)
+        options = {"order": Order.TOTAL, "topic": "t", "optimistic": True, "timeout": SECONDS}
+        with node.subscribe("t", optimistic=True) as subscription:
+            for name, outcome in (("confirmed", 0), ("lost", starling.Flags.VOID)):
+                while delivery := subscription.next(1):
+                    self.assertIsNone(delivery.event)
+                agent.send_signal(signal.SIGSTOP)
+                published = self.pool.submit(node.publish, name, **options)
+                self.assertEqual(take(), (name, starling.Flags.TENTATIVE))
+                if name == "confirmed":
+                    agent.send_signal(signal.SIGCONT)
+                    published.result(SECONDS)
+                self.assertEqual(take(), (name, outcome))
+
+    def test_subscription_with_full_backlog_loses_nothing_and_resumes_after_commit(self):
+        node = self.node(ordering=True, backlog_bytes=3000)
+        self.start_sequencer(node)
 
         def publish(number):
             return node.publish(
@@ -353,6 +404,18 @@ class AsyncNodeTest(unittest.IsolatedAsyncioTestCase):
         await asyncio.gather(one.close(0), two.close(0))
         await asyncio.wait_for(responders, SECONDS)
 
+    async def test_call_wakes_only_the_tasks_that_it_concerns(self):
+        node = await self.node(log_level="err")
+        readers = [asyncio.create_task(node.next_event()) for _ in range(200)]
+        for _ in range(5):
+            await node.counters()
+        with mock.patch.object(node._handle, "read_until", wraps=node._handle.read_until) as read:
+            for _ in range(10):
+                await node.broadcast("one")
+        self.assertLess(read.call_count, len(readers))
+        await node.broadcast_burst([("rest", "")] * len(readers))
+        await asyncio.wait_for(asyncio.gather(*readers), SECONDS)
+
     async def test_more_requests_than_the_library_accepts_are_retried(self):
         node = await self.node(busy_timeout=None)
         self.assertEqual(await asyncio.gather(*(node.broadcast("load") for _ in range(4500))), [0] * 4500)
@@ -365,6 +428,7 @@ class AsyncNodeTest(unittest.IsolatedAsyncioTestCase):
     async def test_cancelled_reader_loses_no_event(self):
         node = await self.node(log_level="err")
         self.assertIsInstance(await node.next_event(SECONDS), starling.MemberJoin)
+        self.assertEqual(await node.next_event(SECONDS), starling.Ready())
         self.assertIsNone(await node.next_event(0.01))
         before = descriptors()
         for steps in range(20):

@@ -12,6 +12,11 @@ MISUSE = """
 import starling
 async def misuse(node: starling.Node, other: starling.AsyncNode) -> None:
     count: int = node.join("seed") + await other.join("seed")
+    starling.Node(node_name="a", kv=True, tags={"a": "b"}).absent  # type: ignore[attr-defined]
+    (await starling.AsyncNode.start(start_join=["a"])).absent  # type: ignore[attr-defined]
+    starling.Node(nodename="a")  # type: ignore[call-arg]
+    starling.Node(probe_interval=1)  # type: ignore[arg-type]
+    await starling.AsyncNode.start(nodename="a")  # type: ignore[call-arg]
     node.join(7)  # type: ignore[arg-type]
     node.query("name").absent  # type: ignore[attr-defined]
     await other.kv_set("key", "value", ttl="1s")  # type: ignore[arg-type]
