@@ -12,9 +12,9 @@
 #include <optional>
 #include <vector>
 
-#include <starling/dpdk.hpp>
+#include "dpdk_member.h"
 
-namespace starling::example {
+namespace example {
 
 // Mixes 64 bits (the splitmix64 finalizer).
 constexpr std::uint64_t mixed(std::uint64_t bits) {
@@ -23,15 +23,12 @@ constexpr std::uint64_t mixed(std::uint64_t bits) {
   return bits ^ bits >> 31;
 }
 inline std::uint64_t hash_of(const Endpoint& endpoint) {
-  std::uint64_t bits = endpoint.port;
-  const Bytes address = endpoint.address.bytes().first<4>();
-  io::put_bytes(std::as_writable_bytes(std::span(&bits, 1)), 4, address);
-  return mixed(bits);
+  return mixed(std::uint64_t{endpoint.ip} << 16 | endpoint.port);
 }
 
 struct BackEnd {
   Endpoint at;                        // port 0: not a back end
-  std::optional<io::MacAddress> mac;  // nullopt: not resolved yet
+  std::optional<rte_ether_addr> mac;  // nullopt: not resolved yet
 };
 
 class BackEnds {
@@ -94,4 +91,4 @@ class BackEnds {
   std::array<std::uint64_t, classes> highest_{};
 };
 
-}  // namespace starling::example
+}  // namespace example
