@@ -16,9 +16,9 @@ int main(int argc, char** argv) {
   const int count = starling_members(node, &members);
   for (int i = 0; i < count; ++i) puts(members[i].name);
   starling_free(members);
-
   starling_event event = {.size = sizeof event};
-  while (starling_next_event(node, &event, -1) == 1 && event.kind != STARLING_NAME_LOST) {
+  for (int got; (got = starling_next_event(node, &event, -1)) == 1 || got == STARLING_EINTR;) {
+    if (got == STARLING_EINTR) continue; /* a signal handler has run; check its flag here */
     if (event.kind == STARLING_QUERY) starling_respond(node, event.query_id, "pong", 4);
   }
   return starling_stop(node, 0) < 0;

@@ -47,8 +47,12 @@ func main() {
 
 	pong := []byte("pong")
 	event := C.starling_event{size: C.sizeof_starling_event}
-	for check(C.starling_next_event(node, &event, -1)) == 1 && event.kind != C.STARLING_NAME_LOST {
-		if event.kind == C.STARLING_QUERY {
+	for event.kind != C.STARLING_NAME_LOST {
+		result := C.starling_next_event(node, &event, -1)
+		if result == C.STARLING_EINTR {
+			continue // the Go runtime handles signals of its own
+		}
+		if check(result) == 1 && event.kind == C.STARLING_QUERY {
 			C.starling_respond(node, event.query_id, unsafe.Pointer(&pong[0]), C.size_t(len(pong)))
 		}
 	}

@@ -4,6 +4,7 @@ use std::ffi::{c_void, CStr, CString};
 use std::os::raw::{c_char, c_int};
 use std::{env, mem, process, ptr, slice};
 
+const EINTR: c_int = -17;
 const NAME_LOST: c_int = 9;
 const QUERY: c_int = 14;
 
@@ -81,8 +82,12 @@ fn main() {
 
         let mut event: Event = mem::zeroed();
         event.size = mem::size_of::<Event>();
-        while check(starling_next_event(node, &mut event, -1)) == 1 && event.kind != NAME_LOST {
-            if event.kind == QUERY {
+        while event.kind != NAME_LOST {
+            let result = starling_next_event(node, &mut event, -1);
+            if result == EINTR {
+                continue; // a signal handler has run; check its flag here
+            }
+            if check(result) == 1 && event.kind == QUERY {
                 starling_respond(node, event.query_id, b"pong".as_ptr(), 4);
             }
         }
