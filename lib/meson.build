@@ -1,6 +1,5 @@
-# libstarling. The shared library exports only the C API; the static library also serves the C++ headers. See
-# docs/guides/embedding.md.
-subdir('include/starling')
+# libstarling. The shared library exports only the C API. See docs/guides/embedding.md.
+install_subdir('include/starling', install_dir: get_option('includedir'), install_tag: 'devel')
 
 capi_sources = files(
   'c/base.cc',
@@ -55,6 +54,6 @@ libstarling_static = custom_target(input: library_parts + [subset_lib], output: 
 
 capi = declare_dependency(link_with: libstarling, include_directories: public_include)
 capi_static = declare_dependency(link_with: libstarling_static, link_args: '-Wl,--gc-sections',
-  sources: cpp_headers, include_directories: public_include, dependencies: [library_dependencies, xxhash])
+  include_directories: public_include, dependencies: [library_dependencies, xxhash])
 
 subdir('c/packaging')

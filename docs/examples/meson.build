@@ -1,11 +1,4 @@
 # Examples of embedding starling. They also run as tests if tests are enabled.
-member_example = executable('member', files('member.cc'), dependencies: capi_static)
-if get_option('tests')
-  # Not parallel: a member starved of CPU is marked failed.
-  test('example_member', python, suite: 'examples', timeout: 240,
-    is_parallel: false,
-    args: [files('member_test.py'), starling_program, member_example])
-endif
 # tests/interop/library_examples.py builds and runs all of managed/ against an installation.
 executable('managed_member', files('managed/member.cc'), dependencies: capi, build_by_default: false)
 # Tested in mixed clusters by tests/interop/embedded.py.
@@ -22,7 +15,7 @@ if libdpdk.found()
   if get_option('tests')
     test('example_dpdk_balancer_alone', dpdk_balancer, suite: 'examples', timeout: 120,
       args: ['--no-huge', '--no-shconf', '--no-pci', '--no-telemetry', '-m', '64', '-l', '0', '--', '5'])
-    # Not parallel, for the same reason as example_member.
+    # Not parallel: a member starved of CPU is marked failed.
     test('example_dpdk_balancer', python, suite: 'examples', timeout: 240,
       is_parallel: false,
       args: [files('dpdk_balancer_test.py'), starling_program, dpdk_balancer])

@@ -15,7 +15,7 @@ description = 'Embeddable library for cluster membership and failure detection'
 pkgconfig.generate(name: 'starling', description: description,
   libraries: ['-L${libdir}', '-lstarling'], libraries_private: static_link_flags, requires_private: 'libcrypto')
 # `pkg-config --static starling` prints -lstarling, for which the linker prefers the shared library.
-pkgconfig.generate(name: 'starling-static', description: description + ' (static, with the C++ API)',
+pkgconfig.generate(name: 'starling-static', description: description + ' (static)',
   libraries: ['-L${libdir}', '-l:libstarling.a', static_link_flags], requires: 'libcrypto')
 
 foreach name : ['starling-config.cmake', 'starling-config-version.cmake']

@@ -31,6 +31,13 @@ target_link_libraries(shared starling::starling)
 add_executable(static "{APPLICATION}/smoke.c")
 target_link_libraries(static starling::static)
 """
+# Handles a signal every 10 ms, and exits at the hundredth.
+INTERRUPT = """
+#include <signal.h>
+#include <unistd.h>
+static void handle(int number) { static int count; if (++count == 100) _exit(42); }
+__attribute__((constructor)) static void start(void) { signal(SIGALRM, handle); ualarm(10000, 10000); }
+"""
 
 
 def run(*command, **environment):
@@ -81,7 +88,7 @@ class Installation(unittest.TestCase):
         for source, package in (
             (APPLIANCE, "starling"),
             (ROOT / "docs/examples/memberlist.c", "starling"),
-            (ROOT / "docs/examples/member.cc", "starling-static"),
+            (APPLIANCE, "starling-static"),
         ):
             program = self.build(source, package)
             self.assertIn(f"usage: {source.stem} ", subprocess.run([program], capture_output=True, text=True).stderr)
@@ -105,17 +112,23 @@ class Installation(unittest.TestCase):
             run(build / name)
             self.assertEqual("starling" in loaded_by(build / name), name == "shared")
 
-    def test_cpp_headers_keep_the_macros_of_the_application(self):
-        source = APPLICATION / "headers.cc"
-        for header in self.headers.glob("*.hpp"):
-            user = ROOT / "docs/examples/dpdk_loop.cc" if header.name == "dpdk.hpp" else source
-            self.assertIn(f"<starling/{header.name}>", user.read_text())
-        run(self.build(source, "starling-static"))
+    def test_cpp_header_works_with_both_libraries(self):
+        self.assertEqual([each.name for each in self.headers.iterdir() if each.suffix != ".h"], ["starling.hpp"])
+        for package in ("starling", "starling-static"):
+            run(self.build(APPLICATION / "headers.cc", package))
+
+    def test_managed_examples_continue_after_an_interrupted_wait(self):
+        source = self.directory / "interrupt.c"
+        source.write_text(INTERRUPT)
+        run("cc", "-c", source, "-o", source.with_suffix(".o"))
+        for name in ("member.c", "member.cc"):
+            program = self.build(ROOT / "docs/examples/managed" / name, "starling", source.with_suffix(".o"))
+            self.assertEqual(subprocess.run([program, "a", "127.0.0.1:0"], capture_output=True).returncode, 42)
 
     def test_headers_use_only_prefixed_macros_and_paths(self):
         self.assertEqual(list(self.headers.parent.iterdir()), [self.headers])
         for header in self.headers.rglob("*.*"):
-            unprefixed = r'^\s*#\s*(?:(?:define|undef) (?!STARLING_|XXH_INLINE_ALL)|include ").*'
+            unprefixed = r'^\s*#\s*(?:(?:define|undef) (?!STARLING_)|include ").*'
             self.assertEqual(re.findall(unprefixed, header.read_text(), re.M), [], header)
 
     def test_shared_library_exports_exactly_the_c_api(self):
