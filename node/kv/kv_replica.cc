@@ -204,14 +204,14 @@ Timestamp KvReplica::merge_limit(Timestamp clock, bool confirmed) const {
                                      : timestamp_limit(clock);
 }
 
-bool KvReplica::merge(MapEntry entry, Timestamp limit) {
+bool KvReplica::merge(MapEntry entry, Timestamp limit, bool from_file) {
   if (entry.timestamp > limit) {
     ++counters_.timestamps_rejected;
     ++rejected_;
     return false;
   }
   if (options_.admit && map_.find(entry.key) == entry) return false;
-  if (options_.admit && !options_.admit(entry)) {
+  if (options_.admit && !options_.admit(entry, from_file)) {
     ++rejected_;
     return false;
   }
@@ -345,10 +345,13 @@ void KvReplica::merge_file(Timestamp clock, Timestamp from) {
         entry.timestamp = Timestamp{std::max<std::uint64_t>(to_number(entry.timestamp), 2) - 1};
         entry.lifetime += options_.limits.tombstone_lifetime;
       }
-      if (entry.lifetime <= Duration{}) return;
+      if (entry.lifetime <= Duration{}) {
+        if (from == Timestamp{} && entry.timestamp < confirmed_) return;
+        entry.lifetime = options_.limits.tombstone_lifetime;  // peers may still have the old value
+      }
     }
     has_unconfirmed_ |= unconfirmed;
-    if (!merge(entry, limit)) return;
+    if (!merge(entry, limit, true)) return;
     map_.set_past(entry.key, file_->past(entry.key));
     if (unconfirmed) map_.mark_written(entry.key, saved_at);
   });

@@ -79,7 +79,7 @@ class KvReplica {
     std::uint64_t seed = 0;
     // If set, decides on each new entry from a peer or the file, and may adjust it. The
     // constructor also calls it.
-    std::function<bool(MapEntry&)> admit = {};
+    std::function<bool(MapEntry&, bool from_file)> admit = {};
   };
   struct Time {
     Instant now;
@@ -168,7 +168,7 @@ class KvReplica {
   void advance(Time time);
   void correct(const LwwMap::Correction& correction);
   Timestamp wall_clock(Timestamp clock) const;
-  bool merge(MapEntry entry, Timestamp limit);
+  bool merge(MapEntry entry, Timestamp limit, bool from_file = false);
   Timestamp merge_limit(Timestamp clock, bool confirmed) const;
   bool merge_all(Bytes entries, Timestamp clock);
   void changed(const MapEntry& entry);

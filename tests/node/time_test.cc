@@ -335,6 +335,7 @@ TEST(StaleKvFile, KeepsTheWritesOfAPartitionThatOnlyTheOtherSideHasSurvived) {
   for (const std::size_t machine : {0, 1, 2}) cluster.start(machine, setup);
   ASSERT_TRUE(cluster.all_ready());
   ASSERT_TRUE(cluster.host(0)->store->write({.key = "deleted", .value = "v"}));
+  ASSERT_TRUE(cluster.host(0)->store->write({.key = "revoked", .value = "v"}));
   cluster.run_for(3min);
   cluster.isolate(0);
   ASSERT_TRUE(cluster.host(2)->store->write({.key = "kept", .value = "v"}));
@@ -342,6 +343,8 @@ TEST(StaleKvFile, KeepsTheWritesOfAPartitionThatOnlyTheOtherSideHasSurvived) {
   cluster.run_for(3min);
   cluster.start(1, setup);
   cluster.run_for(1min);
+  ASSERT_TRUE(cluster.host(2)->store->write({.key = "revoked", .deletes = true}));
+  cluster.run_for(20s);
   for (const std::size_t machine : {1, 2}) cluster.crash(machine);
   cluster.world.links().heal_all();
   cluster.run_for(3min);

@@ -16,8 +16,10 @@ void read_kv_messages(DirectDispatcher& dispatcher, const DirectDispatcher::Read
 
 kv::KvReplica::Options with_kv_policy(kv::KvReplica::Options options, Context& context) {
   if (!context.gate.enabled()) return options;
-  options.admit = [&context](kv::MapEntry& entry) {
-    const auto denial = verify_entry(context.gate.verifier(), context.time().us, entry);
+  options.admit = [&context](kv::MapEntry& entry, bool from_file) {
+    // What has expired in this member's own file stays expired, even if the clock is slow now.
+    const std::uint64_t now_us = from_file && entry.deleted ? UINT64_MAX : context.time().us;
+    const auto denial = verify_entry(context.gate.verifier(), now_us, entry);
     if (denial) context.gate.deny({CommandKind::kv_set, entry.key}, *denial);
     return !denial;
   };

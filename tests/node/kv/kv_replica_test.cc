@@ -216,7 +216,7 @@ TEST(KvReplica, ColdStartPullsAgainAfterAHolderHasLeft) {
 
 TEST(KvReplica, EntryFromTheFutureBlocksOnlyTheMemberWithTheWrongClock) {
   Cluster cluster(1, 4);
-  cluster.admit = [](MapEntry&) { return true; };  // as with a policy
+  cluster.admit = [](MapEntry&, bool) { return true; };  // as with a policy
   cluster.run(settled);
   ASSERT_TRUE(cluster.write(0, "key", "value"));
   cluster.run(settled);
@@ -502,7 +502,7 @@ TEST_F(MapSyncAlone, CountsMalformedMessages) {
 }
 
 TEST_F(MapSyncAlone, WithAPolicyEntriesFromTheFutureAreRejected) {
-  KvReplica replica({.name = "b", .admit = [](MapEntry&) { return true; }}, *this, *this, {},
+  KvReplica replica({.name = "b", .admit = [](MapEntry&, bool) { return true; }}, *this, *this, {},
                     time_);
   std::array<std::byte, direct_message_bytes_max> buffer;
   Writer out(buffer);
@@ -520,7 +520,7 @@ TEST_F(MapSyncAlone, WithAPolicyTheFileSurvivesRestartsWithASlowClock) {
   ASSERT_TRUE(sync_.write({.key = "k", .value = "v", .writer = "a"}, correct));
   std::string file = sync_.snapshot(correct);
   for (int restart = 0; restart < 3; ++restart) {
-    KvReplica replica({.name = "a", .admit = [](MapEntry&) { return true; }}, *this, *this,
+    KvReplica replica({.name = "a", .admit = [](MapEntry&, bool) { return true; }}, *this, *this,
                       MapFile::read(file).value(), time_);
     ASSERT_TRUE(replica.map().find("k")) << restart;
     file = replica.snapshot(time_);
@@ -580,7 +580,7 @@ TEST(KvReplica, SuspendDoesNotPromoteAnEarlierWrite) {
 
 struct SignedWrites : testing::Test, Cluster {
   SignedWrites() : Cluster(1, 3) {
-    admit = [](MapEntry&) { return true; };
+    admit = [](MapEntry&, bool) { return true; };
     for (std::size_t i = 0; i < size(); ++i) start(i);
     confirmed_time = true;
     run(settled);
@@ -638,6 +638,19 @@ TEST_F(SignedWrites, FromTheFutureYieldToAWriteOfTheDowntime) {
   run(settled);
   start(2, file);
   expect_value("later");
+}
+
+TEST(KvReplica, UnreplicatedDeleteSurvivesInAStaleFile) {
+  Cluster cluster(1, 2, {.tombstone_lifetime = seconds(60)});
+  cluster.run(settled);
+  ASSERT_TRUE(cluster.write(0, "k", "v"));
+  cluster.run(settled);
+  ASSERT_TRUE(cluster.write(0, "k", "", true));
+  const std::string file = cluster.stop(0);
+  cluster.run(seconds(100));
+  cluster.start(0, file);
+  cluster.run(settled);
+  EXPECT_EQ(cluster.map(1).keys(), 0U);
 }
 
 }  // namespace

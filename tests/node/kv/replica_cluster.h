@@ -41,7 +41,7 @@ class Cluster {
   LwwMap::Limits limits;  // for later starts
   Faults faults;
   Instant now{};
-  std::function<bool(MapEntry&)> admit;  // for later starts
+  std::function<bool(MapEntry&, bool)> admit;  // for later starts
   bool confirmed_time = false;
   std::size_t cell_size = SIZE_MAX;  // if set, the first two members of each cell are bridges
 
