@@ -23,6 +23,7 @@ void KvWorkload::configure(NodeId node, NodeSetup& setup) {
 }
 
 void KvWorkload::on_start(NodeId node, NodeHost& host) {
+  if (world_.clock_error(node) > Duration{}) started_fast_.insert(world_.process(node));
   if (!host.store) return;
   host.store->replica().map().for_each([&](const kv::MapEntry& entry) { on_entry(node, entry); });
 }
@@ -140,6 +141,7 @@ Error KvWorkload::write(NodeId node) {
   request.value = value;
   const std::optional<kv::MapEntry> held = read(node, write.key);
   const kv::Timestamp replaced = held.value_or(kv::MapEntry{}).timestamp;
+  write.replaces_waiting = is_waiting(held);
   const auto entry = store->write(request);
   if (!entry) {
     written_.pop_back();
@@ -147,11 +149,12 @@ Error KvWorkload::write(NodeId node) {
                                                                            : entry.error();
   }
   write.timestamp = entry->timestamp;
+  write.waits = sign && started_fast_.contains(write.writer) && is_in_future(write.timestamp);
   write.wrong_timestamp =
       !sign && to_number(entry->timestamp) != simulated_wall_us(nullptr, world_.now());
   if (world_.leaving(node))
     world_.violate(Rule::exit_failed, node, "it has accepted a write during its exit");
-  if (write.timestamp <= replaced)
+  if (write.timestamp <= replaced && !write.replaces_waiting)
     world_.violate(Rule::earlier_write_wins, node,
                    write.key + " may lose to the entry that it replaces");
   world_.trace().note(world_.now(), "kv write " + name_of(node) + " " + write.key + "=" + number);
@@ -163,8 +166,18 @@ std::optional<kv::MapEntry> KvWorkload::read(NodeId node, const std::string& key
   return world_.host(node)->store->replica().map().find(key);
 }
 
+bool KvWorkload::is_in_future(kv::Timestamp timestamp) const {
+  return to_number(timestamp) > simulated_wall_us(nullptr, world_.now());
+}
+
+bool KvWorkload::is_waiting(const std::optional<kv::MapEntry>& entry) {
+  const Written* const write =
+      entry && is_in_future(entry->timestamp) ? origin_of(*entry) : nullptr;
+  return write != nullptr && write->waits;
+}
+
 std::optional<Violation> KvWorkload::check(NodeId node, const Written& write) {
-  if (write.lost) return std::nullopt;
+  if (write.lost || (write.waits && is_in_future(write.timestamp))) return std::nullopt;
   const auto violation = [&](Rule rule, const char* text) {
     return Violation{rule, world_.now(), node,
                      member::format_text("{}={} from {} {}", write.key, &write - written_.data(),
@@ -175,7 +188,9 @@ std::optional<Violation> KvWorkload::check(NodeId node, const Written& write) {
   if (held != nullptr && held >= &write && write.is_ordered_with(*held)) return {};
   if (held == nullptr || (held < &write && held->timestamp < write.timestamp))
     return violation(Rule::write_lost, "is missing");
-  if (!write.is_ordered_with(*held)) return std::nullopt;
+  if (!write.is_ordered_with(*held) && !(write.replaces_waiting && held < &write && held->waits &&
+                                         held->writer.node == write.writer.node))
+    return std::nullopt;
   return violation(Rule::earlier_write_wins, "has lost to an earlier write");
 }
 
@@ -224,7 +239,8 @@ std::vector<Violation> KvWorkload::check_all() {
       }
     }
     const auto differs = std::ranges::find_if(written_, [&](const Written& write) {
-      return read(node, write.key) != read(all[0], write.key);
+      const auto own = read(node, write.key), first = read(all[0], write.key);
+      return own != first && !is_waiting(own) && !is_waiting(first);
     });
     if (differs == written_.end()) continue;
     found.push_back({Rule::replicas_differ, world_.now(), node,

@@ -12,6 +12,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 
 #include "node/kv/lww_map.h"
 #include "sim/world/world.h"
@@ -58,6 +59,9 @@ class KvWorkload final : private Client {
     Instant everywhere_at = Instant::max();  // when all running replicas first had it
     Instant online_at = Instant::min();  // when a replica had it again, after only Serf peers ran
 
+    // Under the precondition of Durable writes, it may reach the peers only at its signed time.
+    bool waits = false, replaces_waiting = false;
+
     // Returns true if real time decides which of the two writes must win.
     bool is_ordered_with(const Written& other) const {
       return !wrong_clock && !other.wrong_clock && (at != other.at || writer == other.writer);
@@ -70,6 +74,8 @@ class KvWorkload final : private Client {
   void on_entry(NodeId node, const kv::MapEntry& entry);
   // Returns the write that has produced `entry`, or nullptr.
   Written* origin_of(const kv::MapEntry& entry);
+  bool is_in_future(kv::Timestamp timestamp) const;
+  bool is_waiting(const std::optional<kv::MapEntry>& entry);
   std::vector<NodeId> replicas() const;
   std::optional<kv::MapEntry> read(NodeId node, const std::string& key);
   std::optional<Violation> check(NodeId node, const Written& write);
@@ -78,6 +84,7 @@ class KvWorkload final : private Client {
   Random random_;
   std::vector<Written> written_;                                   // in chronological order
   std::map<std::pair<ProcessId, std::string>, std::size_t> held_;  // the write that a key has
+  std::set<ProcessId> started_fast_;
 };
 
 }  // namespace starling::sim
