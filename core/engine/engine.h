@@ -1,4 +1,4 @@
-// Engine: one node of the cluster, made of shards. This is the entry point of the C++ API.
+// Engine: one node of the cluster, made of shards.
 //
 // Create an engine from options and a block of zeroed memory, poll each shard, send commands and
 // drain events. The engine performs no I/O. It allocates a few small objects on the heap in

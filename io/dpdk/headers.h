@@ -101,34 +101,6 @@ class InternetSum {
   std::uint64_t sum_ = 0;
 };
 
-// Overwrites the bytes at offset `at` with `value`, to modify the header of an existing packet.
-// Returns the checksum difference (RFC 1624). Pass it to change_checksum() for each checksum that
-// covers those bytes. The size must be even, and is a template parameter because this runs for
-// every packet.
-template <std::size_t Size>
-std::uint16_t replace_bytes(MutableBytes bytes, std::size_t at,
-                            std::span<const std::byte, Size> value) {
-  static_assert(Size % 2 == 0);
-  const std::uint16_t less = InternetSum().add(bytes.subspan(at, Size)).checksum();
-  put_bytes(bytes, at, value);
-  return InternetSum().add(value).add(std::as_bytes(std::span(&less, 1))).folded();
-}
-// Applies `change`, from replace_bytes(), to the checksum at offset `at`.
-inline void change_checksum(MutableBytes bytes, std::size_t at, std::uint16_t change) {
-  std::uint16_t checksum;
-  std::memcpy(&checksum, bytes.data() + at, sizeof checksum);
-  std::uint32_t sum = static_cast<std::uint16_t>(~checksum);
-  sum += change;
-  checksum = static_cast<std::uint16_t>(~((sum & 0xffff) + (sum >> 16)));
-  std::memcpy(bytes.data() + at, &checksum, sizeof checksum);
-}
-// Like change_checksum(), for a UDP checksum. A zero checksum means "none" and is left unchanged.
-inline void change_udp_checksum(MutableBytes bytes, std::size_t at, std::uint16_t change) {
-  if (big16(bytes, at) == 0) return;
-  change_checksum(bytes, at, change);
-  if (big16(bytes, at) == 0) put_big16(bytes, at, 0xffff);
-}
-
 // Returns the pseudo-header sum for a UDP or ICMPv6 message of `bytes` bytes, its header included.
 inline InternetSum pseudo_header_sum(Bytes source, Bytes destination, std::uint8_t protocol,
                                      std::size_t bytes) {

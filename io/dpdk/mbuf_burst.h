@@ -1,16 +1,5 @@
-// Converts between DPDK mbufs and a shard's packets, for applications that call Shard::poll() from
-// their own packet loop:
-//
-//   n = rte_eth_rx_burst(port, queue, mbufs, 32);
-//   for each: frame = parse_frame(frame_of(mbuf), local); frame.kind == datagram?
-//             rx[held++] = received(mbuf, frame) : handle it in the application
-//   lent += lend_mbufs(pool, tx.subspan(lent));
-//   result = shard.poll(now, rx.first(held), tx.first(lent));
-//   for each of the first result.tx_count: finish_datagram(tx[i], route) and rte_eth_tx_burst
-//   for each of the first result.rx_consumed: rte_pktmbuf_free(mbuf_of(rx[i].user_data))
-//
-// Header-only; depends only on DPDK and starling's core. docs/examples/dpdk_loop.cc is a complete
-// program. The functions keep no state and may be called by any thread that may use the pool.
+// Converts between DPDK mbufs and a shard's packets. The functions keep no state, and any thread
+// that may use the pool may call them.
 #pragma once
 
 #include <rte_mbuf.h>

@@ -71,32 +71,6 @@ TEST(InternetSum, KeepsEveryCarry) {
   EXPECT_EQ(__builtin_bswap16(InternetSum().add(ones).folded()), plain_sum(ones));
 }
 
-TEST(Headers, IncrementalRewriteMatchesFreshHeaders) {
-  std::uint32_t state = 5;
-  for (int round = 0; round < 100'000; ++round) {
-    state = state * 1664525 + 1013904223;
-    std::array<std::byte, 6> endpoint;  // address and port
-    std::memcpy(endpoint.data(), &state, 4);
-    put_big16(endpoint, 4, static_cast<std::uint16_t>(round));
-    DatagramRoute way = route(a4, b4);
-    Packet packet = built(way, "payload");
-    const std::uint16_t address = replace_bytes(packet, 30, Bytes(endpoint).first<4>());
-    const std::uint16_t port = replace_bytes(packet, 36, Bytes(endpoint).last<2>());
-    change_checksum(packet, 24, address);
-    change_udp_checksum(packet, 40, address);
-    change_udp_checksum(packet, 40, port);
-    way.destination = IpAddress(Bytes(endpoint).first(4));
-    way.destination_port = big16(endpoint, 4);
-    ASSERT_EQ(packet, built(way, "payload")) << round;
-  }
-}
-
-TEST(Headers, ZeroUdpChecksumStaysZero) {
-  Packet packet(2);
-  change_udp_checksum(packet, 0, 0x1234);
-  EXPECT_EQ(big16(packet, 0), 0);
-}
-
 TEST(Headers, DatagramMatchesHandWrittenBytes) {
   // 10.0.0.1:7946 -> 10.0.0.2:8000 "hi", written out by hand from RFC 791 and 768.
   const std::array<std::uint8_t, 44> expected{
