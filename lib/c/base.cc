@@ -161,7 +161,7 @@ const char* starling_strerror(int error) {
       "node was created before fork()",
       "transmit buffer too small",
       "not found",
-      "KV replica is not ready",
+      "the node is not ready",
       "timed out",
       "request failed",
       "node has left or lost its name",

@@ -408,6 +408,7 @@ void Node::report_batch(const events::User& user) {
   Reader in(batch->entries);
   for (Position at{batch->epoch, batch->previous.counter + 1}; in.left() > 0; ++at.counter) {
     const BatchEntry entry = read_entry(in);
+    if (entry.name == events::benchmark_name) continue;
     OwnedEvent event{.fields = {.kind = STARLING_USER_EVENT,
                                 .lamport_time = to_number(user.time),
                                 .flags = STARLING_EVENT_UNORDERED,

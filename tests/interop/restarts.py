@@ -172,7 +172,9 @@ def total_order_handler_that_ends_its_agent_runs_twice(stage, sent):
         f"kill -{int(sent)} $PPID; while kill -0 $PPID; do sleep 0.1; done"
     )
     sender = durable_agent(stage, "sender", [], flags=["-sequencer=all"])
-    agent = durable_agent(stage, "receiver", [f"ordered:t={script}", "gap=echo $STARLING_MISSED >>$HOME/gaps"], [sender])
+    agent = durable_agent(
+        stage, "receiver", [f"ordered:t={script}", "gap=echo $STARLING_MISSED >>$HOME/gaps"], [sender]
+    )
     stage.expect_all_alive([sender, agent])
     for name in ("first", "fatal", "last"):
         sender.do("event", "-order=total", "-topic=t", "-timeout=20s", name)

@@ -22,7 +22,8 @@ STARLING_API int starling_start(starling_config* config, starling_node** node);
 STARLING_API int starling_event_fd(starling_node* node);
 
 /* Makes the present or next read of events with a timeout other than 0 return STARLING_EINTR. Any
-   thread and any signal handler may call it. Does nothing unless `node` is a managed node. */
+   thread and any signal handler may call it. A handler should, because its signal alone ends only a
+   wait that has begun. Does nothing unless `node` is a managed node. */
 STARLING_API void starling_interrupt(starling_node* node);
 
 /* Slows down the senders of user events and rejects messages for the next `milliseconds`, 0 to
