@@ -300,6 +300,7 @@ Instant ManagedNode::poll_member() {
   if (storage_) storage_->complete();
   const Instant due = member().run_timers();
   report_readiness();
+  if (has_left && drain_at == Instant::max()) reader_wakeup_.ring();  // its wait may end now
   member().commands().flush();
   return std::min(due, drain_at);
 }
@@ -364,9 +365,11 @@ int ManagedNode::next_events(std::span<starling_event> events, int timeout_ms) {
       timeout_ms < 0 ? Instant::max() : at + std::chrono::milliseconds(timeout_ms);
   for (bool drains = false;; drains = wait_for_events(until - at), at = now()) {
     const int result = call_node(this, [&] {
-      if (drains && !stopped_) {
-        const int code = guarded([this]() -> int {
-          if (drain_member() != Instant::max()) work_.ring();
+      bool drained = false;
+      if ((drains || (has_left && pending.empty())) && !stopped_) {
+        const int code = guarded([&]() -> int {
+          drained = drain_member() == Instant::max();
+          if (!drained) work_.ring();
           report_readiness();
           return STARLING_OK;
         });
@@ -375,7 +378,7 @@ int ManagedNode::next_events(std::span<starling_event> events, int timeout_ms) {
       if (timeout_ms != 0 && interrupted_.exchange(false)) return fail(STARLING_EINTR);
       if (pending.empty()) {
         if (out_of_memory_) return fail(STARLING_ENOMEM);
-        const bool ended = stopped_ || (has_left && requests.size() == subscriptions);
+        const bool ended = stopped_ || (has_left && drained && requests.size() == subscriptions);
         return ended && timeout_ms < 0 ? fail(STARLING_ESTOPPED) : 0;
       }
       const bool was_behind = reader_is_behind();

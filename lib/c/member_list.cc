@@ -45,7 +45,8 @@ std::optional<OwnedEvent> MemberList::apply(const events::Member& event) {
   const std::string meta(as_text(event.meta));
   const std::optional<std::uint32_t> row = mirror_.row_of(event.name);
   const std::uint64_t hash = to_number(hash_name(event.name));
-  name_of(0);  // forgets the last name
+  last_hash_ = 0;
+  last_name_.clear();
   if (!row) rows_.erase(hash);
   if (row) {
     rows_[hash] = *row;

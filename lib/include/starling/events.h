@@ -144,7 +144,8 @@ STARLING_API int starling_next_event(starling_node* node, starling_event* event,
    result below `count` does not mean that the queue is empty.
 
    Unordered user events of up to 16 KiB need no allocation unless they are signed. With "data_dir",
-   all returned events count as delivered. */
+   all returned events count as delivered. A stop with unread events repeats the last ones, as a
+   crash does, so call starling_leave() and read until STARLING_ESTOPPED first. */
 STARLING_API int starling_next_events(starling_node* node, starling_event* events, size_t count,
                                       int timeout_ms);
 

@@ -179,5 +179,22 @@ TEST(ManagedNode, HandledSignalEndsAWait) {
   EXPECT_EQ(read_to_the_end(a), STARLING_EINTR);
 }
 
+TEST(ManagedNode, WaitAfterALeaveEndsOnlyAfterTheBacklog) {
+  const Managed a("a", {});
+  a.next(STARLING_READY);
+  starling_hold_senders(a.node, 1'000);
+  const std::jthread holder([&](std::stop_token stop) {
+    for (int i = 0; i < 30 && !stop.stop_requested();
+         ++i, std::this_thread::sleep_for(std::chrono::milliseconds(100)))
+      starling_hold_senders(a.node, 1'000);
+  });
+  starling_broadcast(a.node, "held", nullptr, 0, nullptr);
+  starling_leave(a.node);
+  int received = 0;
+  for (starling_event event{.size = sizeof event}; starling_next_event(a.node, &event, -1) == 1;)
+    received += event.kind == STARLING_USER_EVENT;
+  EXPECT_EQ(received, 1);
+}
+
 }  // namespace
 }  // namespace starling::test
