@@ -1,5 +1,7 @@
 #include "sim/scenarios/replay.h"
 
+#include "core/state/cluster_clock.h"
+#include "sim/world/node_host.h"
 #include "sim/world/world.h"
 #include "wire/aead.h"
 #include "wire/extension.h"
@@ -21,14 +23,15 @@ class ReplayRun {
         world_(world_options(seed, freshness)) {
     world_.set_event_hook([this](Instant, NodeId node, const Event& event) { check(node, event); });
     world_.set_packet_hook([this](NodeId from, const Endpoint&, Bytes bytes) {
+      if (world_.running(from)) last_used_[lead_of_time(time_at(from))] = world_.now();
       if (phase_ == Phase::record && (from == departed_ || random_.chance(0.1)))
-        datagrams_.push_back({from, {bytes.begin(), bytes.end()}});
+        datagrams_.push_back({from, {bytes.begin(), bytes.end()}, time_at(from)});
     });
     world_.set_stream_hook([this](NodeId from, std::span<const StreamOp> ops) {
       for (const StreamOp& op : ops) {
         if (phase_ == Phase::record && op.kind == StreamOp::Kind::write &&
             (!is_accepted(op.stream) || world_.options().label.empty()))  // responses have no label
-          streams_.push_back({from, {op.bytes.begin(), op.bytes.end()}});
+          streams_.push_back({from, {op.bytes.begin(), op.bytes.end()}, time_at(from)});
       }
     });
   }
@@ -38,7 +41,6 @@ class ReplayRun {
     phase_ = Phase::wait;
     start(newcomer_);
     wait(window_ + 5s);
-    world_.run_until(std::max(world_.now(), replayable_until_));
     const std::uint64_t stale_before = stale_envelopes();
     phase_ = Phase::attack;
     attack();
@@ -52,6 +54,7 @@ class ReplayRun {
   struct Recording {
     NodeId from;
     std::vector<std::byte> bytes;
+    std::chrono::microseconds time;
   };
 
   WorldOptions world_options(std::uint64_t seed, bool freshness) {
@@ -88,6 +91,23 @@ class ReplayRun {
     return opened && is_extension<TimeMessage>(*opened);
   }
 
+  std::chrono::microseconds time_at(NodeId node) {
+    const std::uint64_t wall_us = simulated_wall_us(&clock_errors_[index_of(node)], world_.now());
+    return std::chrono::microseconds(
+        world_.host(node)->member().engine().cluster_time(world_.now(), wall_us).us);
+  }
+  std::chrono::seconds lead_of_time(std::chrono::microseconds time) const {
+    return std::chrono::round<std::chrono::seconds>(time - world_.now().time_since_epoch());
+  }
+  // A recording is valid in a time that the cluster repeats; see docs/concepts/time.md.
+  bool is_valid_again(const Recording& recording) {
+    const bool valid = std::ranges::any_of(last_used_, [&](const auto& lead) {
+      return world_.now() <= lead.second + ClusterClock::foreign_lease &&
+             std::chrono::abs(lead.first - lead_of_time(recording.time)) <= window_ + 3s;
+    });
+    return valid && warned_ && had_wrong_clock_;
+  }
+
   NodeId from_end(std::size_t count) const { return node_id(clock_errors_.size() - count); }
   NodeId random_member() {
     const NodeId node = node_id(random_.below(index_of(departed_) + 1));
@@ -103,6 +123,7 @@ class ReplayRun {
     const Duration error = random_.across(1s, 24h);
     const std::array<Duration, 8> errors{-simulated_epoch, error, -error};
     clock_errors_[index_of(node)] = errors[random_.below(errors.size())];
+    had_wrong_clock_ |= clock_errors_[index_of(node)] != 0s;
   }
   void start(NodeId node) {
     set_clock(node);
@@ -143,6 +164,7 @@ class ReplayRun {
   void attack() {
     if (random_.chance(0.5)) random_.shuffle(std::span(datagrams_));
     for (const Recording& datagram : datagrams_) {
+      if (is_valid_again(datagram)) continue;
       const NodeId source = random_.chance(0.5) ? datagram.from : attacker_;
       const NodeId target = random_member();
       world_.network().send_immediately(world_.now(), source, target, datagram.bytes);
@@ -150,6 +172,7 @@ class ReplayRun {
       if (++result_.datagrams % 8 == 0) wait(1ms);
     }
     for (const Recording& stream : streams_) {
+      if (is_valid_again(stream)) continue;
       const NodeId target = random_member();
       StreamOp op{.kind = StreamOp::Kind::connect,
                   .stream = StreamId{static_cast<std::uint32_t>(++result_.streams)},
@@ -186,12 +209,7 @@ class ReplayRun {
       listing_departed_.insert(node);
       expect(!attacked, "a departed member returned");
     } else if (const auto* trace = event.as<events::Trace>()) {
-      // The recording is valid in a time that the cluster repeats, but only if it has warned of
-      // that. The run ends before the time of a larger step returns.
-      if (const std::chrono::seconds back(trace->kind == TraceKind::clock_set_back ? trace->number
-                                                                                   : 0);
-          back > 0s && back < 5min)
-        replayable_until_ = std::max(replayable_until_, world_.now() + back + window_ + 5s);
+      warned_ |= trace->kind == TraceKind::clock_set_back;
       expect(trace->kind != TraceKind::push_pull_served ||
                  trace->endpoint.address != world_.links().endpoint(attacker_).address,
              "a member sent its state to the attacker");
@@ -206,10 +224,10 @@ class ReplayRun {
   std::vector<Duration> clock_errors_;  // by node
   const NodeId departed_ = from_end(3), newcomer_ = from_end(2), attacker_ = from_end(1);
   Phase phase_ = Phase::record;
-  bool departing_ = false;
-  Instant replayable_until_{};
+  bool departing_ = false, had_wrong_clock_ = false, warned_ = false;
   std::vector<Recording> datagrams_, streams_;
   std::set<NodeId> listing_departed_;
+  std::map<std::chrono::seconds, Instant> last_used_;  // each cluster time, by its lead
   std::uint64_t stale_ = 0, time_messages_ = 0;
   ReplayResult result_;
   World world_;
