@@ -653,5 +653,15 @@ TEST(KvReplica, UnreplicatedDeleteSurvivesInAStaleFile) {
   EXPECT_EQ(cluster.map(1).keys(), 0U);
 }
 
+TEST_F(SignedWrites, FromTheFutureDoNotBlockANewReplica) {
+  set_clocks(seconds(300));
+  ASSERT_TRUE(write_signed(0, "fast"));
+  run(settled);
+  set_clocks({});
+  start(2);
+  run(settled);
+  EXPECT_TRUE(sync(2).ready());
+}
+
 }  // namespace
 }  // namespace starling::kv
