@@ -218,7 +218,7 @@ void TimeKeeper::count_ballots(Instant now) {
     if (!may_move && waits && *majority != clock_.lead()) return;
     if (!may_move && refuses(now, *majority)) return end_vote(now, std::nullopt);
     outcome_ = Outcome::agreed;
-    support_ = std::max(support_, voter_count_);
+    if (shard_.has_live_peers()) support_ = std::max(support_, voter_count_);
     if (!may_move) return end_vote(now, clock_.lead());
     // A correction ends at a smaller difference than it begins, so that it does not flap.
     const TimeLead tolerance = is_corrected() ? ClusterClock::following_max : clock_tolerance;

@@ -22,5 +22,9 @@ TEST(Replay, AttackSucceedsWithoutFreshness) {
   EXPECT_TRUE(violations.contains("a member sent its state to the attacker"));
 }
 
+TEST(ReplayCampaign, MemberJoinsAfterAVoteWithASeedThatHadNoClockAndNoPeer) {
+  EXPECT_TRUE(run_replay(482).violations.empty());
+}
+
 }  // namespace
 }  // namespace starling::sim
