@@ -108,6 +108,7 @@ void BenchNode::feed_stream(Bytes bytes) {
     engine_->shard().on_stream(
         now_,
         {.kind = StreamEvent::Kind::readable, .stream = stream, .peer = peer, .bytes = piece});
+    poll({});
     bytes = bytes.subspan(piece.size());
   }
 }

@@ -270,6 +270,10 @@ std::size_t StreamRows::report(std::size_t row, Instant now, StreamTransport::Si
   if (stream.writing && stream.unwritten.empty()) {
     stream.writing = false;
     emit(StreamEvent::Kind::written);
+    if (stream.peer_ended && !stream.finishing) {  // the shard may continue its response
+      make_due(row);
+      return reported;
+    }
   }
   // Delay `closed` until the pending write completes: the peer may be waiting for a response.
   if (stream.peer_ended && !stream.writing) {

@@ -145,6 +145,7 @@ std::expected<EngineOptions, std::string> engine_options(const Options& config, 
   options.swim.detect_exempt = config.detect_exempt;
   options.capacity.members_max = static_cast<std::uint32_t>(config.members_max);
   options.capacity.streams_max = static_cast<std::uint32_t>(config.streams_max);
+  options.capacity.stream_buffer_bytes = static_cast<std::size_t>(config.stream_buffer_bytes);
   options.capacity.logs_max = static_cast<std::uint32_t>(config.sender_logs_max);
   options.capacity.queue_slab_bytes = static_cast<std::size_t>(config.broadcast_queue_bytes);
   options.serf.reconnect_interval = config.reconnect_interval;

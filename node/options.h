@@ -58,6 +58,7 @@ struct Options {
   bool disable_name_resolution = false;
   int members_max = 131'072;
   int streams_max = 64;
+  int stream_buffer_bytes = 64 << 20;
   int sender_logs_max = 16'384;
   int broadcast_queue_bytes = 16 << 20;
   bool disable_coordinates = false;
@@ -140,6 +141,7 @@ inline constexpr auto option_table = std::to_array<Option>({
     {"disable_name_resolution", &Options::disable_name_resolution},
     {"members_max", &Options::members_max, {.min = 1, .max = 1 << 24}},
     {"streams_max", &Options::streams_max, {.min = 4, .max = 4096}},
+    {"stream_buffer_bytes", &Options::stream_buffer_bytes, {.min = 1 << 20, .max = 1 << 30}},
     {"sender_logs_max", &Options::sender_logs_max, {.min = 16, .max = 1 << 20}},
     {"broadcast_queue_bytes", &Options::broadcast_queue_bytes, {.min = 1 << 20, .max = 1 << 30}},
     {"disable_coordinates", &Options::disable_coordinates},

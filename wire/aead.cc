@@ -52,6 +52,57 @@ std::unexpected<WireError> failure(WireFault fault, const char* field = "") {
   return std::unexpected(WireError{layer_name, field, fault, 0});
 }
 
+struct SealedHeader {
+  unsigned version = 0;
+  Nonce nonce{};
+  SubkeyId subkey;  // if timed()
+  bool timed() const { return version >= timed_version; }
+  std::size_t tag_bytes() const { return timed() ? timed_tag_bytes : gcm_tag_bytes; }
+};
+
+bool is_known_version(std::byte version) {
+  return version <= std::byte{1} || is_timed_version(version);
+}
+
+inline SealedHeader header_of(Bytes prefix, Bytes suffix) {
+  SealedHeader header;
+  header.version = std::to_integer<unsigned>(prefix[0]);
+  std::memcpy(header.nonce.data(), prefix.data() + 1, nonce_bytes);
+  header.subkey = {EnvelopeTime{Reader(suffix, layer_name).u32()},
+                   static_cast<std::uint8_t>(header.version % subkey_groups)};
+  return header;
+}
+
+inline SealedSuffix timed_suffix(EnvelopeTime time, Bytes tag) {
+  SealedSuffix suffix;
+  Writer out(suffix);
+  out.u32(to_number(time));
+  out.put(tag.first(timed_tag_bytes));
+  return suffix;
+}
+
+// Removes the padding from an authentic plaintext, and fills `info` unless it is null.
+inline Decoded<Bytes> unpad(const SealedHeader& header, Bytes plain, EnvelopeInfo* info) {
+  std::size_t padding = 0;
+  if (header.version == 0) {
+    padding = padding_of(plain);
+    if (padding == 0) return failure(WireFault::mismatch, "padding");
+  }
+  if (plain.size() == padding) return failure(WireFault::malformed, "plaintext");
+  const Bytes message = plain.first(plain.size() - padding);
+  if (info == nullptr) return message;
+  if (header.timed()) {
+    *info = {EnvelopeKind::timed, header.subkey.time};
+    return message;
+  }
+  // The version is not authenticated, so it must not decide where the trailer is.
+  auto time = read_contact_trailer(header.nonce, plain);
+  if (!time)
+    time = read_contact_trailer(header.nonce, plain.first(plain.size() - padding_of(plain)));
+  *info = time ? EnvelopeInfo{EnvelopeKind::contact, *time} : EnvelopeInfo{EnvelopeKind::serf};
+  return message;
+}
+
 }  // namespace
 
 // The engine holds the keys of the keyring, followed by a FIFO cache of subkeys. A subkey is
@@ -68,6 +119,14 @@ struct Cipher::Impl {
     MutableBytes plain;
   };
 
+  struct Piecewise {
+    SealedHeader header;
+    SealedSuffix suffix{};
+    std::optional<AesKey> key;
+    std::size_t next_key = 0;  // index in the keyring
+    GcmDirection direction{};
+  };
+
   AnyEngine engine;
   std::size_t key_count = 0;
   std::size_t reserved = 0;  // keys that fit in the engine together with the subkeys
@@ -75,6 +134,27 @@ struct Cipher::Impl {
   std::array<Subkey, subkey_slots> subkeys{};
   std::size_t spare = 0;
   std::size_t sending = 0, receiving = 0;  // the slots that were used last
+  Piecewise piecewise{};
+
+  void choose_key(std::size_t index) {
+    const AesKey& key = keyring.keys()[index];
+    piecewise.key = piecewise.header.timed() ? derive_subkey(key, piecewise.header.subkey) : key;
+    piecewise.next_key = index + 1;
+  }
+  // Overwrites the key and its schedule, which rekey() must leave to a running message.
+  void forget_key() {
+    constexpr std::array<std::byte, AesKey::bytes_max> zeros{};
+    piecewise.key = *AesKey::from(Bytes(zeros).first(piecewise.key->bytes().size()));
+    begin_pass(GcmDirection::encrypt, {});
+  }
+  void begin_pass(GcmDirection direction, Bytes associated) {
+    piecewise.direction = direction;
+    std::visit(
+        [&](auto& gcm) {
+          gcm.begin(direction, *piecewise.key, piecewise.header.nonce, associated);
+        },
+        engine);
+  }
 
   void reserve(std::size_t keys) {
     if (keys <= reserved) return;
@@ -168,6 +248,7 @@ void Cipher::rekey(const Keyring& keyring) {
   impl_->keyring = keyring;
   impl_->subkeys.fill({});
   impl_->spare = 0;
+  impl_->piecewise.next_key = 0;  // the keys may have moved
 }
 
 bool Cipher::enabled() const {
@@ -217,9 +298,7 @@ std::size_t Cipher::seal_timed(SubkeyId subkey, const Nonce& nonce, Bytes associ
              impl_->engine);
   output[0] = static_cast<std::byte>(timed_version + subkey.group);
   std::memcpy(output.data() + 1, nonce.data(), nonce_bytes);
-  Writer suffix(output.subspan(size - gcm_tag_bytes, gcm_tag_bytes));
-  suffix.u32(to_number(subkey.time));
-  suffix.put(Bytes(tag).first(timed_tag_bytes));
+  Writer(output.subspan(size - gcm_tag_bytes)).put(timed_suffix(subkey.time, tag));
   return size;
 }
 
@@ -249,45 +328,83 @@ Decoded<Bytes> Cipher::open(Bytes sealed, Bytes associated, MutableBytes output,
                             EnvelopeInfo* info) {
   if (!enabled()) return failure(WireFault::no_key);
   if (sealed.empty()) return failure(WireFault::truncated);
-  const unsigned version = std::to_integer<unsigned>(sealed[0]);
-  const bool timed = is_timed_version(sealed[0]);
-  if (version > 1 && !timed) return failure(WireFault::unsupported, "version");
-  const std::size_t min_bytes = version == 0 ? encrypt_overhead_v0_max : encrypt_overhead_v1;
+  if (!is_known_version(sealed[0])) return failure(WireFault::unsupported, "version");
+  const std::size_t min_bytes =
+      sealed[0] == std::byte{0} ? encrypt_overhead_v0_max : encrypt_overhead_v1;
   if (sealed.size() < min_bytes) return failure(WireFault::truncated);
 
   const std::size_t body_bytes = sealed.size() - encrypt_overhead_v1;
   if (output.size() < body_bytes) return failure(WireFault::no_space);
-  Nonce nonce;
-  std::ranges::copy(sealed.subspan(1, nonce_bytes), nonce.begin());
+  const SealedHeader header = header_of(sealed, sealed.last(gcm_tag_bytes));
   const Bytes body = sealed.subspan(prefix_bytes, body_bytes);
   const MutableBytes plain = output.first(body_bytes);
-  const Impl::Decryption job{nonce, associated, body,
-                             sealed.last(timed ? timed_tag_bytes : gcm_tag_bytes), plain};
-  const SubkeyId subkey{EnvelopeTime{Reader(sealed.last(gcm_tag_bytes), layer_name).u32()},
-                        static_cast<std::uint8_t>(version % subkey_groups)};
-  if (!(timed ? impl_->decrypt_with_subkeys(subkey, job) : impl_->decrypt_with_keys(job))) {
+  const Impl::Decryption job{header.nonce, associated, body, sealed.last(header.tag_bytes()),
+                             plain};
+  if (!(header.timed() ? impl_->decrypt_with_subkeys(header.subkey, job)
+                       : impl_->decrypt_with_keys(job))) {
     // Do not leave unauthenticated plaintext in the output.
     if (body.data() != plain.data()) std::ranges::fill(plain, std::byte{});
     return failure(WireFault::mismatch);
   }
 
-  std::size_t padding = 0;
-  if (version == 0) {
-    padding = padding_of(plain);
-    if (padding == 0) return failure(WireFault::mismatch, "padding");
-  }
-  if (body_bytes == padding) return failure(WireFault::malformed, "plaintext");
-  const Bytes message = Bytes(plain).first(body_bytes - padding);
-  if (info == nullptr) return message;
-  if (timed) {
-    *info = {EnvelopeKind::timed, subkey.time};
-    return message;
-  }
-  // The version is not authenticated, so it must not decide where the trailer is.
-  auto time = read_contact_trailer(nonce, plain);
-  if (!time) time = read_contact_trailer(nonce, plain.first(body_bytes - padding_of(plain)));
-  *info = time ? EnvelopeInfo{EnvelopeKind::contact, *time} : EnvelopeInfo{EnvelopeKind::serf};
-  return message;
+  return unpad(header, plain, info);
+}
+
+SealedPrefix Cipher::begin_seal(unsigned version, const Sealing& sealing, Bytes associated) {
+  CHECK(enabled() && version <= 1);
+  if (sealing.kind == EnvelopeKind::timed) version = timed_version + sealing.subkey.group;
+  impl_->piecewise.header = {version, sealing.nonce, sealing.subkey};
+  impl_->choose_key(0);
+  impl_->begin_pass(GcmDirection::encrypt, associated);
+  SealedPrefix prefix{static_cast<std::byte>(version)};
+  std::ranges::copy(sealing.nonce, prefix.begin() + 1);
+  return prefix;
+}
+
+void Cipher::update(MutableBytes piece) {
+  std::visit([&](auto& engine) { engine.update(piece); }, impl_->engine);
+}
+
+SealedSuffix Cipher::end_seal() {
+  SealedSuffix tag;
+  std::visit([&](auto& engine) { engine.end_encryption(tag); }, impl_->engine);
+  impl_->forget_key();
+  const SealedHeader& header = impl_->piecewise.header;
+  return header.timed() ? timed_suffix(header.subkey.time, tag) : tag;
+}
+
+Decoded<void> Cipher::begin_open(const SealedPrefix& prefix, const SealedSuffix& suffix,
+                                 Bytes associated) {
+  if (!enabled()) return failure(WireFault::no_key);
+  if (!is_known_version(prefix[0])) return failure(WireFault::unsupported, "version");
+  impl_->piecewise.header = header_of(prefix, suffix);
+  impl_->piecewise.suffix = suffix;
+  impl_->choose_key(0);
+  impl_->begin_pass(GcmDirection::decrypt, associated);
+  return {};
+}
+
+Decoded<bool> Cipher::end_pass(Bytes associated) {
+  Impl::Piecewise& message = impl_->piecewise;
+  const bool restored = message.direction == GcmDirection::encrypt;
+  const Bytes tag = Bytes(message.suffix).last(message.header.tag_bytes());
+  if (!restored &&
+      std::visit([&](auto& engine) { return engine.end_decryption(tag); }, impl_->engine))
+    return true;
+  const bool is_last = message.next_key >= impl_->key_count;
+  if (restored || is_last) impl_->forget_key();
+  if (is_last) return failure(WireFault::mismatch);
+  // As in Impl::decrypt(), encryption with the wrong key restores the ciphertext.
+  if (restored) impl_->choose_key(message.next_key);
+  impl_->begin_pass(restored ? GcmDirection::decrypt : GcmDirection::encrypt, associated);
+  return false;
+}
+
+Decoded<std::size_t> Cipher::end_open(Bytes tail, EnvelopeInfo& info) {
+  impl_->forget_key();
+  const Decoded<Bytes> unpadded = unpad(impl_->piecewise.header, tail, &info);
+  if (!unpadded) return std::unexpected(unpadded.error());
+  return tail.size() - unpadded->size();
 }
 
 }  // namespace starling

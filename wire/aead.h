@@ -33,6 +33,12 @@ inline std::uint8_t* octets(std::byte* bytes) {
   return reinterpret_cast<std::uint8_t*>(bytes);
 }
 
+enum class GcmDirection : std::uint8_t { encrypt, decrypt };
+
+// The bytes before and after a ciphertext: version and nonce; the tag, or a time and a shorter tag.
+using SealedPrefix = std::array<std::byte, 1 + nonce_bytes>;
+using SealedSuffix = std::array<std::byte, gcm_tag_bytes>;
+
 class Cipher {
  public:
   enum class Engine : std::uint8_t { best, openssl, ipsec_mb };
@@ -66,6 +72,27 @@ class Cipher {
   // it is null; the caller checks the time. A contact trailer remains in the plaintext.
   Decoded<Bytes> open(Bytes sealed, Bytes associated, MutableBytes output,
                       EnvelopeInfo* info = nullptr);
+
+  // The functions below process one large message piece by piece. Any of the calls above may come
+  // between them. A new message abandons the previous one.
+
+  // Starts to encrypt. The caller appends the padding of version 0 to the plaintext.
+  SealedPrefix begin_seal(unsigned version, const Sealing& sealing, Bytes associated);
+  // Encrypts or decrypts the next piece in place.
+  void update(MutableBytes piece);
+  SealedSuffix end_seal();
+
+  // Starts the first pass over a ciphertext. Fails for an unknown version.
+  Decoded<void> begin_open(const SealedPrefix& prefix, const SealedSuffix& suffix,
+                           Bytes associated);
+  // Ends a pass. Returns true if it has produced the authentic plaintext, false if all pieces need
+  // another pass, and an error if no key is left. Each wrong key takes two passes.
+  Decoded<bool> end_pass(Bytes associated);
+  // Fills `info` and returns the size of the padding. `tail` is the end of the authentic plaintext:
+  // its last tail_bytes() bytes.
+  Decoded<std::size_t> end_open(Bytes tail, EnvelopeInfo& info);
+  static constexpr std::size_t tail_bytes_max = 48;
+  static constexpr std::size_t tail_bytes(std::size_t plain_bytes) { return 32 + plain_bytes % 16; }
 
  private:
   struct Impl;

@@ -37,8 +37,18 @@ struct Schedule {
 // The library's routines for one key size on this CPU.
 struct Routines {
   aes_gcm_pre_t expand;
-  aes_gcm_enc_dec_t encrypt;
-  aes_gcm_enc_dec_t decrypt;
+  aes_gcm_enc_dec_t encrypt, decrypt;
+  aes_gcm_init_t begin;
+  aes_gcm_enc_dec_update_t encrypt_piece, decrypt_piece;
+  aes_gcm_enc_dec_finalize_t end_encryption, end_decryption;
+};
+
+// A message that is processed piece by piece.
+struct Piecewise {
+  gcm_key_data key;
+  gcm_context_data context;
+  aes_gcm_enc_dec_update_t update;
+  aes_gcm_enc_dec_finalize_t end;
 };
 
 // Compares the first other.size() bytes, 8 to 16, in constant time.
@@ -59,7 +69,12 @@ struct IpsecMbGcm::State {
   gcm_context_data context{};
   std::array<Routines, 3> routines{};  // for keys of 16, 24 and 32 bytes
 
-  ~State() { wipe_keys(); }
+  Piecewise piecewise{};
+
+  ~State() {
+    wipe_keys();
+    OPENSSL_cleanse(&piecewise, sizeof piecewise);
+  }
   void wipe_keys() {
     OPENSSL_cleanse(schedules.data(), schedules.size() * sizeof(Schedule));
     OPENSSL_cleanse(&context, sizeof context);
@@ -72,9 +87,15 @@ struct IpsecMbGcm::State {
     // The manager takes about 256 KB, so only its routines are kept.
     const Manager manager = make_manager();
     CHECK(manager != nullptr);
-    routines = {{{manager->gcm128_pre, manager->gcm128_enc, manager->gcm128_dec},
-                 {manager->gcm192_pre, manager->gcm192_enc, manager->gcm192_dec},
-                 {manager->gcm256_pre, manager->gcm256_enc, manager->gcm256_dec}}};
+    routines = {{{manager->gcm128_pre, manager->gcm128_enc, manager->gcm128_dec,
+                  manager->gcm128_init, manager->gcm128_enc_update, manager->gcm128_dec_update,
+                  manager->gcm128_enc_finalize, manager->gcm128_dec_finalize},
+                 {manager->gcm192_pre, manager->gcm192_enc, manager->gcm192_dec,
+                  manager->gcm192_init, manager->gcm192_enc_update, manager->gcm192_dec_update,
+                  manager->gcm192_enc_finalize, manager->gcm192_dec_finalize},
+                 {manager->gcm256_pre, manager->gcm256_enc, manager->gcm256_dec,
+                  manager->gcm256_init, manager->gcm256_enc_update, manager->gcm256_dec_update,
+                  manager->gcm256_enc_finalize, manager->gcm256_dec_finalize}}};
     wipe_keys();
     schedules = std::vector<Schedule>();
     schedules.reserve(keys);
@@ -137,6 +158,36 @@ bool IpsecMbGcm::decrypt(std::size_t key, const Nonce& nonce, Bytes associated, 
   schedule.decrypt(&schedule.data, &state_->context, octets(output), octets(sealed.data()),
                    sealed.size(), octets(nonce.data()), octets(associated.data()),
                    associated.size(), octets(computed.data()), computed.size());
+  return same_tag(computed, tag);
+}
+
+void IpsecMbGcm::begin(GcmDirection direction, const AesKey& key, const Nonce& nonce,
+                       Bytes associated) {
+  const Routines& routines = state_->routines[key.bytes().size() / 8 - 2];
+  Piecewise& message = state_->piecewise;
+  routines.expand(key.bytes().data(), &message.key);
+  routines.begin(&message.key, &message.context, octets(nonce.data()), octets(associated.data()),
+                 associated.size());
+  const bool encrypts = direction == GcmDirection::encrypt;
+  message.update = encrypts ? routines.encrypt_piece : routines.decrypt_piece;
+  message.end = encrypts ? routines.end_encryption : routines.end_decryption;
+}
+
+void IpsecMbGcm::update(MutableBytes piece) {
+  Piecewise& message = state_->piecewise;
+  message.update(&message.key, &message.context, octets(piece.data()), octets(piece.data()),
+                 piece.size());
+}
+
+void IpsecMbGcm::end_encryption(std::span<std::byte, gcm_tag_bytes> tag) {
+  Piecewise& message = state_->piecewise;
+  message.end(&message.key, &message.context, octets(tag.data()), tag.size());
+}
+
+bool IpsecMbGcm::end_decryption(Bytes tag) {
+  Piecewise& message = state_->piecewise;
+  std::array<std::byte, gcm_tag_bytes> computed;
+  message.end(&message.key, &message.context, octets(computed.data()), computed.size());
   return same_tag(computed, tag);
 }
 

@@ -39,6 +39,13 @@ class IpsecMbGcm {
   bool decrypt(std::size_t key, const Nonce& nonce, Bytes associated, Bytes sealed,
                std::byte* output, Bytes tag);
 
+  // Processes one message piece by piece and in place, independently of the calls above. Needs
+  // reserved capacity. The message ends with the function for its direction, or is abandoned.
+  void begin(GcmDirection direction, const AesKey& key, const Nonce& nonce, Bytes associated);
+  void update(MutableBytes piece);
+  void end_encryption(std::span<std::byte, gcm_tag_bytes> tag);
+  bool end_decryption(Bytes tag);
+
  private:
   struct State;
   std::unique_ptr<State> state_;

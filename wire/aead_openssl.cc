@@ -28,11 +28,31 @@ int length_of(Bytes bytes) {
   return static_cast<int>(bytes.size());
 }
 
-void add_associated(EVP_CIPHER_CTX* context, Bytes associated) {
+void begin_message(EVP_CIPHER_CTX* context, GcmDirection direction, const Nonce& nonce,
+                   Bytes associated) {
+  CHECK(EVP_CipherInit_ex(context, nullptr, nullptr, nullptr, octets(nonce.data()),
+                          direction == GcmDirection::encrypt) == 1);
   if (associated.empty()) return;
   int written = 0;
   CHECK(EVP_CipherUpdate(context, nullptr, &written, octets(associated.data()),
                          length_of(associated)) == 1);
+}
+
+void write_tag(EVP_CIPHER_CTX* context, std::span<std::byte, gcm_tag_bytes> tag) {
+  int written = 0;
+  CHECK(EVP_EncryptFinal_ex(context, octets(tag.data()), &written) == 1);
+  CHECK(EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, gcm_tag_bytes, tag.data()) == 1);
+}
+
+// Compares in constant time.
+bool verify_tag(EVP_CIPHER_CTX* context, Bytes tag) {
+  std::array<std::byte, gcm_tag_bytes> expected;
+  CHECK(tag.size() <= expected.size());
+  std::copy(tag.begin(), tag.end(), expected.begin());
+  CHECK(EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, length_of(tag), expected.data()) == 1);
+  std::array<unsigned char, gcm_tag_bytes> unused_output;
+  int written = 0;
+  return EVP_DecryptFinal_ex(context, unused_output.data(), &written) == 1;
 }
 
 void process(EVP_CIPHER_CTX* context, Bytes input, std::byte* output) {
@@ -48,16 +68,24 @@ void OpensslGcm::FreeContext::operator()(evp_cipher_ctx_st* context) const {
   EVP_CIPHER_CTX_free(context);  // wipes the key schedule
 }
 
-void OpensslGcm::reserve(std::size_t keys) {
-  while (slots_.size() < keys) {
-    KeySlot& slot = slots_.emplace_back();
-    for (std::size_t i = 0; i < key_sizes.size(); ++i) {
-      slot.contexts[i].reset(EVP_CIPHER_CTX_new());
-      CHECK(slot.contexts[i] != nullptr);
-      CHECK(EVP_EncryptInit_ex(slot.contexts[i].get(), cipher_for(key_sizes[i]), nullptr, nullptr,
-                               nullptr) == 1);
-    }
+void OpensslGcm::KeySlot::allocate() {
+  for (std::size_t i = 0; i < key_sizes.size(); ++i) {
+    contexts[i].reset(EVP_CIPHER_CTX_new());
+    CHECK(contexts[i] != nullptr);
+    CHECK(EVP_EncryptInit_ex(contexts[i].get(), cipher_for(key_sizes[i]), nullptr, nullptr,
+                             nullptr) == 1);
   }
+}
+
+void OpensslGcm::KeySlot::set(const AesKey& key) {
+  const auto size = std::ranges::find(key_sizes, key.bytes().size());
+  keyed = contexts[static_cast<std::size_t>(size - key_sizes.begin())].get();
+  CHECK(EVP_EncryptInit_ex(keyed, nullptr, nullptr, octets(key.bytes().data()), nullptr) == 1);
+}
+
+void OpensslGcm::reserve(std::size_t keys) {
+  if (slots_.empty() && keys > 0) piecewise_.allocate();
+  while (slots_.size() < keys) slots_.emplace_back().allocate();
 }
 
 void OpensslGcm::rekey(std::span<const AesKey> keys) {
@@ -75,37 +103,39 @@ void OpensslGcm::rekey(std::span<const AesKey> keys) {
 void OpensslGcm::set_key(std::size_t index, const AesKey& key) {
   CHECK(index <= key_count_ && index < slots_.size());
   key_count_ = std::max(key_count_, index + 1);
-  const auto size = std::ranges::find(key_sizes, key.bytes().size());
-  slots_[index].used = static_cast<std::size_t>(size - key_sizes.begin());
-  CHECK(EVP_EncryptInit_ex(context_of(index), nullptr, nullptr, octets(key.bytes().data()),
-                           nullptr) == 1);
+  slots_[index].set(key);
 }
 
 void OpensslGcm::encrypt(std::size_t key, const Nonce& nonce, Bytes associated, Bytes plain,
                          std::byte* output, std::span<std::byte, gcm_tag_bytes> tag) {
-  EVP_CIPHER_CTX* context = context_of(key);
-  CHECK(EVP_EncryptInit_ex(context, nullptr, nullptr, nullptr, octets(nonce.data())) == 1);
-  add_associated(context, associated);
-  process(context, plain, output);
-  int written = 0;
-  CHECK(EVP_EncryptFinal_ex(context, octets(tag.data()), &written) == 1);
-  CHECK(EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, gcm_tag_bytes, tag.data()) == 1);
+  begin_message(slots_[key].keyed, GcmDirection::encrypt, nonce, associated);
+  process(slots_[key].keyed, plain, output);
+  write_tag(slots_[key].keyed, tag);
 }
 
 bool OpensslGcm::decrypt(std::size_t key, const Nonce& nonce, Bytes associated, Bytes sealed,
                          std::byte* output, Bytes tag) {
-  EVP_CIPHER_CTX* context = context_of(key);
-  CHECK(EVP_DecryptInit_ex(context, nullptr, nullptr, nullptr, octets(nonce.data())) == 1);
-  add_associated(context, associated);
-  process(context, sealed, output);
-  std::array<std::byte, gcm_tag_bytes> expected;
-  CHECK(tag.size() <= expected.size());
-  std::copy(tag.begin(), tag.end(), expected.begin());
-  CHECK(EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_SET_TAG, length_of(tag), expected.data()) == 1);
-  std::array<unsigned char, gcm_tag_bytes> unused_output;
-  int written = 0;
-  return EVP_DecryptFinal_ex(context, unused_output.data(), &written) ==
-         1;  // compares in constant time
+  begin_message(slots_[key].keyed, GcmDirection::decrypt, nonce, associated);
+  process(slots_[key].keyed, sealed, output);
+  return verify_tag(slots_[key].keyed, tag);
+}
+
+void OpensslGcm::begin(GcmDirection direction, const AesKey& key, const Nonce& nonce,
+                       Bytes associated) {
+  piecewise_.set(key);
+  begin_message(piecewise_.keyed, direction, nonce, associated);
+}
+
+void OpensslGcm::update(MutableBytes piece) {
+  process(piecewise_.keyed, piece, piece.data());
+}
+
+void OpensslGcm::end_encryption(std::span<std::byte, gcm_tag_bytes> tag) {
+  write_tag(piecewise_.keyed, tag);
+}
+
+bool OpensslGcm::end_decryption(Bytes tag) {
+  return verify_tag(piecewise_.keyed, tag);
 }
 
 }  // namespace starling

@@ -36,6 +36,13 @@ class OpensslGcm {
   bool decrypt(std::size_t key, const Nonce& nonce, Bytes associated, Bytes sealed,
                std::byte* output, Bytes tag);
 
+  // Processes one message piece by piece and in place, independently of the calls above. Needs
+  // reserved capacity. The message ends with the function for its direction, or is abandoned.
+  void begin(GcmDirection direction, const AesKey& key, const Nonce& nonce, Bytes associated);
+  void update(MutableBytes piece);
+  void end_encryption(std::span<std::byte, gcm_tag_bytes> tag);
+  bool end_decryption(Bytes tag);
+
  private:
   struct FreeContext {
     void operator()(evp_cipher_ctx_st* context) const;
@@ -44,12 +51,12 @@ class OpensslGcm {
   // One context per key size, because changing the key size of a context allocates.
   struct KeySlot {
     std::array<Context, 3> contexts;
-    std::size_t used = 0;  // index of the context that holds the key
+    evp_cipher_ctx_st* keyed = nullptr;  // the context that holds the key
+    void allocate();
+    void set(const AesKey& key);
   };
-  evp_cipher_ctx_st* context_of(std::size_t key) {
-    return slots_[key].contexts[slots_[key].used].get();
-  }
   std::vector<KeySlot> slots_;
+  KeySlot piecewise_;
   std::size_t key_count_ = 0;
 };
 

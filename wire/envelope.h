@@ -2,7 +2,7 @@
 // encryption, CRC, compression and compound.
 //
 // See protocol/memberlist sections 1, 4 and 5. A datagram decodes to a flat list of messages.
-// Stream messages are encoded whole here and decoded incrementally in core/stream. Nothing
+// Short stream messages are encoded here; core/stream processes all others incrementally. Nothing
 // allocates: the caller provides all working memory, and its size is a hard limit.
 #pragma once
 

@@ -503,4 +503,12 @@ void encode(const Compressed& message, Writer& out) {
   msgpack::write_bytes(out, message.data);
 }
 
+void encode_compressed_header(std::size_t data_bytes, Writer& out) {
+  encode(Compressed{.data = {}}, out);
+  if (!out.ok()) return;
+  out.rewind(out.size() - 1);  // the nil of the empty data
+  if (data_bytes < 32) return out.u8(static_cast<std::uint8_t>(0xa0 | data_bytes));
+  msgpack::detail::write_raw_header_slow(out, data_bytes);
+}
+
 }  // namespace starling

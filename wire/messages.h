@@ -135,6 +135,8 @@ void encode(const Alive& message, Writer& out);
 void encode(const Dead& message, Writer& out);
 void encode(const ErrorMessage& message, Writer& out);
 void encode(const Compressed& message, Writer& out);
+// Writes the start of a Compressed message, which `data_bytes` of LZW data complete.
+void encode_compressed_header(std::size_t data_bytes, Writer& out);
 
 // Encodes the six version numbers that memberlist defines. core/swim/versions.h has the decoder.
 inline std::array<std::byte, 6> encode_versions(const Versions& versions) {

@@ -583,6 +583,8 @@ inline constexpr auto all_options = std::to_array<Option>({
                            "take only address space. A full table evicts departed\n"
                            "members, then refuses new ones. Default: 131072."}),
     shared("streams_max", {"", "", "Concurrent TCP streams with peers, 4 to 4096. Default: 64."}),
+    shared("stream_buffer_bytes",
+           {"", "", "Buffers of all TCP streams with peers, 1 MiB to 1 GiB, in bytes."}),
     shared("sender_logs_max", {"", "",
                                "Senders of user events that each shard tracks, 16 to\n"
                                "1048576. Default: 16384."}),

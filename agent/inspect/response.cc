@@ -23,6 +23,10 @@ InboundLimits response_limits(bool ping) {
   return limits;
 }
 
+std::size_t input_footprint(const InboundLimits& limits) {
+  return BlockPool::footprint(limits.frame_bytes_max) + cache_line_bytes;
+}
+
 // Collects the members in Serf's user state.
 struct SerfMembers {
   void on_member_clock(LamportTime) {}
@@ -79,12 +83,12 @@ ResponseReader::ResponseReader(const EnvelopePolicy& policy, Cipher& cipher,
     : ping_(ping),
       labeled_(!policy.label.label.empty()),
       limits_(response_limits(ping.has_value())),
-      frame_(std::make_unique_for_overwrite<std::byte[]>(limits_.frame_bytes_max)),
+      memory_(std::make_unique_for_overwrite<std::byte[]>(input_footprint(limits_))),
+      arena_({memory_.get(), input_footprint(limits_)}),
+      input_(arena_, limits_.frame_bytes_max),
       carry_(item_bytes),
       window_(item_bytes),
-      stream_(
-          limits_, policy, cipher,
-          {.frame = {frame_.get(), limits_.frame_bytes_max}, .carry = carry_, .window = window_}) {
+      stream_(limits_, policy, cipher, {.input = input_, .carry = carry_, .window = window_}) {
   stream_.reset(false);
 }
 

@@ -46,7 +46,9 @@ class ResponseReader : private InboundSink {
   const std::optional<SequenceNumber> ping_;
   const bool labeled_;
   const InboundLimits limits_;
-  const std::unique_ptr<std::byte[]> frame_;  // not initialized, so unused pages cost no memory
+  const std::unique_ptr<std::byte[]> memory_;  // not initialized, so unused pages cost no memory
+  Arena arena_;
+  BlockPool input_;
   std::vector<std::byte> carry_, window_;
   InboundStream stream_;
   Decoded<StreamProgress> progress_ = StreamProgress::more;

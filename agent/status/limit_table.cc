@@ -36,6 +36,12 @@ std::span<const LimitRow> limit_table() {
        .policy = "The TCP stream is refused",
        .counter = &LimitInputs::streams_refused,
        .option = "streams_max"},
+      {.name = "stream_buffers",
+       .bound = "64 MiB",
+       .policy = "The idlest or slowest incomplete request is closed, or else the stream that "
+                 "needs the space",
+       .counter = &LimitInputs::stream_buffer_overflows,
+       .option = "stream_buffer_bytes"},
       {.name = "sender_logs",
        .bound = "16,384 per shard",
        .policy = "The least recently active log is evicted; events from before its last one can "

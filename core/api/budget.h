@@ -1,9 +1,9 @@
 // Budget: a time limit for one Shard::poll(), measured by a clock that the caller supplies.
 //
-// The shard reads the clock after each step. There are four kinds of step: a command, a batch of
-// messages from other shards, a datagram and a timer. Even if the budget is spent, a poll runs the
-// first pending step of each kind. A flood of datagrams therefore cannot starve timers, however
-// small the budget is.
+// The shard reads the clock after each step. There are five kinds of step: a command, a batch of
+// messages from other shards, a datagram, a timer and a few KiB of a stream. Even if the budget is
+// spent, a poll runs the first pending step of each kind. A flood of datagrams therefore cannot
+// starve timers, however small the budget is.
 #pragma once
 
 #include <cstdint>

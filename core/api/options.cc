@@ -155,10 +155,10 @@ std::optional<std::string> validate(const EngineOptions& options) {
                            capacity.streams_max)) {
     return error;
   }
-  if (auto error = at_most("stream_frame_bytes_max", capacity.stream_frame_bytes_max,
-                           capacity.stream_frames_bytes_max)) {
+  if (swim.streams && capacity.stream_buffer_bytes < 1u << 20)
+    return "stream_buffer_bytes is below 1 MiB";
+  if (auto error = at_most("stream_buffer_bytes", capacity.stream_buffer_bytes, 1u << 30))
     return error;
-  }
   if (capacity.relays_max < 1) return "relays_max is 0";
   if (auto error = at_most("relays_max", capacity.relays_max, 1u << 20)) return error;
   if (swim.udp_buffer_bytes < 512) return "udp_buffer_bytes is below 512";
@@ -216,6 +216,9 @@ std::optional<std::string> validate(const EngineOptions& options) {
   if (auto error =
           at_most("messages.bytes_max", options.messages.bytes_max, application_bytes_upper))
     return error;
+  if (options.swim.streams &&
+      options.capacity.stream_buffer_bytes < 2 * options.payload_bytes_max())
+    return "stream_buffer_bytes is below twice the message size limit";
   if (options.messages.inbox_bytes != 0 &&
       options.messages.inbox_bytes < options.payload_bytes_max()) {
     return "messages.inbox_bytes is below " + std::to_string(options.payload_bytes_max());

@@ -197,7 +197,7 @@ struct MessageOptions {
   // sends nor accepts messages; ClusterProtocol::memberlist requires more. With encryption, the
   // receiver's stream_frame_bytes_max must exceed the payload by 2 KiB.
   std::size_t bytes_max = 0;
-  // Storage for reliable messages and states that are arriving or that the application has not yet
+  // Storage for reliable messages and states that the application has not yet
   // read. Must hold the largest of them. 0 selects four times that size.
   std::size_t inbox_bytes = 0;
   // While the flag is true, the node rejects messages as if its inbox were full. Any thread may set
@@ -247,10 +247,12 @@ struct CapacityOptions {
   std::size_t shard_queue_bytes = 1u << 20;          // per ordered pair of shards; at least 64 KiB
   std::size_t stream_compress_bytes_max = 1u << 20;  // larger states are sent uncompressed
   std::size_t stream_frame_bytes_max = 20u << 20;    // one encrypted frame; memberlist's own limit
-  // Total size of incomplete encrypted frames over all streams. A frame is authenticated only when
-  // complete, so even a sender without a key can fill these buffers. Must be at least
-  // stream_frame_bytes_max.
-  std::size_t stream_frames_bytes_max = 64u << 20;
+  // The pool for the input and output of all streams; at least 1 MiB with SwimOptions::streams. A
+  // frame is authenticated only when complete, so even a sender without a key can fill it. The
+  // idlest or slowest incomplete request is then evicted.
+  std::size_t stream_buffer_bytes = 64u << 20;
+  // Returns the part of stream_buffer_bytes that outgoing messages may take.
+  std::size_t stream_output_bytes_max() const { return stream_buffer_bytes / 4 * 3; }
 
   // Makes slab_bytes() large enough for any history of names up to 255 bytes and metadata up to 512
   // bytes, with up to 12 million rows per shard. Set it where untouched memory is free.

@@ -47,14 +47,15 @@ class Shard {
   PollResult poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx,
                   const Budget& budget = {});
 
-  // Processes one stream event; shard 0 only. Any number of events may precede a poll(). Returns
-  // false, without processing the event, if too many operations are pending: call take_stream_ops()
-  // and pass the event again. This cannot happen if the caller takes the operations at least once
-  // per 2 * CapacityOptions::streams_max streams.
+  // Processes one stream event; shard 0 only. Input above 1 KiB is only buffered for poll(). Any
+  // number of events may precede a poll(). Returns false, without processing the event, if too many
+  // operations are pending: call take_stream_ops() and pass the event again. This cannot happen if
+  // the caller takes the operations at least once per 2 * CapacityOptions::streams_max streams.
   bool on_stream(Instant now, const StreamEvent& event);
 
   // Returns whether on_stream() may be called now. False while the queues to other shards are full,
-  // because stream input is forwarded through them and would be lost. Always true with one shard.
+  // because stream input is forwarded through them and would be lost. Also false while the stream
+  // buffers are nearly full, until polls have decoded their input.
   bool accepts_stream_events() const;
   // Returns whether messages from other shards are waiting for poll(). Check before sleeping.
   bool has_shard_messages() const;
@@ -65,10 +66,10 @@ class Shard {
   std::span<const StreamOp> take_stream_ops();
 
   // Returns a range of the engine's memory that was used and is now idle, or an empty span if there
-  // is none. The buffer of a large stream frame is returned at once. Empty broadcast queues, an
-  // empty event ring and an unused pool of streams are returned at most once per second. Until its
-  // next call to the shard, the caller may release the pages with madvise() or zero them. It must
-  // keep the range mapped. Calling this is optional; without it, those pages stay resident.
+  // is none. The stream buffers are returned at once after a large message. Empty broadcast queues,
+  // an empty event ring and an unused pool of streams are returned at most once per second. Until
+  // its next call to the shard, the caller may release the pages with madvise() or zero them. It
+  // must keep the range mapped. Calling this is optional; without it, those pages stay resident.
   MutableBytes take_idle_memory();
 
  private:

@@ -18,6 +18,7 @@ class MessageInbox {
   bool on_datagram(Instant now, Bytes message, const Endpoint& from);
 
   // See PayloadListener.
+  bool accepts_size(const PayloadStream& stream) const { return check_size(stream).empty(); }
   void append(const PayloadStream& stream, Bytes part);
   PayloadReceipt finish(Instant now, const PayloadStream& stream);
   void discard(std::uint32_t session);

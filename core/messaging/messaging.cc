@@ -27,21 +27,21 @@ bool protocol_supports(ClusterProtocol protocol, const commands::Any& command) {
 struct MessagingState final : PayloadListener {
   MessagingState(const ComponentSetup& setup, SyncState& sync)
       : inbox(setup.arena, setup.shard),
-        sender(setup.arena, setup.shard, sync),
+        sender(setup.shard, sync),
         delegate(setup.arena, setup.shard) {
     setup.shard.payload_listener = this;
   }
 
+  bool accepts_size(const PayloadStream& stream) const override {
+    return inbox.accepts_size(stream);
+  }
   void on_payload_part(const PayloadStream& stream, Bytes part) override {
     inbox.append(stream, part);
   }
   PayloadReceipt on_payload_end(Instant now, const PayloadStream& stream) override {
     return inbox.finish(now, stream);
   }
-  void on_session_end(std::uint32_t session) override {
-    inbox.discard(session);
-    sender.release(session);
-  }
+  void on_session_end(std::uint32_t session) override { inbox.discard(session); }
   Bytes application_state() const override { return delegate.state(); }
 
   MessageInbox inbox;
@@ -50,8 +50,7 @@ struct MessagingState final : PayloadListener {
 };
 
 ComponentNeeds messaging_needs(const EngineOptions& options) {
-  return {.arena_bytes = MessageInbox::footprint(options) + MessageSender::footprint(options) +
-                         MemberlistDelegate::footprint(options)};
+  return {.arena_bytes = MessageInbox::footprint(options) + MemberlistDelegate::footprint(options)};
 }
 
 Component<MessagingState> make_messaging(const ComponentSetup& setup, SyncState& sync) {

@@ -1,6 +1,5 @@
 #include "core/messaging/sender.h"
 
-#include "core/state/freshness.h"
 #include "core/state/route.h"
 #include "core/state/send.h"
 #include "core/swim/rules.h"
@@ -13,40 +12,7 @@ namespace {
 
 constexpr std::size_t user_header_bytes_max = 32;
 
-std::size_t plain_message_bytes_max(const EngineOptions& options) {
-  if (options.messages.bytes_max == 0 || !options.swim.streams) return 0;
-  return user_header_bytes_max + application_header_bytes(options.name.size()) +
-         options.messages.bytes_max;
-}
-
-// Messages are not compressed: LZW would block the shard for milliseconds per megabyte.
-std::size_t with_envelope(std::size_t bytes) {
-  return bytes + EnvelopeEncoder::stream_bound(0);
-}
-
-// Half of the sessions remain for push/pulls, pings and incoming streams.
-PayloadPool::Limits outgoing_limits(const EngineOptions& options) {
-  const std::size_t bytes = plain_message_bytes_max(options);
-  if (bytes == 0) return {};
-  return {.bytes = 4 * with_envelope(bytes), .blocks_max = options.capacity.streams_max / 2};
-}
-
 }  // namespace
-
-MessageSender::MessageSender(Arena& arena, ShardState& shard, SyncState& sync)
-    : shard_(shard),
-      sync_(sync),
-      plain_(arena.bytes(plain_message_bytes_max(shard.options))),
-      pool_(arena, outgoing_limits(shard.options)),
-      requests_(arena.make_zeroed<PayloadBlock>(shard.options.capacity.streams_max)) {}
-
-std::size_t MessageSender::footprint(const EngineOptions& options) {
-  Footprint need;
-  need.bytes(plain_message_bytes_max(options));
-  need.add(PayloadPool::footprint(outgoing_limits(options)));
-  need.make_zeroed<PayloadBlock>(options.capacity.streams_max);
-  return need.total();
-}
 
 std::size_t MessageSender::header_bytes() const {
   return shard_.options.plain_memberlist() ? 0
@@ -120,30 +86,21 @@ void MessageSender::send_best_effort(Instant now, std::uint64_t request_id, Slot
 }
 
 void MessageSender::send_reliable(Instant now, const messaging_messages::ReliableMessage& message) {
-  const Bytes payload =
-      message.borrowed_payload.empty() ? message.payload : message.borrowed_payload;
-  const std::size_t body_bytes = header_bytes() + payload.size();
-  PayloadBlock block = pool_.reserve(with_envelope(user_header_bytes_max + body_bytes));
-  if (!block) {
-    return shard_.report.done(now, message.request_id, CommandResult::no_capacity, 0,
-                              "too many reliable messages are in progress");
-  }
-  Writer out(plain_);
-  encode(UserHeader{.bytes = static_cast<std::int64_t>(body_bytes)}, out,
+  const Bytes copied = message.borrowed_payload.empty() ? message.payload : Bytes();
+  const std::size_t body_bytes = header_bytes() + copied.size() + message.borrowed_payload.size();
+  std::array<std::byte,
+             user_header_bytes_max + application_header_bytes(application_name_bytes_max)>
+      buffer;
+  Writer header(buffer);
+  encode(UserHeader{.bytes = static_cast<std::int64_t>(body_bytes)}, header,
          SignedStyle::unsigned_form);
-  write_body(message.to, payload, out);
-  const std::size_t bytes = shard_.envelope_encoder.stream(
-      out.written(), /*with_label=*/true, /*compress_bytes_max=*/0, shard_.policy, shard_.cipher,
-      next_sealing(shard_, stream_envelope(shard_, message.at)), {}, block.bytes);
-  CHECK(out.ok() && bytes > 0);  // send() has checked the size
-  if (const auto session =
-          dial_message(sync_, now, message.at, message.request_id, block.bytes.first(bytes))) {
-    requests_[*session] = block;
-    return;
-  }
-  block.release();
-  shard_.report.done(now, message.request_id, CommandResult::no_capacity, 0,
-                     "all stream sessions are in use");
+  write_body(message.to, {}, header);
+  CHECK(header.ok());
+  dial_message(sync_, now, message.at,
+               {.header = header.written(),
+                .payload = copied,
+                .borrowed_payload = message.borrowed_payload,
+                .request_id = message.request_id});
 }
 
 }  // namespace starling

@@ -6,21 +6,17 @@
 
 #include "core/api/commands.h"
 #include "core/messaging/messages.h"
-#include "core/messaging/payload_pool.h"
 #include "core/sync/sync.h"
 
 namespace starling {
 
 class MessageSender {
  public:
-  MessageSender(Arena& arena, ShardState& shard, SyncState& sync);
-  static std::size_t footprint(const EngineOptions& options);
+  MessageSender(ShardState& shard, SyncState& sync) : shard_(shard), sync_(sync) {}
 
   void send(Instant now, std::uint64_t request_id, const commands::SendMessage& command);
   // Encodes the message and dials its recipient. Shard 0 only.
   void send_reliable(Instant now, const messaging_messages::ReliableMessage& message);
-  // Frees the message that the session was sending, if any.
-  void release(std::uint32_t session) { requests_[session].release(); }
 
  private:
   std::size_t header_bytes() const;
@@ -29,9 +25,6 @@ class MessageSender {
 
   ShardState& shard_;
   SyncState& sync_;
-  MutableBytes plain_;  // one message without its envelope
-  PayloadPool pool_;
-  std::span<PayloadBlock> requests_;  // by session
 };
 
 }  // namespace starling

@@ -157,11 +157,11 @@ class EventBuffer {
   // Rejects events before `minimum` from now on. Ignores a lower or implausible value.
   void raise_minimum(LamportTime minimum);
 
-  // Visits the slots in ring position order. Calls on_empty_slot() for an empty slot. For any other
-  // slot, calls on_slot(LamportTime, count) and then on_event(Event) for each event in arrival
-  // order. Views are valid until the next accept().
-  template <class OnSlot, class OnEmptySlot, class OnEvent>
-  void for_each_slot(OnSlot&& on_slot, OnEmptySlot&& on_empty_slot, OnEvent&& on_event) const;
+  // Visits the slot at a ring position below slots(). Returns false if it is empty. Otherwise calls
+  // on_slot(LamportTime, count) and then on_event(Event) for each event in arrival order. Views are
+  // valid until the next accept().
+  template <class OnSlot, class OnEvent>
+  bool visit_slot(std::uint32_t position, OnSlot&& on_slot, OnEvent&& on_event) const;
 
   // Returns a checksum that is equal for buffers with the same events, ignoring provisional ones.
   std::uint32_t digest() const { return static_cast<std::uint32_t>(sum_ >> 32); }
@@ -244,19 +244,14 @@ class EventBuffer {
   std::uint64_t sum_ = 0;  // sum of the ids of all stored events that are not provisional
 };
 
-template <class OnSlot, class OnEmptySlot, class OnEvent>
-void EventBuffer::for_each_slot(OnSlot&& on_slot, OnEmptySlot&& on_empty_slot,
-                                OnEvent&& on_event) const {
-  for (const RingSlot& slot : slots_) {
-    if (slot.count == 0) {
-      on_empty_slot();
-      continue;
-    }
-    on_slot(slot.time, slot.count);
-    for (std::uint32_t at = slot.first; at != nothing; at = records_[at].next) {
-      on_event(view(records_[at]));
-    }
-  }
+template <class OnSlot, class OnEvent>
+bool EventBuffer::visit_slot(std::uint32_t position, OnSlot&& on_slot, OnEvent&& on_event) const {
+  const RingSlot& slot = slots_[position];
+  if (slot.count == 0) return false;
+  on_slot(slot.time, slot.count);
+  for (std::uint32_t at = slot.first; at != nothing; at = records_[at].next)
+    on_event(view(records_[at]));
+  return true;
 }
 
 template <class OnEvent>

@@ -107,6 +107,7 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
                          shard_.wheel.next_due() > now - timer_yield_max;
   const bool timers_wait = shard_.pause_guard.waits(now) || cut_short;
   const bool all_fired = timers_wait ? all_read : fire_timers(now, budget);
+  const bool more_streams = continue_streams(*components_.sync, now, budget);
   event_gossip_tick(*components_.event_gossip, now);
   components_.detector.end_poll(now);
   const SenderLogs::PollEnd logs = components_.logs.end_poll(now);
@@ -130,7 +131,8 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   result.shards_to_wake = shard_.queues.take_written();
   result.events_ready =
       shard_.report.take_sent() || commands.taken + user_events.count > 0 || logs.delivered;
-  const bool more = more_shard_messages || !all_fired || taken < rx.size() || commands.more;
+  const bool more =
+      more_shard_messages || !all_fired || taken < rx.size() || commands.more || more_streams;
   result.next_due = more          ? now
                     : timers_wait ? now + backlog_recheck_interval
                                   : shard_.wheel.next_due();

@@ -31,7 +31,10 @@ class ShardImpl {
                   const Budget& budget = {});
   bool on_stream(Instant now, const StreamEvent& event);
   // See Shard::accepts_stream_events.
-  bool accepts_stream_events() const { return shard_.alone() || shard_.queues.has_headroom(); }
+  bool accepts_stream_events() const {
+    return (shard_.alone() || shard_.queues.has_headroom()) &&
+           accepts_stream_input(*components_.sync);
+  }
   // See Shard::has_shard_messages.
   bool has_shard_messages() const { return shard_.queues.waiting(); }
   std::span<const StreamOp> take_stream_ops() { return shard_.out.take_stream_ops(); }

@@ -10,8 +10,6 @@ namespace {
 
 // A Serf message is sent as a memberlist user message, which adds one type byte to each part.
 constexpr std::size_t user_part_overhead_bytes = compound_part_overhead_bytes + 1;
-// No anti-entropy repairs a query. Doubling its transmissions squares the probability of a miss.
-constexpr std::uint32_t query_transmit_factor = 2;
 
 Dissemination& queue_of(ShardState& shard, SerfQueue queue) {
   return queue == SerfQueue::intents ? shard.intent_queue : shard.query_queue;

@@ -8,6 +8,9 @@
 
 namespace starling {
 
+// No anti-entropy repairs a query. Doubling its transmissions squares the probability of a miss.
+inline constexpr std::uint32_t query_transmit_factor = 2;
+
 // Identifies a command that waits for a broadcast to be sent; 0 if there is none.
 using Ticket = std::uint32_t;
 

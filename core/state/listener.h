@@ -70,11 +70,13 @@ struct PayloadReceipt {
 // Connects the stream sessions to the application's messages and push/pull state.
 class PayloadListener {
  public:
+  // Returns false if on_payload_part() will discard the payload.
+  virtual bool accepts_size(const PayloadStream& stream) const = 0;
   // The next part of the payload has arrived.
   virtual void on_payload_part(const PayloadStream& stream, Bytes part) = 0;
   // The session has received a whole user message or push/pull.
   virtual PayloadReceipt on_payload_end(Instant now, const PayloadStream& stream) = 0;
-  // A session that sent or received a payload is about to be released.
+  // A session that received a payload is about to be released.
   virtual void on_session_end(std::uint32_t session) = 0;
   // Returns the state from commands::SetLocalState.
   virtual Bytes application_state() const = 0;

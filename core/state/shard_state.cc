@@ -4,6 +4,9 @@
 #include <bit>
 #include <cstring>
 
+#include "core/state/broadcast.h"
+#include "core/swim/scaling.h"
+
 namespace starling {
 
 namespace {
@@ -48,21 +51,37 @@ std::uint32_t queued_bytes_max(const EngineOptions& options, std::size_t part_ov
   return static_cast<std::uint32_t>(options.swim.udp_bytes_max() - overhead);
 }
 
+// A queue has lists for each transmit count that a full table can require.
+std::uint32_t transmit_tiers(const EngineOptions& options, std::uint32_t factor = 1) {
+  const std::uint32_t limit =
+      retransmit_limit(options.swim.retransmit_mult, options.capacity.members_max * options.shards);
+  return std::clamp(factor * limit, 1u, DisseminationLimits{}.transmits_max);
+}
+
 DisseminationLimits membership_limits(const EngineOptions& options) {
   return {.updates_max = subjects_of(options),
           .subjects_max = subjects_of(options),
           .slab_bytes = options.capacity.queue_slab_bytes,
-          .message_bytes_max = queued_bytes_max(options, compound_part_overhead_bytes)};
+          .message_bytes_max = queued_bytes_max(options, compound_part_overhead_bytes),
+          .transmits_max = transmit_tiers(options)};
 }
 
 // `prefix` is the number of bytes that the queue stores before each message. The prefix is counted
 // in place of the type byte of the enclosing memberlist user message.
 DisseminationLimits serf_limits(const EngineOptions& options, std::size_t prefix) {
-  return {
-      .updates_max = serf_updates_max,
-      .subjects_max = 0,
-      .slab_bytes = options.capacity.queue_slab_bytes / 2,
-      .message_bytes_max = queued_bytes_max(options, compound_part_overhead_bytes + 1 - prefix)};
+  return {// A small slab fills before this many messages are queued.
+          .updates_max = static_cast<std::uint32_t>(std::clamp<std::size_t>(
+              options.capacity.queue_slab_bytes / 128, 4'096, serf_updates_max)),
+          .subjects_max = 0,
+          .slab_bytes = options.capacity.queue_slab_bytes / 2,
+          .message_bytes_max = queued_bytes_max(options, compound_part_overhead_bytes + 1 - prefix),
+          .transmits_max = transmit_tiers(options)};
+}
+
+DisseminationLimits query_queue_limits(const EngineOptions& options) {
+  DisseminationLimits limits = serf_limits(options, 0);
+  limits.transmits_max = transmit_tiers(options, query_transmit_factor);
+  return limits;
 }
 
 DisseminationLimits intent_limits(const EngineOptions& options) {
@@ -210,9 +229,8 @@ std::size_t ShardState::footprint(const EngineOptions& options, std::uint32_t co
   need.add(EventBuffer::footprint(event_limits(options)));
   need.add(QueryBuffer::footprint(query_limits(options)));
   need.add(Dissemination::footprint(intent_limits(options)));
-  for (const std::size_t prefix : {1u, 0u}) {
-    need.add(Dissemination::footprint(serf_limits(options, prefix)));
-  }
+  need.add(Dissemination::footprint(serf_limits(options, 1)));
+  need.add(Dissemination::footprint(query_queue_limits(options)));
   if (DigestState::possible(options)) need.add(DigestState::footprint(options));
   if (options.shards == 1) {
     need.add(NodeView::footprint(1, capacity.hosted_max));
@@ -270,7 +288,7 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
       queries(arena, query_limits(options)),
       intent_queue(arena, intent_limits(given)),
       event_queue(arena, serf_limits(given, 1)),
-      query_queue(arena, serf_limits(given, 0)) {
+      query_queue(arena, query_queue_limits(given)) {
   // As in Serf, a node that starts without keys cannot be given any later.
   if (cipher.enabled()) cipher.reserve(Keyring::keys_max);
   if (DigestState::possible(options)) {

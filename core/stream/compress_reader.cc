@@ -25,7 +25,7 @@ void CompressReader::reset() {
   buffer_seen_ = inflated_all_ = message_done_ = failed_in_message_ = false;
 }
 
-Decoded<StreamProgress> CompressReader::feed(Bytes chunk, MessageReader& message,
+Decoded<StreamProgress> CompressReader::feed(Bytes& chunk, MessageReader& message,
                                              InboundSink& sink) {
   while (stage_ < Stage::done && step(chunk, message, sink)) {
   }
@@ -34,10 +34,11 @@ Decoded<StreamProgress> CompressReader::feed(Bytes chunk, MessageReader& message
   return stage_ == Stage::done ? StreamProgress::done : StreamProgress::more;
 }
 
-// Returns false when the chunk is exhausted or the stage is final.
+// Returns false when the chunk is exhausted, the window was filled or the stage is final.
 bool CompressReader::step(Bytes& chunk, MessageReader& message, InboundSink& sink) {
   // An empty chunk ends the loop, unless Buf has no bytes left and so needs no more input.
-  if (chunk.empty() && !(stage_ == Stage::buffer && buffer_left_ == 0)) return false;
+  if (chunk.empty() && !has_output() && !(stage_ == Stage::buffer && buffer_left_ == 0))
+    return false;
   switch (stage_) {
     case Stage::header:
       return read_header(chunk);
@@ -144,10 +145,12 @@ bool CompressReader::read_buffer_header(Bytes& chunk) {
 bool CompressReader::read_buffer(Bytes& chunk, MessageReader& message, InboundSink& sink) {
   const Bytes data =
       chunk.first(static_cast<std::size_t>(std::min<std::uint64_t>(chunk.size(), buffer_left_)));
-  chunk = chunk.subspan(data.size());
-  buffer_left_ -= data.size();
-  if (!inflated_all_ && !inflate(data, message, sink)) return false;
-  if (buffer_left_ > 0) return false;
+  Bytes rest = data;
+  if (!inflated_all_ && !inflate(rest, message, sink)) return false;
+  const std::size_t consumed = data.size() - (inflated_all_ ? 0 : rest.size());
+  chunk = chunk.subspan(consumed);
+  buffer_left_ -= consumed;
+  if (buffer_left_ > 0 || has_output()) return false;
   if (!inflated_all_) return fail(WireFault::truncated, "Buf");
   if (inflated_ == 0) return fail(WireFault::malformed, "Buf");
   if (!message_done_) {
@@ -158,31 +161,29 @@ bool CompressReader::read_buffer(Bytes& chunk, MessageReader& message, InboundSi
 }
 
 // Returns false if the stage became final.
-bool CompressReader::inflate(Bytes data, MessageReader& message, InboundSink& sink) {
-  while (!inflated_all_ && (!data.empty() || decoder_.needs_space())) {
-    // At the limit, still decode one byte to detect that the limit is exceeded.
-    const std::size_t space = inflated_bytes_max_ - inflated_;
-    const auto step =
-        decoder_.decode(data, window_.first(std::clamp<std::size_t>(space, 1, window_.size())));
-    if (!step) return fail(step.error().fault, "Buf");
-    if (step->produced > space) return fail(WireFault::too_large, "Buf");
-    data = data.subspan(step->consumed);
-    inflated_all_ = step->done;
-    inflated_ += step->produced;
-    if (message_done_ || step->produced == 0) continue;  // ignore bytes after the message
-    const auto progress = message.feed(window_.first(step->produced), sink);
-    if (!progress) {
-      failed_in_message_ = true;
-      error_ = progress.error();
-      stage_ = Stage::failed;
-      return false;
-    }
-    if (*progress == StreamProgress::refused) {
-      stage_ = Stage::refused;
-      return false;
-    }
-    message_done_ = *progress == StreamProgress::done;
+bool CompressReader::inflate(Bytes& data, MessageReader& message, InboundSink& sink) {
+  // At the limit, still decode one byte to detect that the limit is exceeded.
+  const std::size_t space = inflated_bytes_max_ - inflated_;
+  const auto step =
+      decoder_.decode(data, window_.first(std::clamp<std::size_t>(space, 1, window_.size())));
+  if (!step) return fail(step.error().fault, "Buf");
+  if (step->produced > space) return fail(WireFault::too_large, "Buf");
+  data = data.subspan(step->consumed);
+  inflated_all_ = step->done;
+  inflated_ += step->produced;
+  if (message_done_ || step->produced == 0) return true;  // ignore bytes after the message
+  const auto progress = message.feed(window_.first(step->produced), sink);
+  if (!progress) {
+    failed_in_message_ = true;
+    error_ = progress.error();
+    stage_ = Stage::failed;
+    return false;
   }
+  if (*progress == StreamProgress::refused) {
+    stage_ = Stage::refused;
+    return false;
+  }
+  message_done_ = *progress == StreamProgress::done;
   return true;
 }
 

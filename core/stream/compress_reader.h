@@ -20,13 +20,17 @@ class CompressReader {
   CompressReader(std::size_t inflated_bytes_max, MutableBytes carry, MutableBytes window);
   void reset();
 
-  // Consumes the bytes after type byte 9. Returns `done` only when the map, the LZW data and the
-  // message are all complete, so a truncated or forged ending is an error even after a complete
-  // message. An error or a refusal is final. Keys may be in any order. A byte string encoded as an
-  // array of numbers is rejected.
-  // Errors: unsupported for an algorithm other than LZW, too_large above the size limit, malformed
-  // for a missing or empty Buf, and any error of the LZW data or the message.
-  Decoded<StreamProgress> feed(Bytes chunk, MessageReader& message, InboundSink& sink);
+  // Removes the bytes after type byte 9 from `chunk`, until they have filled the window once.
+  // Returns `done` only when the map, the LZW data and the message are all complete, so a truncated
+  // or forged ending is an error even after a complete message. An error or a refusal is final.
+  // Keys may be in any order. A byte string encoded as an array of numbers is rejected. Errors:
+  // unsupported for an algorithm other than LZW, too_large above the size limit, malformed for a
+  // missing or empty Buf, and any error of the LZW data or the message.
+  Decoded<StreamProgress> feed(Bytes& chunk, MessageReader& message, InboundSink& sink);
+  // Returns true if feed() can continue without further input.
+  bool has_output() const {
+    return stage_ == Stage::buffer && !inflated_all_ && decoder_.needs_space();
+  }
   // Returns true if the error came from the inner message rather than from the compression layer.
   bool failed_in_message() const { return failed_in_message_; }
 
@@ -49,7 +53,7 @@ class CompressReader {
   bool read_algorithm(Bytes& chunk);
   bool read_buffer_header(Bytes& chunk);
   bool read_buffer(Bytes& chunk, MessageReader& message, InboundSink& sink);
-  bool inflate(Bytes data, MessageReader& message, InboundSink& sink);
+  bool inflate(Bytes& data, MessageReader& message, InboundSink& sink);
   bool skip_value(Bytes& chunk);
   // Appends one byte to header_. The caller finds the end of the header by trying to parse it.
   Reader extend_header(Bytes& chunk);

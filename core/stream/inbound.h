@@ -1,12 +1,13 @@
 // InboundStream: incrementally decodes one message from a stream, through the label, encryption and
 // compression layers. protocol/memberlist sections 5, 6.10, 6.11 and 21.
 //
-// Takes chunks of any size and delivers items to a sink. It buffers only an item that spans chunks,
-// and an encrypted frame, which must be authenticated in full before any of it is used. Performs no
-// I/O and does not allocate. Owned by a stream's session, used on its shard's thread, and reused
-// for the next stream.
+// Buffers chunks of any size, and delivers their items to a sink in steps of bounded cost. An
+// encrypted frame must be authenticated in full before any of it is used. Performs no I/O and does
+// not allocate. Owned by a stream's session, used on its shard's thread, and reused for the next
+// stream.
 #pragma once
 
+#include "core/stream/block_queue.h"
 #include "core/stream/compress_reader.h"
 #include "core/stream/message_reader.h"
 #include "wire/envelope.h"
@@ -23,18 +24,15 @@ struct InboundLimits {
 
 // Work memory, which must outlive the stream. It is never cleared, so unused pages stay untouched.
 struct InboundMemory {
-  MutableBytes frame;   // InboundStream::frame_buffer_bytes(limits)
+  BlockPool& input;
   MutableBytes carry;   // for an item that spans chunks: 64 KiB
-  MutableBytes window;  // for decompressed bytes: 64 KiB
+  MutableBytes window;  // for decompressed bytes; a step decodes at most this many bytes
 };
 
 class InboundStream {
  public:
   using Progress = StreamProgress;
 
-  static std::size_t frame_buffer_bytes(const InboundLimits& limits) {
-    return limits.frame_bytes_max;
-  }
   // `policy` and `cipher` must outlive the stream. They are consulted again for each message.
   InboundStream(const InboundLimits& limits, const EnvelopePolicy& policy, Cipher& cipher,
                 const InboundMemory& memory);
@@ -46,10 +44,16 @@ class InboundStream {
   // Describes the frame once it is authenticated, also if the filter rejects it.
   const EnvelopeInfo& envelope() const { return envelope_; }
 
-  // Consumes the whole chunk and ignores bytes after the message. An error or a refusal is final.
+  // Buffers the whole chunk and ignores bytes after the message. Fails with no_space if the pool is
+  // exhausted. An error or a refusal is final.
+  Decoded<Progress> append(Bytes chunk);
+  // Returns true if step() can continue without further input.
+  bool has_work() const;
+  Decoded<Progress> step(InboundSink& sink);
+  // Calls append(), and then step() while there is work.
   Decoded<Progress> feed(Bytes chunk, InboundSink& sink);
-  // Call when the peer has closed its side. Returns `done` if the stream was empty or its message
-  // was complete, and a truncated error otherwise.
+  // Call when the peer has closed its side and no work is left. Returns `done` if the stream was
+  // empty or its message was complete, and a truncated error otherwise.
   Decoded<Progress> finish();
   // After an error from feed(), returns whether protocol/memberlist section 5.4 requires an err
   // response. True for encryption and compression errors; false for errors in the label or the
@@ -58,11 +62,12 @@ class InboundStream {
   // After a label error, returns the received label, or "" if there was none.
   std::string_view refused_label() const { return label_of(Bytes(label_).first(label_bytes_ + 1)); }
 
-  // Returns the buffered bytes of an incomplete encrypted frame. They are not yet authenticated.
-  std::size_t frame_bytes_held() const { return stage_ == Stage::frame ? frame_filled_ : 0; }
-  // Returns the part of the frame buffer that a large frame touched and that is now unused, or an
-  // empty span. Returns each such range only once.
-  MutableBytes take_idle_frame();
+  std::size_t buffered_bytes() const { return input_.size(); }
+  // Returns true from the first to the last step over a complete frame. Meanwhile, the cipher must
+  // not start another piecewise message.
+  bool reads_frame() const {
+    return frame_bytes_ > 0 && stage_ >= Stage::decrypt && stage_ < Stage::done;
+  }
 
  private:
   enum class Stage : std::uint8_t {
@@ -70,6 +75,7 @@ class InboundStream {
     layer,         // the first byte after the label selects the layer
     frame_header,  // the length of an encrypted frame
     frame,
+    decrypt,  // a frame of several blocks
     compressed,
     message,
     done,
@@ -78,11 +84,16 @@ class InboundStream {
   };
 
   void read_label(Bytes& chunk);
-  void choose_layer(Bytes chunk);
+  void choose_layer(Bytes& chunk);
   void read_frame_header(Bytes& chunk);
-  void read_frame(Bytes& chunk, InboundSink& sink);
-  void read_plain(Bytes plain, InboundSink& sink);
-  void begin_plain(std::byte type);
+  void open_frame();
+  void decrypt_block();
+  void accept_frame(std::size_t plain_bytes);
+  void read_plain(InboundSink& sink);
+  Decoded<Progress> progress();
+  FrameHeader frame_header() const { return {frame_bytes_, policy_->label.label}; }
+  // Returns the number of bytes to skip.
+  std::size_t begin_plain(std::byte type);
   void fail(const WireError& error, bool respond);
 
   InboundLimits limits_;
@@ -90,16 +101,18 @@ class InboundStream {
   Cipher* cipher_;
   EnvelopeFilter filter_;
   EnvelopeInfo envelope_;
-  MutableBytes frame_;
+  BlockQueue input_;
+  std::size_t step_bytes_;
   MessageReader message_;
   CompressReader compress_;
   std::array<std::byte, 2 + label_bytes_max> label_;
   std::size_t label_bytes_ = 0;
   std::size_t frame_header_bytes_ = 0;
   std::uint32_t frame_bytes_ = 0;
-  std::size_t frame_filled_ = 0;
-  std::size_t frame_touched_ = 0;  // since the last take_idle_frame()
-  std::size_t plain_bytes_ = 0;
+  // The last bytes of the frame as it arrives, and then of each pass over it.
+  std::array<std::byte, Cipher::tail_bytes_max> tail_{};
+  const Block* next_block_ = nullptr;  // in the current pass
+  std::size_t bytes_left_ = 0;         // in the current pass, or permitted for the plaintext
   WireError error_;
   Stage stage_ = Stage::layer;
   bool nothing_yet_ = true;

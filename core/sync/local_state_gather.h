@@ -12,8 +12,9 @@ namespace starling {
 // Starts a gather unless one is running. Returns false if this is the only shard.
 bool start_gathering(SyncState& sync, Instant now);
 // Handles a request for this shard's part.
-void send_local_state_part(SyncState& sync, ShardId to,
-                           const sync_messages::LocalStateRequest& message);
+void begin_local_state_part(SyncState& sync, const sync_messages::LocalStateRequest& message);
+// Writes the requested part, and sends it when it is complete. Returns true if work remains.
+bool continue_local_state_part(SyncState& sync, Instant now, const Budget& budget);
 // Stores a received part and returns true if it was the last. The parts remain valid until the next
 // gather starts.
 bool receive_local_state_part(SyncState& sync, ShardId from,

@@ -153,7 +153,12 @@ bool MergeSink::on_user_message_header(const UserHeader& header) {
 }
 
 bool MergeSink::on_user_bytes(Bytes part) {
-  shard_.payload_listener->on_payload_part(sync_.sessions.payload_of(session_), part);
+  const PayloadStream stream = sync_.sessions.payload_of(session_);
+  if (shard_.payload_listener->accepts_size(stream)) {
+    session_.payload.push(part);
+  } else {
+    shard_.payload_listener->on_payload_part(stream, part);
+  }
   return true;
 }
 

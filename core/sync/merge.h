@@ -11,7 +11,7 @@
 
 namespace starling {
 
-// Exists for one chunk of one session. State that spans chunks is stored in the Session.
+// Exists for one step of one session. State that spans steps is stored in the Session.
 class MergeSink final : public InboundSink {
  public:
   MergeSink(SyncState& sync, Instant now, Session& session)

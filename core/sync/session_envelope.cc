@@ -21,10 +21,22 @@ EnvelopeKind envelope_of(const ShardState& shard, const Session& session) {
 Bytes encode_envelope(SyncState& sync, const Session& session, Bytes message, MutableBytes buffer) {
   ShardState& shard = sync.shard;
   const bool dialed = session.kind != Session::Kind::inbound;
+  std::array<std::byte, LzwEncoder::bound(sizeof session.ping_text)> compressed;
   const std::size_t bytes = shard.envelope_encoder.stream(
       message, dialed, shard.options.capacity.stream_compress_bytes_max, shard.policy, shard.cipher,
-      next_sealing(shard, envelope_of(shard, session)), sync.sessions.compress_buffer(), buffer);
+      next_sealing(shard, envelope_of(shard, session)), compressed, buffer);
   return Bytes(buffer).first(bytes);
+}
+
+void begin_envelope(SyncState& sync, Session& session) {
+  ShardState& shard = sync.shard;
+  // An application's message may be incompressible, and LZW takes milliseconds per megabyte.
+  const bool compresses = session.kind != Session::Kind::message;
+  sync.sessions.encoder().envelope.begin(
+      session.outgoing,
+      {.with_label = session.kind != Session::Kind::inbound,
+       .compress_bytes_max = compresses ? shard.options.capacity.stream_compress_bytes_max : 0,
+       .sealing = next_sealing(shard, envelope_of(shard, session))});
 }
 
 void witness_session(SyncState& sync, Instant now, const Session& session) {

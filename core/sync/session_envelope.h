@@ -5,7 +5,8 @@
 
 namespace starling {
 
-// Encodes the stream envelope of `message` into `buffer`. Returns an empty span if it does not fit.
+// Encodes the stream envelope of a `message` of at most 2 KiB into `buffer`. Returns an empty span
+// if it does not fit.
 Bytes encode_envelope(SyncState& sync, const Session& session, Bytes message, MutableBytes buffer);
 
 // Encodes an ack or an error into Session::small. Returns an empty span if it does not fit.
@@ -17,6 +18,9 @@ Bytes encode_small_message(SyncState& sync, Session& session, const Message& mes
   if (!out.ok()) return {};
   return encode_envelope(sync, session, out.written(), session.small);
 }
+
+// Passes Session::outgoing to the shard's OutboundStream.
+void begin_envelope(SyncState& sync, Session& session);
 
 // Learns the peer's envelope. Call once, when its message is complete or rejected.
 void witness_session(SyncState& sync, Instant now, const Session& session);

@@ -2,46 +2,19 @@
 
 #include <algorithm>
 
-#include "wire/meta_trailer.h"
-
 namespace starling {
 
 namespace {
 
 constexpr std::size_t carry_bytes = 64 << 10;
-constexpr std::size_t window_bytes = 64 << 10;
-constexpr std::size_t small_bytes = 8 << 10;
-
-InboundLimits limits_of(const EngineOptions& options) {
-  InboundLimits limits;
-  limits.frame_bytes_max = options.capacity.stream_frame_bytes_max;
-  limits.push_pull = options.push_pull_limits;
-  return limits;
-}
-
-// Returns the buffer size of one session, a multiple of the cache line size.
-std::size_t buffer_bytes(const InboundLimits& limits) {
-  Footprint need;
-  need.bytes(InboundStream::frame_buffer_bytes(limits));
-  need.bytes(carry_bytes);
-  need.bytes(window_bytes);
-  need.bytes(carry_bytes);
-  need.bytes(small_bytes);
-  return need.total();
-}
+// One step merges at most 50 members from this many bytes.
+constexpr std::size_t window_bytes = 4 << 10;
+constexpr std::size_t small_bytes = 4 << 10;
+constexpr std::size_t session_bytes = 2 * carry_bytes + window_bytes + small_bytes;
+// Ordinary messages reuse this much of the buffers.
+constexpr std::size_t buffers_kept_bytes = 256 << 10;
 
 }  // namespace
-
-std::size_t Sessions::local_state_bytes_max(const EngineOptions& options) {
-  // Per member: a node state (under 100 bytes of keys and numbers, plus address, versions, name and
-  // metadata), the name again with its status time, and possibly again in the left list.
-  const std::size_t member = 160 + wire_meta_bytes_max + 3 * (options.capacity.name_bytes_max + 16);
-  const std::size_t all = options.capacity.members_max * member;
-  // Larger states are truncated; see local_state.h.
-  return 4096 + std::min(all, options.state_limits.bytes_max) +
-         2 * options.capacity.event_slab_bytes + options.serf.event_slots * 64 +
-         (options.plain_memberlist() ? options.memberlist.state_bytes_max : 0);
-}
 
 std::size_t Sessions::footprint(const EngineOptions& options) {
   Footprint need;
@@ -51,48 +24,47 @@ std::size_t Sessions::footprint(const EngineOptions& options) {
 
 std::size_t Sessions::memory_bytes(const EngineOptions& options) {
   Footprint need;
+  need.bytes(options.capacity.streams_max * session_bytes);
+  need.make<Encoder>(1);
+  need.add(BlockPool::footprint(options.capacity.stream_buffer_bytes));
   need.make<Session>(options.capacity.streams_max);
-  need.bytes(options.capacity.streams_max * buffer_bytes(limits_of(options)));
-  const std::size_t state_bytes = local_state_bytes_max(options);
-  for (std::uint32_t i = 0; i < local_states_max; ++i)
-    need.bytes(EnvelopeEncoder::stream_bound(state_bytes));
-  need.bytes(state_bytes);
-  need.bytes(EnvelopeEncoder::stream_bound(options.capacity.stream_compress_bytes_max));
   return need.total();
 }
 
-Sessions::Sessions(Arena& arena, const EngineOptions& options, const EnvelopePolicy& policy,
-                   Cipher& cipher)
-    : limits_(limits_of(options)),
-      policy_(&policy),
-      cipher_(&cipher),
-      memory_(arena.pages(memory_bytes(options))) {
-  static_assert(std::is_trivially_destructible_v<Session>);
-  Arena pool(memory_);
-  const MutableBytes storage = pool.bytes(options.capacity.streams_max * sizeof(Session));
+Sessions::Sessions(Arena& arena, ShardState& shard)
+    : Sessions(shard, Arena(arena.pages(memory_bytes(shard.options)))) {}
+
+Sessions::Sessions(ShardState& shard, Arena&& arena)
+    : shard_(shard),
+      memory_(arena.memory()),
+      session_memory_(arena.bytes(shard.options.capacity.streams_max * session_bytes)),
+      encoder_memory_(arena.bytes(sizeof(Encoder))),
+      buffers_(arena, shard.options.capacity.stream_buffer_bytes),
+      sources_(shard.options.capacity.streams_max) {
+  static_assert(std::is_trivially_destructible_v<Session> &&
+                std::is_trivially_destructible_v<Encoder>);
+  const MutableBytes storage = arena.bytes(sources_.size() * sizeof(Session));
   sessions_ = {reinterpret_cast<Session*>(storage.data()), std::size_t{0}};
-  buffers_ = pool.bytes(options.capacity.streams_max * buffer_bytes(limits_));
-  sources_.resize(options.capacity.streams_max);
-  const std::size_t state_bytes = local_state_bytes_max(options);
-  for (MutableBytes& buffer : local_state_buffers_)
-    buffer = pool.bytes(EnvelopeEncoder::stream_bound(state_bytes));
-  message_ = pool.bytes(state_bytes);
-  compressed_ =
-      pool.bytes(EnvelopeEncoder::stream_bound(options.capacity.stream_compress_bytes_max));
+}
+
+Sessions::Encoder& Sessions::encoder() {
+  if (encoder_ == nullptr) encoder_ = new (encoder_memory_.data()) Encoder(shard_, buffers_);
+  return *encoder_;
 }
 
 Session* Sessions::make() {
-  const std::size_t bytes = buffer_bytes(limits_);
+  const EngineOptions& options = shard_.options;
   const std::size_t number = sessions_.size();
-  if ((number + 1) * bytes > buffers_.size()) return nullptr;
-  Arena buffers(buffers_.subspan(number * bytes, bytes));
-  const InboundMemory memory{.frame = buffers.bytes(InboundStream::frame_buffer_bytes(limits_)),
-                             .carry = buffers.bytes(carry_bytes),
-                             .window = buffers.bytes(window_bytes)};
-  const MutableBytes state_carry = buffers.bytes(carry_bytes);
+  if (number == options.capacity.streams_max) return nullptr;
+  Arena own(session_memory_.subspan(number * session_bytes, session_bytes));
+  const InboundMemory memory{
+      .input = buffers_, .carry = own.bytes(carry_bytes), .window = own.bytes(window_bytes)};
+  const InboundLimits limits{.frame_bytes_max = options.capacity.stream_frame_bytes_max,
+                             .push_pull = options.push_pull_limits};
+  const MutableBytes state_carry = own.bytes(carry_bytes);
   sessions_ = {sessions_.data(), number + 1};
-  return std::construct_at(&sessions_.back(), limits_, *policy_, *cipher_, memory, state_carry,
-                           buffers.bytes(small_bytes));
+  return std::construct_at(&sessions_.back(), limits, shard_.policy, shard_.cipher, memory,
+                           state_carry, own.bytes(small_bytes));
 }
 
 Session* Sessions::acquire(Session::Kind kind) {
@@ -102,10 +74,8 @@ Session* Sessions::acquire(Session::Kind kind) {
   session->kind = kind;
   session->dial = {};
   session->message = Session::Message::none;
-  session->writing = session->answered = session->awaits_state_parts =
-      session->local_state_requested = false;
-  session->awaits_time = false;
-  session->local_state_buffer = 0;
+  session->received = session->awaits_time = false;
+  session->ended.reset();
   session->source = 0;
   session->inbound.reset(kind == Session::Kind::inbound);
   session->versions = {};
@@ -120,32 +90,34 @@ Session* Sessions::acquire(Session::Kind kind) {
   return session;
 }
 
-void Sessions::return_local_state(Session& session) {
-  if (session.local_state_buffer != 0) local_state_lent_[session.local_state_buffer - 1] = false;
-  session.local_state_buffer = 0;
+void Sessions::discard_output(Session& session) {
+  if (session.holds_encoder()) {
+    encoder().state.clear();
+    encoder().envelope.clear();
+  }
+  if (session.output == Session::Output::writing) abandoned_.splice(session.outgoing);
+  session.output = Session::Output::none;
+  session.outgoing.clear();
+  session.borrowed = {};
 }
 
 void Sessions::release(Session& session) {
-  return_local_state(session);
+  discard_output(session);
   end_waiting(session);
   session.kind = Session::Kind::unused;
   --used_;
   session.inbound.reset(false);
-  idle_frames_ = true;
+  session.payload.clear();
 }
 
 MutableBytes Sessions::take_idle_memory() {
-  if (!idle_frames_) return {};
-  for (Session& session : sessions_) {
-    const MutableBytes idle = session.inbound.take_idle_frame();
-    if (!idle.empty()) return idle;
-  }
-  idle_frames_ = false;
-  return {};
+  return buffers_.take_idle_memory(buffers_kept_bytes);
 }
 
 MutableBytes Sessions::take_idle_pool() {
-  if (used_ > 0 || sessions_.empty()) return {};
+  if (used_ > 0 || sessions_.empty() || !buffers_.unused()) return {};
+  buffers_.take_idle_memory(0);
+  encoder_ = nullptr;
   sessions_ = sessions_.first(0);
   return memory_;
 }
@@ -185,7 +157,8 @@ const Sessions::Source* Sessions::largest_source() const {
 
 Session* Sessions::find(StreamId id) {
   for (Session& session : sessions_) {
-    if (session.kind != Session::Kind::unused && session.id == id) return &session;
+    if (session.kind != Session::Kind::unused && session.id == id && !session.ended)
+      return &session;
   }
   return nullptr;
 }
@@ -193,16 +166,6 @@ Session* Sessions::find(StreamId id) {
 StreamId Sessions::next_dial_id() {
   dials_ = (dials_ + 1) & ~stream_accepted_bit;
   return StreamId{dials_};
-}
-
-MutableBytes Sessions::lend_local_state(Session& session) {
-  for (std::uint32_t i = 0; i < local_states_max; ++i) {
-    if (local_state_lent_[i]) continue;
-    local_state_lent_[i] = true;
-    session.local_state_buffer = i + 1;
-    return local_state_buffers_[i];
-  }
-  return {};
 }
 
 }  // namespace starling

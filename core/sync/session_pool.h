@@ -1,4 +1,4 @@
-// A shard's fixed pool of TCP stream sessions, each with the buffers to read one message.
+// A shard's fixed pool of TCP stream sessions, and the buffers that they share.
 //
 // See protocol/memberlist section 5. A session is one connection with one request and at most one
 // response. The logic is in sync/stream_sessions.cc. Sessions are large and few are active at
@@ -13,8 +13,10 @@
 #include "core/base/arena.h"
 #include "core/state/listener.h"
 #include "core/stream/inbound.h"
+#include "core/stream/outbound.h"
 #include "core/swim/slot.h"
 #include "core/swim/versions.h"
+#include "core/sync/local_state.h"
 #include "wire/serf_state.h"
 
 namespace starling {
@@ -50,9 +52,22 @@ struct Session {
   // The type of the peer's request or response.
   enum class Message : std::uint8_t { none, push_pull, user, ping, ack, error, liveness };
 
+  // The progress of the local state or the user message that this node sends.
+  enum class Output : std::uint8_t {
+    none,
+    queued,     // waits for the encoder and for buffers
+    gathering,  // waits for the parts of the other shards
+    gathered,   // like `queued`, but has those parts
+    composing,  // this stage and the next hold the encoder
+    sealing,
+    writing,
+  };
+
   Session(const InboundLimits& limits, const EnvelopePolicy& policy, Cipher& cipher,
           const InboundMemory& memory, MutableBytes state_carry, MutableBytes small_buffer)
-      : inbound(limits, policy, cipher, memory),
+      : outgoing(memory.input),
+        inbound(limits, policy, cipher, memory),
+        payload(memory.input),
         state(state_carry),
         state_carry_buffer(state_carry),
         small(small_buffer) {}
@@ -67,24 +82,30 @@ struct Session {
   Instant last_progress{};   // time of the accept, or of the last sufficient progress
   std::size_t bytes_since_progress = 0;
 
-  DialOptions dial;                       // push_pull; a message uses only its request_id
-  Bytes request;                          // message only: the bytes to write once connected
-  SequenceNumber ping_sequence{};         // ping only
+  DialOptions dial;                // push_pull; a message uses only its request_id
+  Bytes borrowed;                  // message only: the bytes that have yet to join `outgoing`
+  SequenceNumber ping_sequence{};  // ping only
   std::array<std::byte, 2048> ping_text;  // ping only: the message to send once connected
   std::size_t ping_bytes = 0;
 
   Message message = Message::none;
-  bool awaits_state_parts = false;     // the write waits for the local state parts of all shards
-  bool local_state_requested = false;  // the write waits for a free local state buffer
-  bool writing = false;                // a write is in progress; its bytes must stay valid
-  bool answered = false;  // inbound: the response is being written, then the stream closes
-  std::uint32_t local_state_buffer =
-      0;  // 1 + index of the local state buffer being written; 0 if none
+  Output output = Output::none;
+  BlockQueue outgoing;
+  std::size_t output_bytes = 0;  // the size of `outgoing` when the write began
+  bool received = false;         // the peer's message is complete or invalid
+  // Set once the stream is gone: an errno value, or 0 if the peer has closed it. The session may
+  // still have input to decode, and its id may belong to another stream.
+  std::optional<int> ended;
 
   bool awaits_time = false;  // push_pull: the stream is closed, and is dialed again when due
   InboundStream inbound;
   bool is_stale() const { return inbound.filter().is_stale(inbound.envelope()); }
   std::size_t payload_bytes = 0;  // declared size of a user message or of an application's state
+  // That payload until it is complete, so that a declared size reserves nothing in the inbox.
+  BlockQueue payload;
+  bool has_input() const { return received ? !payload.empty() : inbound.has_work(); }
+  bool holds_encoder() const { return output == Output::composing || output == Output::sealing; }
+  std::size_t input_bytes() const { return inbound.buffered_bytes() + payload.size(); }
 
   // While a push/pull is being merged.
   PushPullHeader header;
@@ -108,19 +129,26 @@ struct Session {
 
 class Sessions {
  public:
-  // Limit on local states being written at once. Further sessions wait.
-  static constexpr std::uint32_t local_states_max = 4;
+  // Encodes the message of one session at a time.
+  struct Encoder {
+    Encoder(ShardState& shard, BlockPool& pool)
+        : envelope(shard.policy, shard.cipher, pool), state(shard, pool) {}
+    OutboundStream envelope;
+    LocalStateWriter state;
+  };
 
-  // `policy` and `cipher` must outlive the sessions.
-  Sessions(Arena& arena, const EngineOptions& options, const EnvelopePolicy& policy,
-           Cipher& cipher);
+  // `shard` must outlive the sessions.
+  Sessions(Arena& arena, ShardState& shard);
   static std::size_t footprint(const EngineOptions& options);
-  // Returns the maximum size of the serialized local state.
-  static std::size_t local_state_bytes_max(const EngineOptions& options);
 
   // Returns a free session in its initial state, or nullptr if all are in use.
   Session* acquire(Session::Kind kind);
   void release(Session& session);
+  // Abandons the message that the session is encoding or writing, if any.
+  void discard_output(Session& session);
+  // Frees the buffers of abandoned writes. The transport may read them until it has taken the
+  // `close` operations, and must not find another stream's plaintext there. Call last in a poll.
+  void free_abandoned_writes() { abandoned_.clear(); }
   // Returns the session of a stream, or nullptr if the stream has ended.
   Session* find(StreamId id);
   // `index` must refer to a session that has been constructed.
@@ -158,37 +186,30 @@ class Sessions {
   // Returns the source with the most waiting streams, or nullptr if no stream is waiting.
   const Source* largest_source() const;
 
-  // Lends a local state buffer to a session until return_local_state() or release(). Returns an
-  // empty span if all buffers are in use.
-  MutableBytes lend_local_state(Session& session);
-  void return_local_state(Session& session);  // no-op if the session has no buffer
-  // Returns an idle frame buffer, or an empty span; see Shard::take_idle_memory. Searches the
-  // sessions only if a stream or frame has ended since the last search that found nothing.
+  const BlockPool& buffers() const { return buffers_; }
+  Encoder& encoder();
+  // Returns the buffers if a large message has used them and all are free, and otherwise an empty
+  // span; see Shard::take_idle_memory.
   MutableBytes take_idle_memory();
   // If sessions were constructed and none is in use, discards them and returns their memory and all
   // buffers, which the caller may zero. Otherwise returns an empty span.
   MutableBytes take_idle_pool();
-  void record_ended_frame() { idle_frames_ = true; }
-  MutableBytes message_buffer() { return message_; }
-  MutableBytes compress_buffer() { return compressed_; }
 
  private:
+  Sessions(ShardState& shard, Arena&& arena);
   static std::size_t memory_bytes(const EngineOptions& options);
   // Constructs a new session. Returns nullptr if the pool is exhausted.
   Session* make();
 
-  InboundLimits limits_;
-  const EnvelopePolicy* policy_;
-  Cipher* cipher_;
-  MutableBytes memory_;          // holds the sessions and all buffers
-  MutableBytes buffers_;         // backing memory for all sessions
+  ShardState& shard_;
+  MutableBytes memory_;          // holds everything below
+  MutableBytes session_memory_;  // the private buffers of all sessions
+  MutableBytes encoder_memory_;
+  BlockPool buffers_;
+  BlockQueue abandoned_{buffers_};
+  Encoder* encoder_ = nullptr;   // constructed on first use
   std::span<Session> sessions_;  // constructed so far; space for all is reserved
   std::vector<Source> sources_;  // one entry per session; an entry with waiting == 0 is free
-  std::array<MutableBytes, local_states_max> local_state_buffers_;
-  std::array<bool, local_states_max> local_state_lent_{};
-  MutableBytes message_;
-  MutableBytes compressed_;
-  bool idle_frames_ = false;  // some session may have an idle frame buffer
   std::uint32_t dials_ = 0;
   std::uint32_t used_ = 0;
 };

@@ -27,20 +27,11 @@ struct Merging {
   LeftListed left_unknown;        // names listed as left that have no row
 };
 
-// One shard's contribution to the local state. The bytes are stored in that shard's memory.
-struct LocalStatePart {
-  Bytes nodes;     // node states
-  Bytes left;      // names of left members
-  Bytes statuses;  // names and status times
-  std::uint32_t node_count = 0, left_count = 0, status_count = 0;
-};
-
 // Assembles the local state from the parts of all shards.
 struct LocalStateGather {
-  MutableBytes part_buffer;
-  LocalStatePart part;              // this shard's part, as last requested by shard 0
-  std::uint64_t request = 0;        // the number of that request
-  std::span<LocalStatePart> parts;  // by shard, if there are several; shard 0 only
+  std::uint64_t request = 0;  // the number of shard 0's last request for this shard's part
+  bool writing = false;       // that part is incomplete
+  std::span<const LocalStatePart*> parts;  // by shard, if there are several; shard 0 only
 };
 
 // The transfer of a table that is too large for one push/pull; see join_evidence.h.
@@ -70,6 +61,8 @@ struct SyncState {
   const ComponentTimers<SyncTimer> timer;
 
   Sessions sessions;
+  // The index of the session at which continue_streams() resumes; nullopt if it has no work.
+  std::optional<std::uint32_t> next_session;
   Merging merging;
   TableLoad table_load;
   EventSurvey survey;

@@ -50,7 +50,8 @@ template <class Rank>
 Session* first_by(SyncState& sync, const IpAddress* source, Rank rank) {
   Session* first = nullptr;
   for (Session& session : sync.sessions.constructed()) {
-    if (session.source == 0) continue;
+    // Buffered input waits for this node, not for its sender.
+    if (session.source == 0 || session.has_input()) continue;
     if (source != nullptr && sync.sessions.source_of(session).address != *source) continue;
     if (first == nullptr || session.*rank < first->*rank) first = &session;
   }
@@ -73,16 +74,22 @@ Session* eviction_victim(SyncState& sync, Instant now, const IpAddress& source) 
     // its own streams, and may just be sending a burst.
     Duration idle_min = idle_timeout(shard);
     if (is_last_session(sync)) idle_min = over ? short_idle_timeout(shard) : Duration::zero();
-    if (now - idlest->last_progress > idle_min) return idlest;
+    if (idlest != nullptr && now - idlest->last_progress > idle_min) return idlest;
   }
   if (!scarce(sync)) return nullptr;
   Session* const oldest = first_by(sync, nullptr, &Session::due);
-  return now - accepted_at(shard, *oldest) >= short_stream_timeout(shard) ? oldest : nullptr;
+  return oldest != nullptr && now - accepted_at(shard, *oldest) >= short_stream_timeout(shard)
+             ? oldest
+             : nullptr;
 }
 
 Session* ping_eviction_victim(SyncState& sync) {
   if (sync.sessions.used() < sync.shard.options.capacity.streams_max) return nullptr;
-  return first_by(sync, nullptr, &Session::last_progress);
+  const std::span<Session> all = sync.sessions.constructed();
+  Session& idlest = *std::ranges::min_element(all, {}, [](const Session& session) {
+    return session.source == 0 ? Instant::max() : session.last_progress;
+  });
+  return idlest.source != 0 ? &idlest : nullptr;
 }
 
 Instant next_admission_check(const SyncState& sync, Instant now, const Session& session) {
@@ -100,43 +107,45 @@ bool overdue(const SyncState& sync, Instant now, const Session& session) {
          now - accepted_at(shard, session) >= short_stream_timeout(shard);
 }
 
-Session* frame_eviction_victim(SyncState& sync, Instant now, const Session& session,
-                               std::size_t bytes) {
-  ShardState& shard = sync.shard;
-  if (session.inbound.frame_bytes_held() == 0) return nullptr;  // a frame starts small
-  std::size_t held = bytes;
+Session* buffer_eviction_victim(SyncState& sync, Instant now) {
   Session* idlest = nullptr;
   Session* slowest = nullptr;
   const auto rate = [&](const Session& one) {
-    const Duration taken = std::max<Duration>(now - accepted_at(shard, one), Duration(1));
-    return static_cast<double>(one.inbound.frame_bytes_held()) / static_cast<double>(taken.count());
+    const Duration taken = std::max<Duration>(now - one.started, Duration(1));
+    return static_cast<double>(one.input_bytes()) / static_cast<double>(taken.count());
   };
   for (Session& one : sync.sessions.constructed()) {
-    if (one.kind == Session::Kind::unused || one.inbound.frame_bytes_held() == 0) continue;
-    held += one.inbound.frame_bytes_held();
-    if (one.source == 0) continue;  // outbound stream
-    const bool is_idle = now - one.last_progress > idle_timeout(shard);
+    if (one.source == 0 || one.input_bytes() == 0 || one.inbound.reads_frame()) continue;
+    const bool is_idle = !one.has_input() && now - one.last_progress > idle_timeout(sync.shard);
     if (is_idle && (idlest == nullptr || one.last_progress < idlest->last_progress)) idlest = &one;
     if (slowest == nullptr || rate(one) < rate(*slowest)) slowest = &one;
   }
-  if (held <= shard.options.capacity.stream_frames_bytes_max) return nullptr;
   return idlest != nullptr ? idlest : slowest;
 }
 
-bool has_local_state_for(SyncState& sync, const Session& session) {
-  const IpAddress source = source_of(session.peer.address);
-  std::uint32_t lent = 0;
-  bool to_this_source = false;
+OutputLoad::OutputLoad(SyncState& sync)
+    : bytes_max_(sync.shard.options.capacity.stream_output_bytes_max()),
+      free_bytes_(sync.sessions.buffers().free_bytes()) {
   for (const Session& one : sync.sessions.constructed()) {
-    if (one.local_state_buffer == 0) continue;
-    ++lent;
-    to_this_source |= source_of(one.peer.address) == source;
+    if (one.output != Session::Output::writing) continue;
+    bytes_ += one.outgoing.size();
+    if (one.kind == Session::Kind::message) continue;
+    sources_[states_++] = source_of(one.peer.address);
+    largest_state_bytes_ = std::max(largest_state_bytes_, one.output_bytes);
   }
-  return lent + (to_this_source ? 1 : 0) < Sessions::local_states_max;
 }
 
-Instant next_local_state_attempt(const ShardState& shard, Instant now, const Session& session) {
-  return std::min(now + short_idle_timeout(shard) / 4, session.due);
+bool OutputLoad::admits(const Session& session) const {
+  if (bytes_ == 0) return true;
+  if (session.kind == Session::Kind::message) {
+    // A message waits for the other writes rather than evict a request.
+    return bytes_ + session.borrowed.size() <= bytes_max_ &&
+           2 * session.borrowed.size() <= free_bytes_;
+  }
+  const bool has_state =
+      std::ranges::count(std::span(sources_).first(states_), source_of(session.peer.address)) > 0;
+  const std::size_t needed = has_state ? 2 : 1;
+  return states_ + needed <= states_max && bytes_ + needed * largest_state_bytes_ <= bytes_max_;
 }
 
 void record_stream_activity(Session& session, Instant now, Bytes bytes) {

@@ -29,19 +29,24 @@ Session* ping_eviction_victim(SyncState& sync);
 Instant next_admission_check(const SyncState& sync, Instant now, const Session& session);
 // Returns true if such a waiting stream must be closed before its deadline.
 bool overdue(const SyncState& sync, Instant now, const Session& session);
-// The partly received frames of all streams may total CapacityOptions::stream_frames_bytes_max. If
-// `bytes` more for `session` would exceed that, returns the session to evict: the longest idle, or
-// else the slowest. That may be `session` itself. Returns nullptr if the bytes fit or only outbound
-// streams hold frames.
-Session* frame_eviction_victim(SyncState& sync, Instant now, const Session& session,
-                               std::size_t bytes);
-// Returns whether one of the few local state buffers is free for this session. The last buffer is
-// reserved for a source that has none, so a peer that never reads its responses cannot hold them
-// all.
-bool has_local_state_for(SyncState& sync, const Session& session);
-// Returns when a session should retry getting a local state buffer: after 5 ms with the default
-// timeout, and no later than its deadline.
-Instant next_local_state_attempt(const ShardState& shard, Instant now, const Session& session);
+// Returns the inbound session to evict for its buffers: the longest idle, or else the slowest.
+// Returns nullptr if none has buffered an incomplete request.
+Session* buffer_eviction_victim(SyncState& sync, Instant now);
+
+// The messages that are being written, which decide whether another may be encoded.
+class OutputLoad {
+ public:
+  static constexpr std::size_t states_max = 4;
+  explicit OutputLoad(SyncState& sync);
+  // The last state that fits is reserved for a source that has none, so a peer that never reads its
+  // responses cannot block others.
+  bool admits(const Session& session) const;
+
+ private:
+  std::array<IpAddress, states_max> sources_;
+  std::size_t states_ = 0, largest_state_bytes_ = 0, bytes_ = 0, bytes_max_, free_bytes_;
+};
+
 // Records received bytes. They count as activity only once they add up to 1 KiB, so that a very
 // slow sender still counts as idle.
 void record_stream_activity(Session& session, Instant now, Bytes bytes);

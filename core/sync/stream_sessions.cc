@@ -21,18 +21,36 @@ namespace starling {
 
 namespace {
 
+// One step of the encoder takes at most this much of the buffers, apart from a slot of events and
+// the application's state. Input leaves as much unused.
+constexpr std::size_t step_buffer_bytes = 8 * Block::capacity;
+// Input up to this size, such as a ping, is decoded on arrival, and never waits for other streams.
+constexpr std::size_t short_input_bytes = 1'024;
+constexpr std::string_view buffers_full_text = "stream buffers are full; raise stream_buffer_bytes";
+
 void arm_deadline(SyncState& sync, Session& session, Instant due) {
   session.due = due;
   sync.shard.wheel.arm(sync.session_timer(sync.sessions.index_of(session)), due);
 }
 
+void submit(ShardState& shard, const Session& session, StreamOp::Kind kind, Bytes bytes = {}) {
+  if (!session.ended)
+    shard.out.stream({.kind = kind, .stream = session.id, .to = session.peer, .bytes = bytes});
+}
+
+// Makes continue_streams() look for work.
+void schedule(SyncState& sync) {
+  if (!sync.next_session) sync.next_session = 0;
+}
+
 // Releases a session. `op` is the operation that ends its stream, if one is needed.
 void end(SyncState& sync, Session& session, std::optional<StreamOp::Kind> op) {
   sync.shard.wheel.cancel(sync.session_timer(sync.sessions.index_of(session)));
-  if (op) sync.shard.out.stream({.kind = *op, .stream = session.id, .to = {}, .bytes = {}});
-  if (session.payload_bytes > 0 || session.kind == Session::Kind::message)
+  if (op) submit(sync.shard, session, *op);
+  if (session.payload_bytes > 0)
     sync.shard.payload_listener->on_session_end(sync.sessions.index_of(session));
   sync.sessions.release(session);
+  schedule(sync);
 }
 
 void end_ping(SyncState& sync, Instant now, Session& session,
@@ -44,21 +62,12 @@ void end_ping(SyncState& sync, Instant now, Session& session,
   end(sync, session, op);
 }
 
-void write(ShardState& shard, Session& session, Bytes bytes) {
-  session.writing = true;
-  ++shard.counters.stream_messages_out;
-  shard.counters.stream_bytes_out += bytes.size();
-  shard.out.stream(
-      {.kind = StreamOp::Kind::write, .stream = session.id, .to = session.peer, .bytes = bytes});
-}
-
-// Encodes the local state and its envelope into a pooled buffer. Empty if it does not fit.
-Bytes encode_local_state(SyncState& sync, Session& session, const LocalStateOptions& contents) {
-  const MutableBytes buffer = sync.sessions.lend_local_state(session);
-  if (buffer.empty()) return {};
-  const Bytes message = build_push_pull(sync, contents, buffer, sync.sessions.message_buffer());
-  if (message.empty()) return {};
-  return encode_envelope(sync, session, message, buffer);
+// Starts to write a message of `message_bytes`, which begins with `first`.
+void write(SyncState& sync, Session& session, Bytes first, std::size_t message_bytes) {
+  if (session.ended) return end(sync, session, std::nullopt);
+  ++sync.shard.counters.stream_messages_out;
+  sync.shard.counters.stream_bytes_out += message_bytes;
+  submit(sync.shard, session, StreamOp::Kind::write, first);
 }
 
 void count_ended_push_pull(ShardState& shard, Instant now, const Session& session) {
@@ -96,58 +105,6 @@ void fail(SyncState& sync, Instant now, Session& session, const Failure& failure
   if (was_awaited) continue_loading(sync, now);
 }
 
-// Many members join at once when a fleet starts. A session that waits for a local state buffer
-// counts toward its source's share, like one whose request is incomplete.
-void wait_for_local_state(SyncState& sync, Instant now, Session& session) {
-  session.local_state_requested = true;
-  if (session.kind == Session::Kind::inbound && session.source == 0) {
-    sync.sessions.begin_waiting(session, source_of(session.peer.address));
-  }
-  sync.shard.wheel.arm(sync.session_timer(sync.sessions.index_of(session)),
-                       next_local_state_attempt(sync.shard, now, session));
-}
-
-// Writes the current local state, combined with the parts gathered from the other shards.
-void write_state(SyncState& sync, Instant now, Session& session) {
-  ShardState& shard = sync.shard;
-  if (!has_local_state_for(sync, session)) return wait_for_local_state(sync, now, session);
-  sync.sessions.end_waiting(session);
-  const bool dialed = session.kind == Session::Kind::push_pull;
-  const bool starling_peer = !dialed && session.header.digests && shard.digests.has_value();
-  const LocalStateOptions contents{
-      .join = dialed ? session.dial.join : session.header.join,
-      .events_only = dialed ? session.dial.events_only : starling_peer && session.header.nodes == 0,
-      // The parts gathered from other shards are never partial.
-      .partial = shard.alone() && (dialed ? session.dial.partial : starling_peer),
-      .without_digests = dialed ? session.dial.without_digests : !starling_peer,
-      .now = now,
-      .response = !dialed,
-      .requester = dialed ? no_slot : session.evidence.first};
-  const Bytes bytes = encode_local_state(sync, session, contents);
-  if (!bytes.empty()) {
-    if (!dialed) arm_deadline(sync, session, now + shard.options.swim.stream_timeout);
-    return write(shard, session, bytes);
-  }
-  if (!dialed) return end(sync, session, StreamOp::Kind::finish);
-  fail(sync, now, session,
-       {.result = CommandResult::no_capacity, .text = "local state exceeds the stream size limit"},
-       StreamOp::Kind::close);
-}
-
-// Writes the local state once every shard has delivered its part.
-void request_local_state(SyncState& sync, Instant now, Session& session) {
-  if (!has_local_state_for(sync, session)) return wait_for_local_state(sync, now, session);
-  if (!start_gathering(sync, now)) return write_state(sync, now, session);
-  session.awaits_state_parts = true;
-}
-
-template <class Visit>
-void for_each_session(SyncState& sync, Visit&& visit) {
-  for (Session& session : sync.sessions.constructed()) {
-    if (session.kind != Session::Kind::unused) visit(session);
-  }
-}
-
 void end_overdue(SyncState& sync, Instant now, Session& session) {
   fail(sync, now, session,
        {.result = CommandResult::timed_out,
@@ -182,21 +139,102 @@ void accept(SyncState& sync, Instant now, const StreamEvent& event) {
   arm_admission_check(sync, now, *session);
 }
 
-// Called when the request is complete or invalid. Only the response follows.
-void begin_response(SyncState& sync, Session& session) {
+void fail_for_buffers(SyncState& sync, Instant now, Session& session) {
+  ++sync.shard.counters.stream_buffer_overflows;
+  fail(sync, now, session, {.result = CommandResult::no_capacity, .text = buffers_full_text},
+       StreamOp::Kind::close);
+}
+
+// Evicts streams until `bytes` of the buffers are free. Returns false if no victim is left, or if
+// the next one is `requester`.
+bool free_buffers(SyncState& sync, Instant now, std::size_t bytes, const Session* requester) {
+  while (sync.sessions.buffers().free_bytes() < bytes) {
+    Session* const victim = buffer_eviction_victim(sync, now);
+    if (victim == nullptr || victim == requester) return false;
+    fail_for_buffers(sync, now, *victim);
+  }
+  return true;
+}
+
+// Like free_buffers(), but ends `session` on failure.
+bool reserve_buffers(SyncState& sync, Instant now, Session& session, std::size_t bytes) {
+  if (free_buffers(sync, now, bytes, &session)) return true;
+  fail_for_buffers(sync, now, session);
+  return false;
+}
+
+// Many members join at once when a fleet starts. A response that waits for its turn counts toward
+// its source's share, like an incomplete request.
+void queue_output(SyncState& sync, Instant now, Session& session) {
+  session.output = Session::Output::queued;
+  if (session.kind != Session::Kind::inbound) return;
+  sync.sessions.begin_waiting(session, source_of(session.peer.address));
+  arm_admission_check(sync, now, session);
+}
+
+LocalStateOptions state_contents(const ShardState& shard, const Session& session) {
+  const bool dialed = session.kind == Session::Kind::push_pull;
+  const bool starling_peer = !dialed && session.header.digests && shard.digests.has_value();
+  return {
+      .join = dialed ? session.dial.join : session.header.join,
+      .events_only = dialed ? session.dial.events_only : starling_peer && session.header.nodes == 0,
+      // The parts gathered from other shards are never partial.
+      .partial = shard.alone() && (dialed ? session.dial.partial : starling_peer),
+      .without_digests = dialed ? session.dial.without_digests : !starling_peer,
+      .response = !dialed,
+      .requester = !dialed && session.header.join ? session.evidence.first : no_slot};
+}
+
+// Gives the encoder to a session that waits for it, or first requests the parts of its state.
+void begin_output(SyncState& sync, Instant now, Session& session) {
   sync.sessions.end_waiting(session);
-  session.answered = true;
+  if (session.kind != Session::Kind::message) {
+    if (session.output == Session::Output::queued && start_gathering(sync, now)) {
+      session.output = Session::Output::gathering;
+      return;
+    }
+    sync.sessions.encoder().state.begin(state_contents(sync.shard, session),
+                                        sync.local_state_gather.parts);
+  }
+  session.output = Session::Output::composing;
+}
+
+void compose_step(SyncState& sync, Instant now, Session& session) {
+  if (session.kind == Session::Kind::message) {
+    const std::size_t count = std::min(session.borrowed.size(), Block::capacity);
+    session.outgoing.push(session.borrowed.first(count));
+    session.borrowed = session.borrowed.subspan(count);
+    if (!session.borrowed.empty()) return;
+  } else {
+    LocalStateWriter& state = sync.sessions.encoder().state;
+    if (!state.step(now)) return;
+    const std::size_t bytes = sync.shard.payload_listener->application_state().size();
+    if (!reserve_buffers(sync, now, session, bytes + step_buffer_bytes)) return;
+    state.finish(session.outgoing);
+  }
+  if (session.outgoing.overflowed()) return fail_for_buffers(sync, now, session);
+  begin_envelope(sync, session);
+  session.output = Session::Output::sealing;
+}
+
+void output_step(SyncState& sync, Instant now, Session& session) {
+  if (!reserve_buffers(sync, now, session, step_buffer_bytes)) return;
+  if (session.output == Session::Output::composing) return compose_step(sync, now, session);
+  if (!sync.sessions.encoder().envelope.step(session.outgoing)) return;
+  session.output = Session::Output::writing;
+  session.output_bytes = session.outgoing.size();
+  arm_deadline(sync, session, now + sync.shard.options.swim.stream_timeout);
+  write(sync, session, session.outgoing.front(), session.output_bytes);
 }
 
 void connected(SyncState& sync, Instant now, Session& session) {
   if (session.kind == Session::Kind::ping) {
     const Bytes ping = Bytes(session.ping_text).first(session.ping_bytes);
     const Bytes bytes = encode_envelope(sync, session, ping, session.small);
-    return bytes.empty() ? end_ping(sync, now, session) : write(sync.shard, session, bytes);
+    return bytes.empty() ? end_ping(sync, now, session) : write(sync, session, bytes, bytes.size());
   }
   arm_deadline(sync, session, now + sync.shard.options.swim.stream_timeout);
-  if (session.kind == Session::Kind::message) return write(sync.shard, session, session.request);
-  request_local_state(sync, now, session);
+  if (session.output == Session::Output::none) queue_output(sync, now, session);
 }
 
 void report_refused_merge(ShardState& shard, Instant now, const Session& session) {
@@ -209,10 +247,10 @@ void report_refused_merge(ShardState& shard, Instant now, const Session& session
 // Handles a complete inbound request: responds, or ends the stream.
 void serve(SyncState& sync, Instant now, Session& session) {
   ShardState& shard = sync.shard;
-  begin_response(sync, session);
+
   if (session.message == Session::Message::liveness) {
-    const bool taken =
-        shard.listener->on_liveness_hello({session.id, session.peer, session.liveness});
+    const bool taken = !session.ended && shard.listener->on_liveness_hello(
+                                             {session.id, session.peer, session.liveness});
     return end(sync, session, taken ? std::nullopt : std::optional(StreamOp::Kind::close));
   }
   Bytes answer;
@@ -225,7 +263,7 @@ void serve(SyncState& sync, Instant now, Session& session) {
       continue_with_digests(sync, now, sync.table_load.source);
     shard.report.trace(now, TraceKind::push_pull_served,
                        {.endpoint = session.peer, .number = session.nodes_merged}, shard.counters);
-    return request_local_state(sync, now, session);
+    return session.ended ? end(sync, session, std::nullopt) : queue_output(sync, now, session);
   } else if (session.message == Session::Message::ping) {
     answer =
         encode_small_message(sync, session, Ack{.sequence = session.ping_sequence, .payload = {}});
@@ -238,7 +276,7 @@ void serve(SyncState& sync, Instant now, Session& session) {
   }
   if (answer.empty()) return end(sync, session, StreamOp::Kind::finish);
   arm_deadline(sync, session, now + shard.options.swim.stream_timeout);
-  write(shard, session, answer);
+  write(sync, session, answer, answer.size());
 }
 
 void message_delivered(SyncState& sync, Instant now, Session& session) {
@@ -259,10 +297,9 @@ void await_time(SyncState& sync, Instant now, Session& session) {
                 StreamOp::Kind::close);
   }
   sync.shard.freshness.peer_to_ask = session.peer;
-  sync.shard.out.stream(
-      {.kind = StreamOp::Kind::close, .stream = session.id, .to = {}, .bytes = {}});
-  session.id = sync.sessions.next_dial_id();  // so that no late event finds the session
-  sync.sessions.return_local_state(session);
+  submit(sync.shard, session, StreamOp::Kind::close);
+  session.ended = 0;
+  sync.sessions.discard_output(session);
   session.awaits_time = true;
   arm_deadline(sync, session, now + first_wait * (1 << session.dial.repeats++));
 }
@@ -323,8 +360,8 @@ void input_failed(SyncState& sync, Instant now, Session& session, const WireErro
   ShardState& shard = sync.shard;
   if (session.kind == Session::Kind::push_pull && session.is_stale())
     return await_time(sync, now, session);
-  const bool answer = session.kind == Session::Kind::inbound && !session.answered &&
-                      session.inbound.needs_error_response();
+  const bool answer =
+      session.kind == Session::Kind::inbound && session.inbound.needs_error_response();
   if (!answer) {
     const bool label = std::string_view(error.layer) == "label";
     return fail(sync, now, session,
@@ -336,77 +373,127 @@ void input_failed(SyncState& sync, Instant now, Session& session, const WireErro
   ++shard.counters.streams_failed;
   shard.report.trace(now, TraceKind::stream_failed, {.endpoint = session.peer, .error = error},
                      shard.counters);
-  begin_response(sync, session);
+
   const std::string_view text = encryption_error_text(error);
   const Bytes bytes = encode_small_message(
       sync, session, ErrorMessage{.text = text.empty() ? to_text(error.fault) : text});
   if (bytes.empty()) return end(sync, session, StreamOp::Kind::close);
-  write(shard, session, bytes);
+  write(sync, session, bytes, bytes.size());
 }
 
-void readable(SyncState& sync, Instant now, Session& session, Bytes bytes) {
-  if (session.answered) return;  // ignore data after the request
-  record_stream_activity(session, now, bytes);
-  while (Session* victim = frame_eviction_victim(sync, now, session, bytes.size())) {
-    const bool itself = victim == &session;
-    end_overdue(sync, now, *victim);
-    if (itself) return;
+// Ends a session whose stream is gone, and whose input does not contain a whole message.
+void ended_early(SyncState& sync, Instant now, Session& session) {
+  if (session.kind == Session::Kind::ping) return end_ping(sync, now, session);
+  if (const int error = session.ended.value_or(0); error != 0) {
+    return fail(sync, now, session,
+                {.result = CommandResult::refused, .number = static_cast<std::uint64_t>(error)},
+                std::nullopt);
   }
-  MergeSink sink(sync, now, session);
-  session.inbound.set_filter(stream_filter(sync.shard, now, now - session.started));
-  const Decoded<InboundStream::Progress> progress = session.inbound.feed(bytes, sink);
-  if (progress != InboundStream::Progress::more) {
-    sync.sessions.record_ended_frame();
-    witness_session(sync, now, session);
-  }
-  if (!progress) return input_failed(sync, now, session, progress.error());
-  switch (*progress) {
-    case InboundStream::Progress::more:
-      return;
-    case InboundStream::Progress::refused:
-      return fail(sync, now, session,
-                  {.result = CommandResult::bad_response,
-                   .text = "message is unexpected or addressed to another member"},
-                  StreamOp::Kind::close);
-    case InboundStream::Progress::done:
-      if (session.kind == Session::Kind::inbound) return serve(sync, now, session);
-      return conclude(sync, now, session);
-  }
-}
-
-void ended(SyncState& sync, Instant now, Session& session) {
-  if (session.answered) return;  // the response may still be in flight
   const Decoded<InboundStream::Progress> progress = session.inbound.finish();
   if (session.kind == Session::Kind::inbound) {
-    if (progress) return end(sync, session, StreamOp::Kind::close);
+    if (progress || session.received) return end(sync, session, std::nullopt);
     return fail(sync, now, session,
-                {.result = CommandResult::bad_response, .error = progress.error()},
-                StreamOp::Kind::close);
+                {.result = CommandResult::bad_response, .error = progress.error()}, std::nullopt);
   }
   // memberlist does not ack a message. It closes the stream after its delegate has returned.
   if (session.kind == Session::Kind::message && sync.shard.options.plain_memberlist() && progress &&
-      session.request.empty()) {
+      session.output == Session::Output::none && session.outgoing.empty()) {
     return message_delivered(sync, now, session);
   }
   const WireError error =
       progress ? WireError{"stream", "", WireFault::truncated, 0} : progress.error();
-  if (session.kind == Session::Kind::ping) return end_ping(sync, now, session);
   fail(sync, now, session,
        {.result = CommandResult::bad_response,
         .text = "peer closed the stream before responding",
         .error = error},
+       std::nullopt);
+}
+
+// Passes a block of the payload to the inbox, and after the last acts on the peer's message.
+void deliver_step(SyncState& sync, Instant now, Session& session) {
+  if (const Bytes part = session.payload.front(); !part.empty()) {
+    sync.shard.payload_listener->on_payload_part(sync.sessions.payload_of(session), part);
+    session.payload.pop(part.size());
+  }
+  if (!session.payload.empty()) return;
+  return session.kind == Session::Kind::inbound ? serve(sync, now, session)
+                                                : conclude(sync, now, session);
+}
+
+void note_progress(SyncState& sync, Instant now, Session& session,
+                   const Decoded<StreamProgress>& progress) {
+  if (progress == StreamProgress::more) {
+    if (session.ended && !session.has_input()) ended_early(sync, now, session);
+    return;
+  }
+  session.received = true;
+  sync.sessions.end_waiting(session);
+  witness_session(sync, now, session);
+  if (progress == StreamProgress::done) return deliver_step(sync, now, session);
+  session.payload.clear();
+  if (!progress) return input_failed(sync, now, session, progress.error());
+  fail(sync, now, session,
+       {.result = CommandResult::bad_response,
+        .text = "message is unexpected or addressed to another member"},
        StreamOp::Kind::close);
 }
 
+void input_step(SyncState& sync, Instant now, Session& session) {
+  if (session.received) return deliver_step(sync, now, session);
+  if (!reserve_buffers(sync, now, session, Block::capacity)) return;  // for the payload
+  MergeSink sink(sync, now, session);
+  session.inbound.set_filter(stream_filter(sync.shard, now, now - session.started));
+  note_progress(sync, now, session, session.inbound.step(sink));
+}
+
+void readable(SyncState& sync, Instant now, Session& session, Bytes bytes) {
+  if (session.received) return;  // ignore data after the message
+  record_stream_activity(session, now, bytes);
+  if (!reserve_buffers(sync, now, session, bytes.size() + step_buffer_bytes)) return;
+  const Decoded<StreamProgress> progress = session.inbound.append(bytes);
+  if (!progress) return note_progress(sync, now, session, progress);
+  if (session.has_input() && session.inbound.buffered_bytes() <= short_input_bytes)
+    input_step(sync, now, session);
+}
+
+void ended(SyncState& sync, Instant now, Session& session, int error_number) {
+  if (error_number == 0) submit(sync.shard, session, StreamOp::Kind::close);
+  session.ended = error_number;
+  if (!session.has_input()) return ended_early(sync, now, session);
+  sync.sessions.discard_output(session);
+}
+
 void written(SyncState& sync, Instant now, Session& session) {
-  session.writing = false;
-  session.request = {};
-  // Release the buffer now, so that two nodes that dial each other cannot deadlock.
-  sync.sessions.return_local_state(session);
-  if (session.answered) return end(sync, session, StreamOp::Kind::finish);
+  if (session.output == Session::Output::writing) {
+    session.outgoing.pop(session.outgoing.front().size());
+    if (!session.outgoing.empty())
+      return submit(sync.shard, session, StreamOp::Kind::write, session.outgoing.front());
+    session.output = Session::Output::none;
+  }
+  if (session.kind == Session::Kind::inbound) return end(sync, session, StreamOp::Kind::finish);
   if (session.kind == Session::Kind::push_pull) {
     arm_deadline(sync, session, now + sync.shard.options.swim.stream_timeout);
   }
+}
+
+// Returns the first session from index `first` on, wrapping around, that can take a step.
+Session* next_with_work(SyncState& sync, Instant now, std::uint32_t first) {
+  using enum Session::Output;
+  const std::span<Session> sessions = sync.sessions.constructed();
+  if (first < sessions.size() && (sessions[first].holds_encoder() || sessions[first].has_input()))
+    return &sessions[first];
+  const OutputLoad load(sync);
+  // These come first, because another gather would replace their parts.
+  for (Session& session : sessions) {
+    if (session.output != gathered) continue;
+    if (load.admits(session)) return &session;
+    queue_output(sync, now, session);
+  }
+  for (std::size_t i = 0; i < sessions.size(); ++i) {
+    Session& session = sessions[(first + i) % sessions.size()];
+    if (session.has_input() || (session.output == queued && load.admits(session))) return &session;
+  }
+  return nullptr;
 }
 
 // Opens a stream to `peer`. Returns nullptr if no session is free.
@@ -432,6 +519,7 @@ void apply_stream_event(SyncState& sync, Instant now, const StreamEvent& event) 
   if (event.kind == StreamEvent::Kind::accepted) return accept(sync, now, event);
   Session* session = sync.sessions.find(event.stream);
   if (session == nullptr) return;
+  schedule(sync);
   switch (event.kind) {
     case StreamEvent::Kind::accepted:
       return;
@@ -442,14 +530,41 @@ void apply_stream_event(SyncState& sync, Instant now, const StreamEvent& event) 
     case StreamEvent::Kind::written:
       return written(sync, now, *session);
     case StreamEvent::Kind::closed:
-      return ended(sync, now, *session);
-    case StreamEvent::Kind::failed: {
-      const auto number = static_cast<std::uint64_t>(event.error_number);
-      if (session->kind == Session::Kind::ping) return end_ping(sync, now, *session, std::nullopt);
-      return fail(sync, now, *session, {.result = CommandResult::refused, .number = number},
-                  std::nullopt);
-    }
+      return ended(sync, now, *session, 0);
+    case StreamEvent::Kind::failed:
+      return ended(sync, now, *session, event.error_number != 0 ? event.error_number : EIO);
   }
+}
+
+bool continue_streams(SyncState& sync, Instant now, const Budget& budget) {
+  if (!sync.next_session) return continue_local_state_part(sync, now, budget);
+  std::uint32_t index = *sync.next_session;
+  std::optional<std::uint32_t> resume;
+  while (Session* const session = next_with_work(sync, now, index)) {
+    index = sync.sessions.index_of(*session);
+    if (session->holds_encoder()) {
+      output_step(sync, now, *session);
+    } else if (session->has_input()) {
+      input_step(sync, now, *session);
+    } else {
+      begin_output(sync, now, *session);
+    }
+    if (!budget.spent()) continue;
+    // The sessions take turns, except while one holds the shard's encoder, reads a frame or fills
+    // the inbox.
+    const bool holds = session->holds_encoder() || session->inbound.reads_frame() ||
+                       (session->received && session->has_input());
+    resume = holds ? index : index + 1;
+    break;
+  }
+  sync.sessions.free_abandoned_writes();
+  sync.next_session = resume;
+  return resume.has_value();
+}
+
+bool accepts_stream_input(const SyncState& sync) {
+  const BlockPool& buffers = sync.sessions.buffers();
+  return !sync.next_session || buffers.free_bytes() >= buffers.capacity_bytes() / 4;
 }
 
 void session_due(SyncState& sync, Instant now, std::uint32_t index) {
@@ -459,13 +574,11 @@ void session_due(SyncState& sync, Instant now, std::uint32_t index) {
   if (now < session.due) {
     if (session.source == 0) {
       sync.shard.wheel.arm(sync.session_timer(index), session.due);
-    } else if (overdue(sync, now, session)) {
+    } else if (!session.has_input() && overdue(sync, now, session)) {
       return end_overdue(sync, now, session);
     } else {
       arm_admission_check(sync, now, session);
     }
-    if (std::exchange(session.local_state_requested, false))
-      request_local_state(sync, now, session);
     return;
   }
   if (session.awaits_time) {
@@ -474,6 +587,7 @@ void session_due(SyncState& sync, Instant now, std::uint32_t index) {
     end(sync, session, std::nullopt);
     return dial_push_pull(sync, now, peer, options);
   }
+  if (session.output == Session::Output::queued) return fail_for_buffers(sync, now, session);
   fail(sync, now, session, {.result = CommandResult::timed_out, .number = ETIMEDOUT},
        StreamOp::Kind::close);
 }
@@ -495,14 +609,29 @@ void dial_push_pull(SyncState& sync, Instant now, const Endpoint& peer,
   arm_deadline(sync, *session, now + shard.options.swim.stream_timeout);
 }
 
-std::optional<std::uint32_t> dial_message(SyncState& sync, Instant now, const Endpoint& peer,
-                                          std::uint64_t request_id, Bytes request) {
+void dial_message(SyncState& sync, Instant now, const Endpoint& peer,
+                  const StreamMessage& message) {
+  ShardState& shard = sync.shard;
+  const auto refuse = [&](std::string_view text) {
+    shard.report.done(now, message.request_id, CommandResult::no_capacity, 0, text);
+  };
+  // Half of the sessions remain for push/pulls, pings and incoming streams.
+  const auto messages =
+      std::ranges::count(sync.sessions.constructed(), Session::Kind::message, &Session::kind);
+  if (std::cmp_greater_equal(messages, shard.options.capacity.streams_max / 2))
+    return refuse("too many reliable messages are in progress");
+  if (!free_buffers(sync, now, message.payload.size() + step_buffer_bytes, nullptr)) {
+    ++shard.counters.stream_buffer_overflows;
+    return refuse(buffers_full_text);
+  }
   Session* session = dial(sync, now, Session::Kind::message, peer);
-  if (session == nullptr) return std::nullopt;
-  session->dial.request_id = request_id;
-  session->request = request;
-  arm_deadline(sync, *session, now + sync.shard.options.swim.stream_timeout);
-  return sync.sessions.index_of(*session);
+  if (session == nullptr) return refuse("all stream sessions are in use");
+  session->dial.request_id = message.request_id;
+
+  session->outgoing.push(message.header);
+  session->outgoing.push(message.payload);
+  session->borrowed = message.borrowed_payload;
+  arm_deadline(sync, *session, now + shard.options.swim.stream_timeout);
 }
 
 bool dial_ping(SyncState& sync, Instant now, const Endpoint& target, const StreamPing& ping) {
@@ -520,12 +649,11 @@ bool dial_ping(SyncState& sync, Instant now, const Endpoint& target, const Strea
   return true;
 }
 
-void state_gathered(SyncState& sync, Instant now) {
-  for_each_session(sync, [&](Session& session) {
-    if (!session.awaits_state_parts) return;
-    session.awaits_state_parts = false;
-    write_state(sync, now, session);
-  });
+void state_gathered(SyncState& sync) {
+  for (Session& session : sync.sessions.constructed()) {
+    if (session.output == Session::Output::gathering) session.output = Session::Output::gathered;
+  }
+  schedule(sync);
 }
 
 }  // namespace starling

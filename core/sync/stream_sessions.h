@@ -14,6 +14,6 @@ void session_due(SyncState& sync, Instant now, std::uint32_t index);
 // Starts a push/pull with `peer`.
 void dial_push_pull(SyncState& sync, Instant now, const Endpoint& peer, const DialOptions& options);
 // Called when all shards have delivered their parts. Writes the state to the waiting sessions.
-void state_gathered(SyncState& sync, Instant now);
+void state_gathered(SyncState& sync);
 
 }  // namespace starling

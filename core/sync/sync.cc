@@ -70,10 +70,10 @@ struct SyncMessageVisitor {
     dial_join(sync, now, incoming.at, {.join = true});
   }
   void operator()(const sync_messages::LocalStateRequest& incoming) {
-    send_local_state_part(sync, from, incoming);
+    begin_local_state_part(sync, incoming);
   }
   void operator()(const sync_messages::LocalState& incoming) {
-    if (receive_local_state_part(sync, from, incoming)) state_gathered(sync, now);
+    if (receive_local_state_part(sync, from, incoming)) state_gathered(sync);
   }
   void operator()(const sync_messages::PullStart& incoming) { on_pull_start(sync, now, incoming); }
   void operator()(const sync_messages::PullEnd& incoming) {
@@ -94,14 +94,11 @@ SyncState::SyncState(const ComponentSetup& setup, MembershipState& its_membershi
       membership(its_membership),
       event_gossip(its_event_gossip),
       timer{setup.first_timer},
-      sessions(setup.arena, shard.options, shard.policy, shard.cipher),
+      sessions(setup.arena, shard),
       merging{.left = setup.arena.make<std::uint32_t>(shard.options.capacity.members_max),
               .left_unknown = LeftListed(setup.arena)} {
-  if (!shard.alone()) {
-    local_state_gather.part_buffer =
-        setup.arena.bytes(Sessions::local_state_bytes_max(shard.options));
-    local_state_gather.parts = setup.arena.make<LocalStatePart>(shard.shards);
-  }
+  if (!shard.alone())
+    local_state_gather.parts = setup.arena.make<const LocalStatePart*>(shard.shards);
   if (shard.digests) digest_sync.emplace(setup.given, setup.start);
 }
 
@@ -110,10 +107,7 @@ ComponentNeeds sync_needs(const EngineOptions& options) {
   need.add(Sessions::footprint(options));
   need.add(LeftListed::footprint());
   need.make<std::uint32_t>(options.capacity.members_max);
-  if (options.shards > 1) {
-    need.bytes(Sessions::local_state_bytes_max(options));
-    need.make<LocalStatePart>(options.shards);
-  }
+  if (options.shards > 1) need.make<const LocalStatePart*>(options.shards);
   return {.timers = ComponentTimers<SyncTimer>::fixed_count + options.capacity.streams_max,
           .arena_bytes = need.total()};
 }

@@ -7,6 +7,7 @@
 // method falls back to the other. Shard 0 handles all streams and starts all pulls.
 #pragma once
 
+#include "core/api/budget.h"
 #include "core/api/commands.h"
 #include "core/api/streams.h"
 #include "core/state/component.h"
@@ -53,6 +54,11 @@ void start_push_pulls(SyncState& sync, Instant now);
 
 // Handles an event of any stream other than a liveness connection. Shard 0 only.
 void apply_stream_event(SyncState& sync, Instant now, const StreamEvent& event);
+// Decodes buffered input and encodes messages, until `budget` is spent but for at least one step.
+// Returns true if work may remain. Any shard.
+bool continue_streams(SyncState& sync, Instant now, const Budget& budget);
+// Returns false while the stream buffers are nearly full and continue_streams() has work.
+bool accepts_stream_input(const SyncState& sync);
 // A fallback ping for dial_ping(). The ShardListener receives an ack before the
 // deadline.
 struct StreamPing {
@@ -63,11 +69,14 @@ struct StreamPing {
 };
 // Returns false if the ping was not started, for example because no session is free.
 bool dial_ping(SyncState& sync, Instant now, const Endpoint& target, const StreamPing& ping);
-// Sends `request`, a user message in its envelope, and later completes the command. Returns the
-// session; `request` must stay valid until PayloadListener::on_session_end(). Returns nullopt,
-// without completing the command, if no session is free.
-std::optional<std::uint32_t> dial_message(SyncState& sync, Instant now, const Endpoint& peer,
-                                          std::uint64_t request_id, Bytes request);
+// A user message for dial_message(): the concatenation of three parts.
+struct StreamMessage {
+  Bytes header, payload;   // copied during the call
+  Bytes borrowed_payload;  // must stay valid until the command completes
+  std::uint64_t request_id = 0;
+};
+// Sends the message, and completes its command with the outcome.
+void dial_message(SyncState& sync, Instant now, const Endpoint& peer, const StreamMessage& message);
 // Returns the id for a stream that the caller dials itself.
 StreamId next_dial_id(SyncState& sync);
 // Returns the number of sessions in use.

@@ -30,22 +30,26 @@ void derive_polled_capacity(const starling_config& config, EngineOptions& engine
   capacity.log_ring_bytes = 1u << 17;
   capacity.stream_compress_bytes_max = 1u << 16;
   capacity.relays_max = 128;
+  capacity.heartbeat_targets_max = std::min(capacity.heartbeat_targets_max, capacity.members_max);
   capacity.open_queries_max = 16;
   capacity.answerable_queries_max = 64;
   // One log per member, and one for its previous run.
   if (!config.values.contains("sender_logs_max"))
     capacity.logs_max = std::clamp(2 * capacity.members_max, 16u, capacity.logs_max);
   if (!config.values.contains("streams_max")) capacity.streams_max = engine.swim.streams ? 8 : 4;
-  // An encrypted push/pull state or message must be buffered completely before it can be decrypted.
-  const std::size_t frame =
-      (std::size_t{capacity.members_max} + 256) * 1'024 + engine.messages.bytes_max;
-  capacity.stream_frame_bytes_max = std::min(frame, capacity.stream_frame_bytes_max);
+  // Either a state with the largest tags and a message in each direction, or four incoming and two
+  // outgoing messages.
+  if (!config.values.contains("stream_buffer_bytes")) {
+    const std::size_t message = engine.messages.bytes_max + (64u << 10);
+    const std::size_t bytes =
+        std::max(std::size_t{capacity.members_max} * 1'024, 4 * message) + 2 * message;
+    capacity.stream_buffer_bytes =
+        std::clamp<std::size_t>(bytes, 2u << 20, capacity.stream_buffer_bytes);
+  }
   if (!engine.swim.streams) {
-    // Leaving the stream buffers untouched is not enough: with huge pages, they would be resident.
-    capacity.stream_frame_bytes_max = engine.state_limits.bytes_max = 1u << 16;
+    capacity.stream_buffer_bytes = 0;
     engine.messages.bytes_max = std::min(engine.messages.bytes_max, engine.swim.udp_bytes_max());
   }
-  capacity.stream_frames_bytes_max = 2 * capacity.stream_frame_bytes_max;
 }
 
 void restore(const SavedState& saved, Settings& settings) {

@@ -160,7 +160,10 @@ void Machine::poll_shard(std::size_t number, Instant now, Random& random, Networ
   const bool scarce = random.chance(short_polls_);
   const std::size_t few = 1 + random.below(8);
   const std::size_t tx_buffers = scarce ? few : buffers_.tx.size();
-  const PollResult result = shard.poll(now, buffers_.rx, std::span(buffers_.tx).first(tx_buffers));
+  // A short poll also has a spent budget, so that other input comes between the steps of a job.
+  const Budget spent{.clock = [](void*) { return std::uint64_t{0}; }};
+  const PollResult result = shard.poll(now, buffers_.rx, std::span(buffers_.tx).first(tx_buffers),
+                                       scarce ? spent : Budget{});
   CHECK(result.rx_consumed <= buffers_.rx.size() && result.tx_count <= tx_buffers);
   for (const TxPacket& packet : std::span(buffers_.tx).first(result.tx_count)) {
     CHECK(packet.bytes <= packet.buffer.size());

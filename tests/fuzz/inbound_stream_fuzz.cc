@@ -5,6 +5,7 @@
 
 #include "core/stream/inbound.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/support/stream_buffers.h"
 
 namespace starling {
 namespace {
@@ -67,13 +68,13 @@ Keyring inbound_keyring() {
 struct InboundBench {
   InboundLimits limits = small_limits();
   EnvelopePolicy policy;
-  std::vector<std::byte> frame = std::vector<std::byte>(InboundStream::frame_buffer_bytes(limits));
+  test::StreamBuffers input{8 << 20};
   std::vector<std::byte> carry = std::vector<std::byte>(inbound_item_bytes_max);
   std::vector<std::byte> window = std::vector<std::byte>(64);
   Cipher no_cipher{Keyring()};
   Cipher cipher{inbound_keyring()};
-  InboundStream plain{limits, policy, no_cipher, {frame, carry, window}};
-  InboundStream keyed{limits, policy, cipher, {frame, carry, window}};
+  InboundStream plain{limits, policy, no_cipher, {input.pool, carry, window}};
+  InboundStream keyed{limits, policy, cipher, {input.pool, carry, window}};
 };
 
 struct InboundResult {

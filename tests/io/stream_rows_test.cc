@@ -141,7 +141,12 @@ TEST_F(StreamRowsTest, ClosedEventWaitsForPendingWrite) {
   rows.peer_ended(0);
   EXPECT_EQ(events(), "");
   rows.wrote(0, 6);
-  EXPECT_EQ(events(), "written, closed");
+  EXPECT_EQ(events(), "written");
+  write("its rest");
+  EXPECT_EQ(events(), "");
+  rows.wrote(0, 8);
+  EXPECT_EQ(events(), "written");
+  EXPECT_EQ(events(), "closed");
 }
 
 TEST_F(StreamRowsTest, ClosedStreamLingersUntilPeerEnds) {

@@ -103,7 +103,7 @@ void LoneNode::poll(std::span<const RxPacket> rx) {
   std::vector<TxPacket> tx(tx_buffers);
   const std::size_t space = options_.tx_buffer_bytes();
   for (std::size_t i = 0; i < tx_buffers; ++i) tx[i].buffer = {buffers_.data() + i * space, space};
-  const PollResult result = engine_->shard().poll(now_, rx, tx);
+  const PollResult result = engine_->shard().poll(now_, rx, tx, budget);
   collect(result, tx);
 }
 

@@ -117,6 +117,8 @@ class LoneNode {
   // Returns the current stats.
   Stats stats();
 
+  Budget budget;  // of every poll
+
  private:
   void poll(std::span<const RxPacket> rx);
   void collect(const PollResult& result, std::span<TxPacket> tx_buffers);

@@ -24,7 +24,7 @@ inline void exchange(LoneNode& from, LoneNode& to) {
       {.kind = StreamEvent::Kind::accepted, .stream = accepted, .peer = dialer, .bytes = {}});
   from.stream_event(
       {.kind = StreamEvent::Kind::connected, .stream = id, .peer = dialled[0].to, .bytes = {}});
-  for (int i = 0; i < 8; ++i) {
+  for (int i = 0; i < 8'192; ++i) {  // a message takes one write per block
     for (const StreamOp& op : from.take_stream_ops()) {
       if (op.kind != StreamOp::Kind::write) continue;
       to.stream_event({.kind = StreamEvent::Kind::readable,

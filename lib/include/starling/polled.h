@@ -100,9 +100,9 @@ typedef struct {
 } starling_budget;
 
 /* Works like starling_poll(), but stops early when `budget` is spent. Calls `budget->clock` on the
-   calling thread after each step: a command, a datagram or a timer. Even if the budget is spent,
-   one pending step of each of these kinds runs, so that no kind starves. Remaining work is due
-   immediately. A NULL `budget` or `budget->clock` means no limit.
+   calling thread after each step: a command, a datagram, a timer or a few KiB of a stream. Even if
+   the budget is spent, one pending step of each of these kinds runs, so that no kind starves.
+   Remaining work is due immediately. A NULL `budget` or `budget->clock` means no limit.
 
    Returns the same codes as starling_poll(), and STARLING_EINVAL if `budget->size` is too small. */
 STARLING_API int starling_poll_budget(starling_node* node, uint32_t shard, uint64_t now_ns,
@@ -163,6 +163,10 @@ typedef struct {
 } starling_stream_op;
 
 /* Reports one stream event at time `now_ns`. Drain starling_next_stream_op() afterwards.
+   Input above 1 KiB is only copied, and later polls decode it; pass at most 64 KiB per call. A
+   large message takes several writes. After STARLING_STREAM_CLOSED, the node still decodes the
+   input, but sends no further part of a response; peers do not close their side before they have
+   read it.
 
    Returns STARLING_OK; STARLING_EINVAL if the node has "disable_streams", `event` is NULL,
    `event->change` is unknown, or an accepted stream has an id below 2^31; STARLING_EBUSY if the

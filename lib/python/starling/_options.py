@@ -73,6 +73,7 @@ def signature(
     sign_key: str | None = ...,
     skip_inbound_label_check: bool | None = ...,
     start_join: Sequence[str] | None = ...,
+    stream_buffer_bytes: int | None = ...,
     streams_max: int | None = ...,
     suspicion_mult: int | None = ...,
     tags: Mapping[str, str] | Sequence[str] | None = ...,

@@ -25,7 +25,7 @@ TEST(MessageInbox, DisabledOrExceededLimitFailsTheReliableSender) {
   }
 }
 
-TEST(MessageInbox, IncompleteMessageHoldsItsSpaceUntilItsStreamEnds) {
+TEST(MessageInbox, IncompleteMessageDoesNotBlockOthers) {
   MessagePair pair(ClusterProtocol::memberlist, [](EngineOptions& options) {
     options.messages.inbox_bytes = options.messages.bytes_max;
   });
@@ -41,9 +41,8 @@ TEST(MessageInbox, IncompleteMessageHoldsItsSpaceUntilItsStreamEnds) {
   stream_event(StreamEvent::Kind::accepted);
   stream_event(StreamEvent::Kind::readable);
   const commands::SendMessage message{.to = "b", .payload = as_bytes("x"), .reliable = true};
-  EXPECT_EQ(pair.execute(message), CommandResult::peer_error);
-  stream_event(StreamEvent::Kind::closed);
   EXPECT_EQ(pair.execute(message), CommandResult::ok);
+  stream_event(StreamEvent::Kind::closed);
   EXPECT_EQ(all_of_kind<events::Message>(pair.at_b).size(), 1u);
 }
 

@@ -28,18 +28,22 @@ struct SeenEvents {
     std::vector<std::string> lines;
     std::uint64_t time = 0;
     std::uint32_t announced = 0;
-    events.for_each_slot(
-        [&](LamportTime slot_time, std::uint32_t count) {
-          EXPECT_EQ(announced, 0u);
-          time = to_number(slot_time);
-          announced = count;
-        },
-        [&] { lines.push_back("-"); },
-        [&](const EventBuffer::Event& event) {
-          --announced;
-          lines.push_back(std::to_string(time) + ":" + std::string(event.name) + "/" +
-                          std::string(as_text(event.payload)));
-        });
+    for (std::uint32_t i = 0; i < events.slots(); ++i) {
+      const bool used = events.visit_slot(
+          i,
+          [&](LamportTime slot_time, std::uint32_t count) {
+            EXPECT_EQ(announced, 0u);
+            time = to_number(slot_time);
+            announced = count;
+          },
+
+          [&](const EventBuffer::Event& event) {
+            --announced;
+            lines.push_back(std::to_string(time) + ":" + std::string(event.name) + "/" +
+                            std::string(as_text(event.payload)));
+          });
+      if (!used) lines.push_back("-");
+    }
     EXPECT_EQ(announced, 0u);
     return lines;
   }

@@ -25,7 +25,10 @@ class CompressReaderTest : public testing::Test {
     while (!rest.empty()) {
       const ByteVector piece = test::to_vector(rest.first(std::min(size, rest.size())));
       rest = rest.subspan(piece.size());
-      const auto progress = reader.feed(piece, message, sink);
+      Decoded<StreamProgress> progress = StreamProgress::more;
+      for (Bytes unread = piece;
+           progress == StreamProgress::more && (!unread.empty() || reader.has_output());)
+        progress = reader.feed(unread, message, sink);
       if (!progress) return std::string(to_text(progress.error().fault));
       if (*progress == StreamProgress::done) return "done";
       if (*progress == StreamProgress::refused) return "refused";
@@ -180,8 +183,11 @@ TEST_F(CompressReaderTest, BoundsHostileNestingAndFieldCounts) {
 TEST_F(CompressReaderTest, RefusalIsFinal) {
   const ByteVector compressed = test::deflate(user(500));
   sink.refuse_at(2);
-  EXPECT_EQ(reader.feed(Bytes(compressed).subspan(1), message, sink), StreamProgress::refused);
-  EXPECT_EQ(reader.feed(compressed, message, sink), StreamProgress::refused);
+  Bytes unread = Bytes(compressed).subspan(1);
+  for (int windows = 0; windows < 2; ++windows)
+    EXPECT_EQ(reader.feed(unread, message, sink), StreamProgress::more);
+  EXPECT_EQ(reader.feed(unread, message, sink), StreamProgress::refused);
+  EXPECT_EQ(reader.feed(unread, message, sink), StreamProgress::refused);
   EXPECT_EQ(sink.calls(), 3u);
 }
 

@@ -7,6 +7,7 @@
 #include "tests/core/stream/stream_sink.h"
 #include "tests/support/alloc_counter.h"
 #include "tests/support/recorded_packet.h"
+#include "tests/support/stream_buffers.h"
 
 namespace starling {
 namespace {
@@ -32,17 +33,17 @@ class Stream {
   explicit Stream(const Settings& settings)
       : policy_(settings.policy),
         cipher_(settings.keyring),
-        frame_(InboundStream::frame_buffer_bytes(settings.limits)),
+        input_(settings.limits.frame_bytes_max + (1 << 17)),
         carry_(65'536),
         window_(4'096),
-        inbound(settings.limits, policy_, cipher_, {frame_, carry_, window_}) {
+        inbound(settings.limits, policy_, cipher_, {input_.pool, carry_, window_}) {
     inbound.reset(settings.accepted);
   }
 
  private:
   EnvelopePolicy policy_;
   Cipher cipher_;
-  ByteVector frame_;
+  test::StreamBuffers input_;
   ByteVector carry_;
   ByteVector window_;
 

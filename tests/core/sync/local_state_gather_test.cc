@@ -55,8 +55,12 @@ ByteVector join_response_of(ShardedNode& node) {
   node.stream_event(
       {.kind = StreamEvent::Kind::readable, .stream = id, .peer = {}, .bytes = request.written()});
   ByteVector response;
-  for (const StreamOp& op : node.take_stream_ops()) {
-    if (op.kind == StreamOp::Kind::write) response = to_vector(op.bytes);
+  for (std::size_t before = SIZE_MAX; std::exchange(before, response.size()) != response.size();) {
+    for (const StreamOp& op : node.take_stream_ops()) {
+      if (op.kind != StreamOp::Kind::write) continue;
+      response.insert(response.end(), op.bytes.begin(), op.bytes.end());
+      node.stream_event({.kind = StreamEvent::Kind::written, .stream = id});
+    }
   }
   return response;
 }

@@ -12,6 +12,7 @@
 #include "tests/support/bare_shard.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/peer_messages.h"
+#include "tests/support/stream_buffers.h"
 #include "wire/serf_state.h"
 
 namespace starling::test {
@@ -46,6 +47,17 @@ struct NodeSink {
   }
 };
 
+// Calls `between` after each step but the last.
+ByteVector written_state(BareShard& shard, const std::function<void()>& between) {
+  StreamBuffers buffers(1 << 20);
+  const auto writer = std::make_unique<LocalStateWriter>(shard.state(), buffers.pool);
+  writer->begin({.join = true});
+  while (!writer->step({})) between();
+  BlockQueue out(buffers.pool);
+  writer->finish(out);
+  return pop_all(out);
+}
+
 TEST(PushPullLocalState, ContainsAllNodesAndSerfState) {
   EngineOptions options = LoneNode::options_named("me");
   BareShard shard(options);
@@ -58,8 +70,8 @@ TEST(PushPullLocalState, ContainsAllNodesAndSerfState) {
   apply_user_event(shard.event_gossip(), now,
                    {.time = LamportTime{2}, .name = "deploy", .payload = {}}, EventSource::gossip);
 
-  std::vector<std::byte> part(1 << 20), buffer(1 << 20);
-  const Bytes local_state = build_push_pull(shard.sync(), {.join = true}, part, buffer);
+  const ByteVector bytes = written_state(shard, [] {});
+  const Bytes local_state = bytes;
   ASSERT_FALSE(local_state.empty());
   EXPECT_EQ(local_state.front(), std::byte{6});
 
@@ -85,9 +97,40 @@ TEST(PushPullLocalState, ContainsAllNodesAndSerfState) {
   EXPECT_EQ(to_number(sink.member), 7u);
   EXPECT_EQ(to_number(sink.event), 3u);
   EXPECT_EQ(to_number(sink.query), 1u);
+}
 
-  EXPECT_TRUE(
-      build_push_pull(shard.sync(), {.join = true}, part, MutableBytes(buffer).first(200)).empty());
+TEST(PushPullLocalState, MembersThatReturnBetweenStepsAreNeverLeftAtTheTimeOfTheirJoin) {
+  EngineOptions options = LoneNode::options_named("me");
+  options.capacity.members_max = 1'024;
+  BareShard shard(options);
+  ASSERT_EQ(host(shard.membership(), {}, {"me", options.advertise, {}}), HostError::none);
+  for (int i = 0; i < 1'000; ++i) {
+    const std::string name = std::to_string(i);
+    apply_alive(shard.membership(), {}, Peer{.name = name}.alive(1), {});
+    apply_leave_intent(shard.membership(), {}, {.time = LamportTime{1}, .node = name});
+    apply_dead(shard.membership(), {}, dead(name, 1, name), 0);
+  }
+  int returned = 0;
+  const ByteVector bytes = written_state(shard, [&] {
+    for (int i = 0; i < 20; ++i) {
+      const std::string name = std::to_string(++returned * 37 % 1'000);
+      apply_alive(shard.membership(), {}, Peer{.name = name}.alive(2), {});
+      apply_join_intent(shard.membership(), {}, {.time = LamportTime{2}, .node = name});
+    }
+  });
+  EXPECT_GT(returned, 300);
+
+  ByteVector carry(65'536);
+  NodeSink nodes;
+  ASSERT_EQ(PushPullReader({}, carry).feed(Bytes(bytes).subspan(1), nodes),
+            PushPullReader::Progress::done);
+  EXPECT_EQ(nodes.nodes.size(), 1'001u);
+  StateSink sink;
+  ASSERT_EQ(SerfStateReader(carry).feed(Bytes(nodes.user_state).subspan(1), sink),
+            SerfStateReader::Progress::done);
+  EXPECT_GT(sink.left.size(), 100u);
+  for (const std::string& name : sink.left)
+    EXPECT_EQ(std::ranges::count(sink.statuses, name + "=2"), 0);
 }
 
 }  // namespace

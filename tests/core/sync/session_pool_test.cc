@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/support/arena_block.h"
+#include "tests/support/bare_shard.h"
 #include "tests/support/lone_node.h"
 
 namespace starling::test {
@@ -12,9 +13,8 @@ namespace {
 TEST(Sessions, AcquireAndReleaseReuseSessionsAndBuffers) {
   const EngineOptions options = LoneNode::options_named("me");
   ArenaBlock memory(Sessions::footprint(options) + 4096);
-  Cipher cipher(options.keyring);
-  const EnvelopePolicy policy;
-  Sessions sessions(memory.arena(), options, policy, cipher);
+  BareShard shard(options);
+  Sessions sessions(memory.arena(), shard.state());
   EXPECT_LE(memory.arena().used(), Sessions::footprint(options) + 64);
 
   EXPECT_TRUE(sessions.constructed().empty()) << "sessions are constructed on first use";
@@ -28,24 +28,21 @@ TEST(Sessions, AcquireAndReleaseReuseSessionsAndBuffers) {
   EXPECT_EQ(sessions.find(taken[3]->id), taken[3]);
   EXPECT_EQ(sessions.find(StreamId{99}), nullptr);
 
-  std::size_t buffers_lent = 0;
-  for (Session* session : taken)
-    buffers_lent += sessions.lend_local_state(*session).empty() ? 0 : 1;
-  EXPECT_EQ(buffers_lent, Sessions::local_states_max);
+  taken[0]->outgoing.push(as_bytes("state"));
+  taken[0]->payload.push(as_bytes("payload"));
   sessions.release(*taken[0]);
   EXPECT_EQ(sessions.find(taken[0]->id), nullptr) << "the stream has ended";
   Session* again = sessions.acquire(Session::Kind::push_pull);
   ASSERT_EQ(again, taken[0]);
-  EXPECT_FALSE(sessions.lend_local_state(*again).empty()) << "release() returned its buffer";
+  EXPECT_TRUE(sessions.buffers().unused()) << "release() returned its buffer";
   EXPECT_EQ(sessions.used(), options.capacity.streams_max);
 }
 
 TEST(Sessions, ReturnsPoolOnlyAfterLastSessionEnds) {
   const EngineOptions options = LoneNode::options_named("me");
   ArenaBlock memory(Sessions::footprint(options));
-  Cipher cipher(options.keyring);
-  const EnvelopePolicy policy;
-  Sessions sessions(memory.arena(), options, policy, cipher);
+  BareShard shard(options);
+  Sessions sessions(memory.arena(), shard.state());
   for (int round = 0; round < 2; ++round) {
     EXPECT_TRUE(sessions.take_idle_pool().empty());
     Session* const session = sessions.acquire(Session::Kind::inbound);
@@ -59,9 +56,8 @@ TEST(Sessions, ReturnsPoolOnlyAfterLastSessionEnds) {
 TEST(Sessions, CountsWaitingStreamsPerSource) {
   const EngineOptions options = LoneNode::options_named("me");
   ArenaBlock memory(Sessions::footprint(options) + 4096);
-  Cipher cipher(options.keyring);
-  const EnvelopePolicy policy;
-  Sessions sessions(memory.arena(), options, policy, cipher);
+  BareShard shard(options);
+  Sessions sessions(memory.arena(), shard.state());
   const IpAddress one = IpAddress::v4(127, 0, 0, 1), two = IpAddress::v4(127, 0, 0, 2);
   EXPECT_EQ(sessions.largest_source(), nullptr);
   std::vector<Session*> taken;
@@ -84,12 +80,25 @@ TEST(Sessions, CountsWaitingStreamsPerSource) {
 TEST(Sessions, DialedIdsNeverHaveAcceptedBit) {
   const EngineOptions options = LoneNode::options_named("me");
   ArenaBlock memory(Sessions::footprint(options) + 4096);
-  Cipher cipher(options.keyring);
-  const EnvelopePolicy policy;
-  Sessions sessions(memory.arena(), options, policy, cipher);
+  BareShard shard(options);
+  Sessions sessions(memory.arena(), shard.state());
   const StreamId first = sessions.next_dial_id();
   EXPECT_NE(first, sessions.next_dial_id());
   EXPECT_FALSE(is_accepted(first));
+}
+
+TEST(Sessions, AbandonedWriteKeepsItsBytesUntilThePollEnds) {
+  const EngineOptions options = LoneNode::options_named("me");
+  ArenaBlock memory(Sessions::footprint(options));
+  BareShard shard(options);
+  Sessions sessions(memory.arena(), shard.state());
+  Session& writer = *sessions.acquire(Session::Kind::inbound);
+  writer.outgoing.push(as_bytes("sealed"));
+  writer.output = Session::Output::writing;
+  const Bytes submitted = writer.outgoing.front();
+  sessions.release(writer);
+  sessions.acquire(Session::Kind::inbound)->payload.push(as_bytes("secret"));
+  EXPECT_EQ(as_text(submitted), "sealed");
 }
 
 }  // namespace

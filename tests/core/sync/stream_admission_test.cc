@@ -222,7 +222,7 @@ class FrameFlood : public testing::Test {
     EngineOptions options = LoneNode::options_named("me");
     options.capacity.streams_max = 32;
     options.capacity.stream_frame_bytes_max = frame;
-    options.capacity.stream_frames_bytes_max = together;
+    options.capacity.stream_buffer_bytes = together;
     options.swim.probe_interval = Duration::zero();
     options.swim.push_pull_interval = Duration::zero();
     EXPECT_TRUE(options.keyring.add(*AesKey::from(from_hex("000102030405060708090a0b0c0d0e0f"))));
@@ -250,21 +250,16 @@ class FrameFlood : public testing::Test {
 };
 
 TEST_F(FrameFlood, IncompleteFramesShareMemoryLimitAndAreReleased) {
-  std::size_t given_back = 0;
   for (std::uint32_t id = 1; id <= 20; ++id) {
     send_nearly_all(id);
     node_.advance(200ms);  // let the stream go idle
-    given_back += node_.take_idle_bytes(frame);
-    // Each stream has touched all pages of its frame.
-    const std::size_t touched = id * (frame - 1 - kept);
-    EXPECT_LE(touched - given_back, together) << id;
   }
-  EXPECT_LE(node_.stats().streams, 3u);
+  EXPECT_EQ(node_.stats().streams, 2u);
+  EXPECT_EQ(node_.stats().counters.stream_buffer_overflows, 18u);
   node_.advance(11s);
-  given_back += node_.take_idle_bytes(frame);
   EXPECT_EQ(node_.stats().streams, 0u);
-  EXPECT_GE(given_back, 20 * (frame - 1 - kept) - kept);
-  EXPECT_EQ(node_.take_idle_bytes(frame), 0u) << "idle bytes must be reported only once";
+  EXPECT_GE(node_.take_idle_bytes(together), together - kept);
+  EXPECT_EQ(node_.take_idle_bytes(together), 0u) << "idle bytes must be reported only once";
 }
 
 TEST_F(FrameFlood, AcceptsAuthenticFrameDuringFlood) {

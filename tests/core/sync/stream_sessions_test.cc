@@ -363,5 +363,92 @@ TEST(Streams, RefusesStreamsBeyondPoolSize) {
   EXPECT_EQ(node.stats().streams, 0u) << "idle streams must time out";
 }
 
+// A node whose budget is always spent, and that has just received a Serf peer's compressed and
+// encrypted state.
+class BudgetedStreams : public testing::Test {
+ protected:
+  static constexpr std::size_t members = 3'000;
+  BudgetedStreams() {
+    node_.budget.clock = [](void*) { return std::uint64_t{0}; };
+    ByteVector buffer(1 << 20);
+    Writer state(buffer);
+    encode(PushPullHeader{.nodes = members}, state, SignedStyle::unsigned_form);
+    for (std::size_t i = 0; i < members; ++i) {
+      const Peer peer{.name = "member-" + std::to_string(i)};
+      const Alive row = peer.alive(1);
+      encode(NodeState{.name = row.node,
+                       .address = row.address,
+                       .port = row.port,
+                       .incarnation = row.incarnation,
+                       .versions = row.versions},
+             state);
+    }
+    node_.advance({});
+    node_.take_events();
+    request(accepted, state.written());
+  }
+  static EngineOptions options() {
+    EngineOptions options = LoneNode::options_named("me");
+    options.capacity.members_max = 4'096;
+    EXPECT_TRUE(options.keyring.add(*AesKey::from(ByteVector(16))));
+    return options;
+  }
+  void request(StreamId id, Bytes message) {
+    Cipher cipher(node_.options().keyring);
+    ByteVector scratch(1 << 20), out(1 << 20);
+    out.resize(std::make_unique<EnvelopeEncoder>()->stream(message, true, SIZE_MAX, {}, cipher,
+                                                           Nonce{}, scratch, out));
+    node_.stream_event({.kind = StreamEvent::Kind::accepted, .stream = id, .peer = dialer});
+    node_.stream_event({.kind = StreamEvent::Kind::readable, .stream = id, .bytes = out});
+  }
+  // Polls once, and returns the number of events.
+  std::size_t poll() {
+    node_.receive_burst({}, 0, {});
+    return node_.take_events().size();
+  }
+
+  LoneNode node_{options()};
+};
+
+TEST_F(BudgetedStreams, MergeAndResponseTakeManyShortPolls) {
+  std::size_t merging = 0, encoding = 0;
+  while (node_.take_stream_ops().empty()) {
+    const std::size_t events = poll();
+    ASSERT_LE(events, 128u);
+    ASSERT_LT(++(events > 0 ? merging : encoding), members);
+  }
+  EXPECT_GT(merging, members / 64);
+  EXPECT_GT(encoding, members / 64);
+}
+
+TEST_F(BudgetedStreams, PingIsAckedWhileAStateIsDecrypted) {
+  const StreamId other{stream_accepted_bit | 2};
+  request(other, from_hex("0081a55365714e6f05"));
+  const std::vector<StreamOp> ops = node_.take_stream_ops();
+  ASSERT_EQ(ops.size(), 1u);
+  EXPECT_EQ(ops[0].stream, other);
+  node_.advance(10ms);
+  EXPECT_EQ(node_.stats().counters.push_pulls_served, 1u);
+}
+
+TEST_F(BudgetedStreams, ClosedStreamIsMergedWithoutOperationsOnItsReusedId) {
+  node_.stream_event({.kind = StreamEvent::Kind::closed, .stream = accepted});
+  node_.take_stream_ops();
+  node_.stream_event({.kind = StreamEvent::Kind::accepted, .stream = accepted, .peer = dialer});
+  node_.advance(10ms);
+  for (const StreamOp& op : node_.take_stream_ops()) EXPECT_NE(op.stream, accepted);
+  EXPECT_EQ(node_.stats().counters.push_pulls_served, 1u);
+}
+
+TEST_F(BudgetedStreams, RequestThatWaitsForTheBudgetIsNotEvicted) {
+  node_.receive_burst({}, 0, 2s);
+  for (std::uint32_t id = 2; id < 12; ++id)
+    node_.stream_event({.kind = StreamEvent::Kind::accepted,
+                        .stream = StreamId{stream_accepted_bit | id},
+                        .peer = dialer});
+  node_.advance(10ms);
+  EXPECT_EQ(node_.stats().counters.push_pulls_served, 1u);
+}
+
 }  // namespace
 }  // namespace starling::test
