@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <csignal>
 #include <fstream>
 #include <thread>
 
@@ -237,6 +238,10 @@ std::expected<void, std::string> Device::await_link(std::chrono::seconds at_most
     return {};
   const Instant until = MonotonicClock::now() + at_most;
   while (!link_up()) {
+    sigset_t pending;
+    ::sigpending(&pending);
+    if (::sigismember(&pending, SIGINT) == 1 || ::sigismember(&pending, SIGTERM) == 1)
+      return std::unexpected("a signal ended the wait for the DPDK link: device=" + name());
     if (MonotonicClock::now() >= until) {
       return std::unexpected("DPDK link is down; check the cable and the switch port: device=" +
                              name() + " waited=" + std::to_string(at_most.count()) + "s");

@@ -114,8 +114,8 @@ class Device {
   std::optional<unsigned> numa_node() const { return numa_node_; }
   // Returns DPDK's socket id for memory that is used together with the pool.
   int memory_socket() const { return pool_->socket_id; }
-  // Blocks until the link is up, or returns an error after `at_most`. Does not wait for memif or
-  // vhost, whose peer is a process that may start later.
+  // Blocks until the link is up. Returns an error after `at_most`, or once a blocked SIGINT or
+  // SIGTERM is pending. Does not wait for memif or vhost, whose peer may start later.
   std::expected<void, std::string> await_link(std::chrono::seconds at_most) const;
   // Sets the device fields and the link state in `stats`. Any thread may call it, one at a time.
   void read_stats(TransportStats& stats) const;

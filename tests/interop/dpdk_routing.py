@@ -5,6 +5,7 @@ Needs root. Most checks run on both net_af_packet and net_af_xdp, with two queue
 import http.client
 import re
 import secrets
+import signal
 import socket
 import time
 
@@ -276,8 +277,8 @@ def link_state_is_reported(stage, dpdk):
     net.await_fast_path()
 
 
-@check(120, {"late": (True,), "never": (False,)})
-def startup_waits_for_the_link(stage, comes_up):
+@check(120, {"late": (True,), "never": (False,), "int": (False, signal.SIGINT), "term": (False, signal.SIGTERM)})
+def startup_waits_for_the_link(stage, comes_up, interruption=None):
     near, far = Space(stage, "near"), Space(stage, "far")
     connect(near, far)
     far.ip(f"addr add {GATEWAY}/24 dev wire")
@@ -291,6 +292,10 @@ def startup_waits_for_the_link(stage, comes_up):
     if comes_up:
         far.ip("link set wire up")
         stage.expect_all_alive([star, peer])
+    elif interruption:
+        star.signal(interruption)
+        star.expect_exit(1, 20)
+        star.expect_logged("a signal ended the wait for the DPDK link")
     else:
         star.expect_exit(1, 20)
         star.expect_logged("DPDK link is down; check the cable and the switch port: device=net_af_packet0")
