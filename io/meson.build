@@ -47,14 +47,17 @@ io_sources = files(
 )
 # This parser needs no DPDK, so every build can fuzz it.
 rtnetlink_lib = static_library('starling_rtnetlink', 'dpdk/rtnetlink.cc', dependencies: core)
+libbpf = dependency('libbpf', version: '>=0.7', required: get_option('dpdk'))
+libxdp = dependency('libxdp', required: get_option('dpdk'))
 # DPDK's compiler flags (an older CPU target and a forced include) apply only to this library.
-libdpdk = dependency('libdpdk', required: get_option('dpdk'), include_type: 'system')
+libdpdk = dependency('libdpdk', required: get_option('dpdk').require(libbpf.found() and libxdp.found()),
+  include_type: 'system')
 io_libraries = []
 io_arguments = []
 if libdpdk.found()
   io_arguments = ['-DSTARLING_DPDK']
   io_libraries = [static_library('starling_dpdk', include_directories: root,
-    dependencies: [core, libdpdk], link_with: rtnetlink_lib, sources: files(
+    dependencies: [core, libdpdk, libbpf, libxdp], link_with: rtnetlink_lib, sources: files(
       'dpdk/datagrams.cc',
       'dpdk/device.cc',
       'dpdk/driver_sockets.cc',
@@ -66,6 +69,7 @@ if libdpdk.found()
       'dpdk/route_monitor.cc',
       'dpdk/route_table.cc',
       'dpdk/shared_device.cc',
+      'dpdk/xdp_filter.cc',
     ))]
 endif
 # Programs load the DPDK transport on demand; see dpdk/module.h.

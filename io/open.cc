@@ -26,25 +26,16 @@ std::string kernel_release() {
 }
 
 #ifdef STARLING_DPDK
-std::expected<KernelSockets, std::string> kernel_sockets(const TransportOptions& options) {
-  auto sockets = bind_sockets(options);
-  if (!sockets) return std::unexpected(std::move(sockets.error()));
-  const int udp_socket = sockets->datagrams.descriptor();
-  auto transport = SocketTransport::create(options, std::move(*sockets));
-  if (!transport) return std::unexpected(std::move(transport.error()));
-  return KernelSockets{std::move(*transport), udp_socket};
-}
-
 std::expected<std::vector<Opened>, std::string> open_with_dpdk(TransportOptions options) {
   if (auto started = start_dpdk(options); !started) return std::unexpected(started.error());
-  std::vector<KernelSockets> kernels;
+  std::vector<BoundSockets> sockets;
   for (options.shard = 0; options.shard < options.shards; ++options.shard) {
-    auto kernel = kernel_sockets(options);
-    if (!kernel) return std::unexpected(std::move(kernel.error()));
-    if (options.shard == 0) options.bind = kernel->transport->bound();
-    kernels.push_back(std::move(*kernel));
+    auto bound = bind_sockets(options);
+    if (!bound) return std::unexpected(std::move(bound.error()));
+    if (options.shard == 0) options.bind = bound->bound;
+    sockets.push_back(std::move(*bound));
   }
-  auto opened = open_dpdk(options, std::move(kernels));
+  auto opened = open_dpdk(options, std::move(sockets));
   if (!opened) return std::unexpected(std::move(opened.error()));
   std::vector<Opened> all;
   for (OpenedDpdk& one : *opened) all.push_back({std::move(one.transport), "dpdk: " + one.text});

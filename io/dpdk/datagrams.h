@@ -9,7 +9,7 @@
 // Received frames that are not this node's datagrams go to the kernel through the exception path
 // (exception_path.h). Without one, they are dropped, after built-in neighbor resolution has read
 // any ARP and neighbor discovery frames. A packet socket device needs no exception path, because
-// the kernel receives its own copy of each frame.
+// the kernel receives its own copy of each frame. Nor does AF_XDP; see xdp_filter.h.
 //
 // Owned by DpdkTransport and used only by the shard's thread. Never blocks. io/transport.h
 // documents the overrides.

@@ -1,6 +1,7 @@
 #include "io/dpdk/driver_sockets.h"
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <linux/if_packet.h>
 #include <linux/if_xdp.h>
 #include <sys/eventfd.h>
@@ -38,14 +39,19 @@ std::vector<int> sockets_of_domain(int domain) {
 
 }  // namespace
 
-void fill_descriptors_below_packet_sockets() {
-  for (const int socket : sockets_of_domain(AF_PACKET)) {
-    int filler = 0;
-    do {
-      filler = ::eventfd(0, EFD_CLOEXEC);
-    } while (filler >= 0 && filler < socket);
-    if (filler >= 0) ::close(filler);
+void move_above_driver_sockets(File& listener) {
+  int highest = -1;
+  for (const int domain : {AF_PACKET, AF_XDP}) {
+    for (const int socket : sockets_of_domain(domain)) highest = std::max(highest, socket);
   }
+  if (highest < 0) return;
+  File moved(::fcntl(listener.descriptor(), F_DUPFD_CLOEXEC, highest));
+  if (moved.open()) listener = std::move(moved);
+  int filler = 0;
+  do {
+    filler = ::eventfd(0, EFD_CLOEXEC);
+  } while (filler >= 0 && filler < listener.descriptor());
+  if (filler >= 0) ::close(filler);
 }
 
 DriverSockets DriverSockets::find(InterfaceIndex interface) {

@@ -24,10 +24,10 @@ class DriverSockets {
   std::uint64_t packet_drops_ = 0;
 };
 
-// Occupies the free descriptors below the process's packet sockets until the process exits. Call it
-// before opening the TCP listener. At an exit, the kernel closes descriptors in sequence and takes
-// about 40 ms per packet socket. If that delay separated the liveness connections from the
-// listener, observers would reconnect successfully and miss the exit.
-void fill_descriptors_below_packet_sockets();
+// Gives `listener` a descriptor above those of the process's packet and XDP sockets, and occupies
+// the free ones below it until the process exits. At an exit, the kernel closes descriptors in
+// sequence and takes about 40 ms per such socket. If that delay separated the liveness connections
+// from the listener, observers would reconnect successfully and miss the exit.
+void move_above_driver_sockets(File& listener);
 
 }  // namespace starling::io

@@ -32,7 +32,7 @@ std::expected<const DpdkModule*, std::string> loaded_module() {
 }  // namespace
 
 std::expected<const DpdkModule*, std::string> load_dpdk_module(const std::string& path) {
-  void* const library = ::dlopen(path.c_str(), RTLD_NOW | RTLD_LOCAL);
+  void* const library = ::dlopen(path.c_str(), RTLD_NOW | RTLD_GLOBAL);  // see xdp_filter.h
   if (library == nullptr) {
     const char* const why = ::dlerror();
     return std::unexpected(std::string("dpdk: ") + (why != nullptr ? why : path.c_str()));
@@ -56,10 +56,10 @@ std::expected<const DpdkModule*, std::string> load_dpdk_module(const std::string
 }
 
 [[gnu::weak]] std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(
-    TransportOptions options, std::vector<KernelSockets> kernels) {
+    TransportOptions options, std::vector<BoundSockets> sockets) {
   const auto module = loaded_module();
   if (!module) return std::unexpected(module.error());
-  return (*module)->open(std::move(options), std::move(kernels));
+  return (*module)->open(std::move(options), std::move(sockets));
 }
 
 }  // namespace starling::io

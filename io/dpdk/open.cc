@@ -6,13 +6,13 @@
 #include "io/dpdk/module.h"
 #include "io/dpdk/transport.h"
 #include "io/errno_text.h"
+#include "io/sockets/transport.h"
 
 namespace starling::io {
 
 std::expected<void, std::string> start_dpdk(const TransportOptions& options) {
   auto started = start_eal(options.dpdk_arguments, options.shards);
   if (!started) return std::unexpected(std::move(started.error()));
-  fill_descriptors_below_packet_sockets();
   // A lone TAP device usually means that the main device failed to start, so it must be named.
   if (Device::first_free(false)) return {};
   if (const auto tap = Device::first_free(true);
@@ -27,7 +27,7 @@ std::expected<void, std::string> start_dpdk(const TransportOptions& options) {
 }
 
 std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(TransportOptions options,
-                                                              std::vector<KernelSockets> kernels) {
+                                                              std::vector<BoundSockets> sockets) {
   const auto started = start_eal(options.dpdk_arguments, options.shards);
   if (!started) return std::unexpected(started.error());
   const auto main = Device::select(options.dpdk_device);
@@ -38,23 +38,30 @@ std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(TransportOptions o
   if (!shared) return std::unexpected(std::move(shared.error()));
   const Device& device = (*shared)->device();
   if (device.kernel_gets_copies()) {
-    // With UDP_GRO, the kernel would merge datagrams before the packet socket receives them.
-    for (const int off = 0; const KernelSockets& kernel : kernels) {
-      ::setsockopt(kernel.udp_socket, SOL_UDP, UDP_GRO, &off, sizeof off);
-    }
-    auto sink = divert_copies(kernels.front().udp_socket, options.shards, device.interface(),
-                              tap ? KernelShare::none : KernelShare::reassembled);
+    auto sink =
+        divert_copies(sockets.front().datagrams.descriptor(), options.shards, device.interface(),
+                      tap ? KernelShare::none : KernelShare::reassembled);
     if (!sink)
       return std::unexpected("attach a filter to the udp socket: " + errno_text(sink.error()));
     (*shared)->keep(std::move(*sink));
   }
+  const LocalAddress local = LocalAddress::from(device.mac(), options.bind);
+  auto filter = XdpFilter::attach(device.interface(), tap ? std::nullopt : std::optional(local));
+  if (!filter) return std::unexpected(std::move(filter.error()));
+  (*shared)->keep(std::move(*filter));
+  move_above_driver_sockets(sockets.front().listener);
   // Starting a NIC resets its link. This is about twice the 9 s that DPDK's testpmd allows.
   constexpr std::chrono::seconds link_wait_max{20};
   if (const auto up = device.await_link(link_wait_max); !up) return std::unexpected(up.error());
   std::vector<OpenedDpdk> all;
-  for (options.shard = 0; options.shard < kernels.size(); ++options.shard) {
-    KernelSockets& kernel = kernels[options.shard];
-    auto transport = DpdkTransport::create(options, *shared, std::move(kernel.transport));
+  for (options.shard = 0; options.shard < sockets.size(); ++options.shard) {
+    const int udp_socket = sockets[options.shard].datagrams.descriptor();
+    auto kernel = SocketTransport::create(options, std::move(sockets[options.shard]));
+    if (!kernel) return std::unexpected(std::move(kernel.error()));
+    // With UDP_GRO, the kernel would merge datagrams before the packet socket receives them.
+    if (const int off = 0; device.kernel_gets_copies())
+      ::setsockopt(udp_socket, SOL_UDP, UDP_GRO, &off, sizeof off);
+    auto transport = DpdkTransport::create(options, *shared, std::move(*kernel));
     if (!transport) return std::unexpected(std::move(transport.error()));
     std::string text =
         (*transport)->text() + (started->huge_pages ? ", huge pages" : ", ordinary pages");

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "io/bind.h"
 #include "io/transport.h"
 #include "io/transport_options.h"
 
@@ -22,21 +23,15 @@ struct OpenedDpdk {
   std::string text;
 };
 
-// One shard's socket transport, bound to the node's address.
-struct KernelSockets {
-  std::unique_ptr<Transport> transport;
-  int udp_socket = -1;  // owned by `transport`
-};
-
 // Starts EAL with `options.dpdk_arguments` unless it is running. Call it before binding the kernel
 // sockets, because their address can be on an interface that EAL creates. Returns an error if EAL
 // fails to start or has no free device.
 std::expected<void, std::string> start_dpdk(const TransportOptions& options);
 // Opens the transports of `options.shards` shards on one device, indexed by shard. Uses the device
 // that Device::select() returns for `options.dpdk_device`, with a free TAP device as the exception
-// path. Takes ownership of `kernels`, one per shard. Returns an error if no device can be selected,
-// the setup fails, or the link stays down for 20 s.
+// path. Takes ownership of `sockets`, one per shard. Returns an error if no device can be selected,
+// the setup fails, or the link stays down for 20 s or until SIGINT or SIGTERM is pending.
 std::expected<std::vector<OpenedDpdk>, std::string> open_dpdk(TransportOptions options,
-                                                              std::vector<KernelSockets> kernels);
+                                                              std::vector<BoundSockets> sockets);
 
 }  // namespace starling::io

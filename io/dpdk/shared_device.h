@@ -23,6 +23,7 @@
 
 #include "io/dpdk/exception_path.h"
 #include "io/dpdk/route_monitor.h"
+#include "io/dpdk/xdp_filter.h"
 #include "io/file.h"
 
 namespace starling::io {
@@ -52,6 +53,8 @@ class SharedDevice {
   std::expected<const RouteMonitor*, std::string> routes(const LocalAddress& local);
   // Takes ownership of the socket from divert_copies().
   void keep(File copy_sink) { copy_sink_ = std::move(copy_sink); }
+  // Takes ownership of the device's filter.
+  void keep(XdpFilter filter) { xdp_filter_ = std::move(filter); }
   // Sets the device fields, `forward_failed` and the link state in `stats`. Thread-safe.
   void read_stats(TransportStats& stats) const;
 
@@ -109,6 +112,7 @@ class SharedDevice {
   std::vector<Frames> discoveries_;  // indexed by shard
   std::unique_ptr<RouteMonitor> routes_;
   File copy_sink_;
+  XdpFilter xdp_filter_;
   std::atomic<std::uint64_t> forward_failed_ = 0;  // written by all shards
   mutable std::mutex stats_mutex_;                 // DPDK's control functions are not thread-safe
 };

@@ -15,8 +15,8 @@ from harness import ROOT, Space, check, expect, expect_equal
 
 PACKET = "--no-huge --vdev=net_af_packet0,iface=wire,qpairs=2"
 TAP = " --vdev=net_tap0,iface=tap"
-XDP = "--no-huge --vdev=net_af_xdp0,iface=wire,queue_count=2" + TAP
-DRIVERS = {"af_packet": (PACKET,), "af_xdp": (XDP,)}
+XDP = "--no-huge --vdev=net_af_xdp0,iface=wire,queue_count=2"
+DRIVERS = {"af_packet": (PACKET,), "af_xdp": (XDP,), "af_xdp_tap": (XDP + TAP,)}
 STAR, GATEWAY, PEER = "10.78.0.1", "10.78.0.2", "10.79.0.1"
 PING = b"\x00\x82\xa4Node\xa4star\xa5SeqNo\x01"
 # net_af_xdp accepts only as many queues as ethtool reports "combined" channels, and veth reports separate receive and send
@@ -63,7 +63,7 @@ def dpdk_agent(stage, space, name, address, dpdk, *args, prefix=()):
         space.ip("tuntap add dev tap mode tap multi_queue")
         space.ip("link set tap up")
     space.ip(f"addr add {address}/24 dev {'tap' if TAP in dpdk else 'wire'}")
-    if dpdk == XDP:
+    if "net_af_xdp" in dpdk:
         source, library = (stage.directory / f"{name}-channels.{suffix}" for suffix in ("c", "so"))
         source.write_text(COMBINED_CHANNELS)
         expect_equal(
@@ -156,8 +156,8 @@ def router_failover_fails_no_member(stage, dpdk):
     stage.hold("no member fails", lambda: (not any("EventMemberFailed" in agent.log() for agent in agents), None), 3)
 
 
-@check(120, {"shared": (PACKET, SLOW_SECONDS), "owned": (XDP, 12 + SLOW_SECONDS)})
-def exit_is_detected(stage, dpdk, seconds):
+@check(120, DRIVERS)
+def exit_is_detected(stage, dpdk):
     """With a shared interface, liveness connections reveal the exit. With an owned device, only heartbeats do."""
     flags = "-detect=12s", "-profile=wan"
     net = Routed(stage, dpdk, *flags)
@@ -167,10 +167,79 @@ def exit_is_detected(stage, dpdk, seconds):
     stage.expect_all_alive(agents := [net.star, *peers])
     await_heartbeats(stage, agents)
     time.sleep(3)  # a quarter of the detection time
-    took = time_to_fail(agents, [net.star], net.star.process.kill, seconds)
+    took = time_to_fail(agents, [net.star], net.star.process.kill, SLOW_SECONDS + (12 if TAP in dpdk else 0))
     exits = sum(counters(peer)["process_exits_detected"] for peer in peers)
-    expect_equal(exits > 0, dpdk == PACKET, "a peer detected the process exit")
+    expect_equal(exits > 0, TAP not in dpdk, "a peer detected the process exit")
     return f"detected after {took:.2f} s"
+
+
+@check(120)
+def af_xdp_restarts_after_a_kill(stage):
+    net = Routed(stage, XDP)
+    star, peer = net.join()
+    for _ in range(3):
+        star.kill()
+        star.start(join=[peer])
+        net.await_fast_path()
+    stage.expect_all_alive([star, peer])
+    star.kill()
+    expect("prog/xdp" not in stage.run([*net.near.prefix, "ip", "link"]).stdout, "the filter outlived the agent")
+
+
+@check(120, {"address": (), "wildcard": ("-bind=0.0.0.0", f"-advertise={STAR}")})
+def af_xdp_leaves_other_datagrams_to_the_kernel(stage, *args):
+    """These are datagrams for another port, for a member behind the host, in fragments, and in a jumbo frame."""
+    net, guest = Routed(stage, XDP, *args), Space(stage, "guest")
+    net.near.cable_to(guest, "inner", "inner")
+    net.near.run("sysctl", "-qw", "net.ipv4.ip_forward=1")
+    net.near.ip("addr add 10.80.0.1/24 dev inner")
+    guest.ip("addr add 10.80.0.2/24 dev inner")
+    guest.ip("route add default via 10.80.0.1")
+    net.router.ip(f"route add 10.80.0.0/24 via {STAR}")
+    net.await_fast_path()
+    with udp_socket(net.router) as sender:
+        for space, address in ((net.near, (STAR, 7947)), (guest, ("10.80.0.2", 7946))):
+            with udp_socket(space) as receiver:
+                receiver.bind(address)
+                receiver.settimeout(20)
+                sender.sendto(PING, address)
+                expect_equal(receiver.recv(100), PING, f"datagram at {address}")
+        for mtu in (1500, 3000):
+            for space in (net.near, net.router):
+                space.ip(f"link set wire mtu {mtu}")
+            before = net.by_kernel()[1]
+            sender.sendto(bytes(2900), (STAR, 7946))
+            stage.wait("the kernel delivers a large datagram", lambda: (net.by_kernel()[1] > before, mtu), 20)
+
+
+@check(120)
+def af_xdp_steers_ipv6(stage):
+    near, far = Space(stage, "near"), Space(stage, "far")
+    connect(near, far)
+    near.ip("addr add fd78::1/64 dev wire nodad")
+    far.ip("addr add fd78::2/64 dev wire nodad")
+    start(star := dpdk_agent(stage, near, "star", STAR, XDP, "-bind=[fd78::1]:7946"))
+    with in_namespace(far.name, lambda: socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)) as udp:
+        udp.settimeout(20)
+        udp.sendto(PING, ("fd78::1", 7946))
+        udp.recv(2000)
+    expect_equal(counters(star)["transport_kernel_received"], 0, "transport_kernel_received")
+
+
+@check(120)
+def af_xdp_errors_name_the_remedy(stage):
+    """The first agent has one of the two queues, and must also receive the datagrams of the other."""
+    one_queue = XDP.replace("queue_count=2", "queue_count=1")
+    net = Routed(stage, one_queue)
+    for host, prefix, remedy in (
+        (3, [], "remove the interface's other XDP program"),
+        (4, ["setpriv", "--bounding-set=-bpf,-sys_admin"], "grant CAP_BPF"),
+    ):
+        other = dpdk_agent(stage, net.near, f"n{host}", f"10.78.0.{host}", one_queue + ",start_queue=1", prefix=prefix)
+        other.start(wait=False)
+        other.expect_exit(1, 30)
+        other.expect_logged(f"XDP filter failed; {remedy}")
+    expect(all(net.acked(f"10.79.1.{host}", 20) for host in range(1, 21)), "a ping was not acked")
 
 
 @check(120, DRIVERS)
@@ -232,7 +301,7 @@ def agent_on_the_same_host_is_reachable(stage, dpdk):
     exchange_events(stage, net.join(agent_in(stage, net.near, "local", "10.78.0.3")))
 
 
-@check(120, {"af_packet": (PACKET + TAP,), "af_xdp": (XDP,)})
+@check(120, {"af_packet": (PACKET + TAP,), "af_xdp": (XDP + TAP,)})
 def vlan_carries_datagrams_and_kernel_traffic(stage, dpdk):
     """Both agents use DPDK. A packet socket then replaces one of them and reads the tag."""
     spaces = Space(stage, "one"), Space(stage, "other")
@@ -246,7 +315,6 @@ def vlan_carries_datagrams_and_kernel_traffic(stage, dpdk):
     stage.expect_all_alive(agents)
     exchange_events(stage, agents)
     agents[1].kill()
-    spaces[1].ip("link set wire xdp off")
     all_protocols, sol_packet, packet_auxdata = socket.htons(3), 263, 8
     with in_namespace(spaces[1].name, lambda: socket.socket(socket.AF_PACKET, socket.SOCK_RAW, all_protocols)) as wire:
         wire.setsockopt(sol_packet, packet_auxdata, 1)
@@ -348,11 +416,14 @@ def missing_pci_device_error_advises_binding(stage):
     star.expect_logged("--bind=vfio-pci")
 
 
-@check(120)
-def healthy_start_prints_no_dpdk_messages(stage):
-    star = Routed(stage, PACKET + TAP).star
+@check(120, DRIVERS | {"af_packet": (PACKET + TAP,)})
+def healthy_start_prints_no_dpdk_messages(stage, dpdk):
+    star = Routed(stage, dpdk).star
     star.expect_logged("EventMemberJoin")
-    expect(not re.search(r"secondary|qdisc|pages \(", star.log()), f"misleading startup output: {star.log()!r}")
+    expect(
+        not re.search(r"secondary|qdisc|libbpf|libxdp|pages \(", star.log()),
+        f"misleading startup output: {star.log()!r}",
+    )
 
 
 @check(120)
@@ -363,7 +434,7 @@ def tap_does_not_replace_a_device_that_failed(stage):
     star.expect_logged("failed to initialize net_af_packet0")
 
 
-@check(120, {"af_packet": (PACKET + TAP, ""), "af_xdp": (XDP, ",+sys_admin")})
+@check(120, {"af_packet": (PACKET + TAP, ""), "af_xdp": (XDP + TAP, ",+bpf,+perfmon")})
 def capabilities_of_the_systemd_drop_in_suffice(stage, dpdk, documented_addition):
     granted = re.search(r"^AmbientCapabilities=(.*)", (ROOT / "debian/dpdk.conf").read_text(), re.M)[1]
     kept = ",".join(granted.lower().replace("cap_", "+").split()) + documented_addition
