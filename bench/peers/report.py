@@ -213,6 +213,18 @@ TABLES = {
             Row("reconcile a million rows of which ten differ, bytes", "sync"),
         ],
     ),
+    "dpdk-ping": Table(
+        "dpdk",
+        {"af_packet": "`net_af_packet`", "af_xdp": "`net_af_xdp`", "sockets": "sockets"},
+        ("af_packet", "sockets"),
+        [Row("ping, p50, µs", "p50", "ratio ≤ 1"), Row("ping, p99, µs", "p99")],
+    ),
+    "dpdk-balancer": Table(
+        "dpdk",
+        {"member": "with an idle member", "bare": "without"},
+        ("member", "bare"),
+        [Row("forwarding rate, packets/s", "rate", "ratio ≥ 0.98")],
+    ),
     "kernels": Table(
         "micro",
         {"vector": "vector", "scalar": "scalar"},

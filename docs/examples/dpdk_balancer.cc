@@ -14,8 +14,10 @@
 //
 // The program owns the device and answers ARP for its addresses. On SIGTERM it prints a line of
 // JSON and exits. Given a number of seconds instead of the addresses, it runs as a self-contained
-// test and benchmark against simulated clients and back ends (ring_lan.h).
+// test against simulated clients and back ends (ring_lan.h). Given "bench SECONDS", it measures its
+// forwarding rate there, with and without the member.
 #include <charconv>
+#include <cinttypes>
 #include <csignal>
 #include <unordered_map>
 
@@ -66,33 +68,30 @@ class Balancer {
     if (leave_ == 0) leave_ = checked(member_.node().leave());
   }
 
-  // Runs one iteration of the loop. Returns false if no packet was received.
-  bool run_once(uint64_t now) {
-    const uint64_t began = rte_rdtsc();
+  uint64_t forwarded() const { return forwarded_; }
+
+  // Handles one burst of frames. Returns false if none was received.
+  bool forward(uint64_t now) {
     const std::span<rte_mbuf*> received = device_.receive();
     for (rte_mbuf* const mbuf : received) handle_frame(now, mbuf);
     device_.flush();
-    if (member_.due(now)) {
-      const uint64_t before = rte_rdtsc();
-      poll(now);
-      poll_cycles_ += rte_rdtsc() - before;
-    }
+    return !received.empty();
+  }
+  // Runs one iteration of the loop: forward(), whose result it returns, and then the member.
+  bool run_once(uint64_t now) {
+    const bool received = forward(now);
+    if (member_.due(now)) poll(now);
     if (now >= refresh_at_) {
       const auto find = [&](const Endpoint& to) { return mac_of(now, to); };
       refresh_at_ = back_ends_.find_macs(find) ? never : now + mac_refresh_interval;
     }
     device_.flush();
-    cycles_ += rte_rdtsc() - began;
-    return !received.empty();
+    return received;
   }
 
   void print() const {
-    const auto cycles = static_cast<double>(cycles_), poll = static_cast<double>(poll_cycles_);
-    const double packets = static_cast<double>(forwarded_);
-    std::printf(
-        "{\"forwarded\": %.0f, \"dropped\": %.0f, \"poll_share\": %.4f, \"ns_each\": %.1f}\n",
-        packets, static_cast<double>(dropped_ + device_.dropped()), poll / cycles,
-        (cycles - poll) * 1e9 / static_cast<double>(rte_get_tsc_hz()) / std::max(packets, 1.0));
+    std::printf("{\"forwarded\": %" PRIu64 ", \"dropped\": %" PRIu64 "}\n", forwarded_,
+                dropped_ + device_.dropped());
   }
 
  private:
@@ -195,7 +194,7 @@ class Balancer {
   uint64_t refresh_at_ = never;
   starling_request leave_ = 0;
   bool left_ = false;
-  uint64_t forwarded_ = 0, dropped_ = 0, cycles_ = 0, poll_cycles_ = 0;
+  uint64_t forwarded_ = 0, dropped_ = 0;
 };
 
 // Returns nullopt unless the arguments are three IPv4 endpoints.
@@ -214,12 +213,45 @@ std::optional<Settings> settings_from(std::span<char*> arguments) {
 
 constexpr Settings on_rings{RingLan::own, RingLan::service, RingLan::seed};
 
+// Prints the packets per second of the balancer's own time, in alternating turns with and without
+// the member. The cluster's clock counts only the former, so the member has as much work per
+// measured second as on a core that does nothing but forward.
+int bench(rte_mempool* pool, uint64_t duration) {
+  const auto devices = Device::pair(pool);
+  RingLan lan(devices[1], never / 2);  // no back end fails
+  uint64_t now = now_ns();
+  Balancer balancer(devices[0], on_rings, now);
+  for (const uint64_t idle_at = now + 20 * second; now < idle_at; now += millisecond) {
+    lan.run_once(now);
+    while (balancer.run_once(now)) continue;
+  }
+  struct Total {
+    uint64_t packets = 0, ns = 0;
+    double rate() const { return static_cast<double>(packets) * 1e9 / static_cast<double>(ns); }
+  } with, without;
+  for (uint64_t burst = 0; with.ns < duration; ++burst) {
+    const bool member = burst / 1024 % 2 == 1;
+    lan.run_once(now);
+    const uint64_t before = balancer.forwarded(), began = now_ns();
+    while (member ? balancer.run_once(now) : balancer.forward(now)) continue;
+    const uint64_t took = now_ns() - began;
+    Total& total = member ? with : without;
+    total.packets += balancer.forwarded() - before;
+    total.ns += took;
+    if (member) now += took;
+  }
+  require(lan.steady(), "a back end received no traffic");
+  std::printf("{\"member\": %.0f, \"bare\": %.0f}\n", with.rate(), without.rate());
+  return 0;
+}
+
 volatile std::sig_atomic_t stopped = 0;
 
 int run(int argc, char** argv) {
   const int taken = rte_eal_init(argc, argv);
   const std::span arguments(argv + std::min(taken + 1, argc), argv + argc);
-  const bool alone = arguments.size() == 1;
+  const bool measure = arguments.size() == 2 && std::strcmp(arguments[0], "bench") == 0;
+  const bool alone = measure || arguments.size() == 1;
   const auto settings = alone ? std::optional(on_rings) : settings_from(arguments);
   if (taken < 0 || !settings || (!alone && rte_eth_dev_count_avail() == 0)) {
     std::fprintf(stderr, "dpdk_balancer [EAL ARGUMENT...] -- OWN VIRTUAL:PORT SEED\n");
@@ -230,6 +262,7 @@ int run(int argc, char** argv) {
   rte_mempool* const pool =
       rte_pktmbuf_pool_create("packets", 8191, 256, 0, RTE_MBUF_DEFAULT_BUF_SIZE, SOCKET_ID_ANY);
   require(pool != nullptr, "failed to create the mbuf pool");
+  if (measure) return bench(pool, static_cast<uint64_t>(std::atof(arguments[1]) * 1e9));
   const uint64_t start = now_ns();
   std::optional<RingLan> lan;
   const auto simulated_device = [&] {

@@ -51,6 +51,8 @@ class RingLan {
     if (!over(now)) send_requests();
     device_.flush();
   }
+  // Returns true once each back end has received a request.
+  bool steady() const { return steady_ != 0; }
   bool over(uint64_t now) const {
     return now > (steady_ == 0 ? start_ + 30 * second : steady_ + duration_);
   }
