@@ -3,6 +3,7 @@
 Needs root. Most checks run on both net_af_packet and net_af_xdp, with two queues and two shards.
 """
 import http.client
+import pathlib
 import re
 import secrets
 import signal
@@ -184,6 +185,18 @@ def af_xdp_restarts_after_a_kill(stage):
     stage.expect_all_alive([star, peer])
     star.kill()
     expect("prog/xdp" not in stage.run([*net.near.prefix, "ip", "link"]).stdout, "the filter outlived the agent")
+
+
+@check(120)
+def af_xdp_waits_for_the_queues_of_an_exiting_process(stage):
+    net = Routed(stage, XDP)
+    successor = dpdk_agent(stage, net.near, "successor", "10.78.0.3", XDP)
+    successor.start(wait=False)
+    protocols = pathlib.Path(f"/proc/{net.star.process.pid}/net/protocols")
+    stage.wait("a third XDP socket is open", lambda: (re.search(r"XDP +\d+ +3 ", protocols.read_text()), None), 20)
+    time.sleep(0.2)
+    net.star.kill()
+    successor.wait_ready()
 
 
 @check(120, {"address": (), "wildcard": ("-bind=0.0.0.0", f"-advertise={STAR}")})
