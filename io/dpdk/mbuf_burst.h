@@ -71,13 +71,4 @@ inline void finish_mbuf(rte_mbuf* mbuf, std::size_t bytes, const DatagramRoute& 
                     (ipv4 ? RTE_MBUF_F_TX_IPV4 | RTE_MBUF_F_TX_IP_CKSUM : RTE_MBUF_F_TX_IPV6);
 }
 
-// Calls finish_mbuf() for a packet that the shard filled. Returns the mbuf, ready for
-// rte_eth_tx_burst(), which takes ownership of the mbufs that it accepts.
-inline rte_mbuf* finish_datagram(const TxPacket& packet, const DatagramRoute& route,
-                                 Checksums checksums = Checksums::software) {
-  rte_mbuf* const mbuf = mbuf_of(packet.user_data);
-  finish_mbuf(mbuf, packet.bytes, route, checksums);
-  return mbuf;
-}
-
 }  // namespace starling::io

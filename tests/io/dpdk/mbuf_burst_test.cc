@@ -21,9 +21,10 @@ TEST(MbufBurst, LendsFillsAndReadsBack) {
     TxPacket& tx_buffer = tx_buffers[checksums == Checksums::software ? 0 : 1];
     std::memcpy(tx_buffer.buffer.data(), text.data(), text.size());
     tx_buffer.bytes = static_cast<std::uint32_t>(text.size());
-    rte_mbuf* const mbuf = finish_datagram(
-        tx_buffer, {.source = a, .destination = b, .source_port = 1, .destination_port = 2},
-        checksums);
+    rte_mbuf* const mbuf = mbuf_of(tx_buffer.user_data);
+    finish_mbuf(mbuf, tx_buffer.bytes,
+                {.source = a, .destination = b, .source_port = 1, .destination_port = 2},
+                checksums);
     EXPECT_EQ(rte_pktmbuf_pkt_len(mbuf), 42U + text.size());
     EXPECT_EQ((mbuf->ol_flags & RTE_MBUF_F_TX_UDP_CKSUM) != 0, checksums == Checksums::hardware);
     if (checksums == Checksums::hardware) continue;  // the checksums are incomplete
