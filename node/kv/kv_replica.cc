@@ -681,9 +681,9 @@ void KvReplica::on_pulled(const Source& source, Time time) {
     }
   }
   if (!loading_) return;
-  // With a confirmed time, such entries do not show that the wrong clock is this one.
-  const bool from_future =
-      !time.confirmed && counters_.timestamps_rejected > source.before.timestamps_rejected;
+  // Unless the peers and the wall clock agree on the time, the entries may be right.
+  const bool from_future = !(time.confirmed && time.correction_us == 0) &&
+                           counters_.timestamps_rejected > source.before.timestamps_rejected;
   if (theirs.awaits == Awaits::nothing && !file_ && !from_future) return become_ready(time.clock);
   if (theirs.awaits > loading_->awaits) return;
   const auto is_source = [&](const ReplyTo& holder) {

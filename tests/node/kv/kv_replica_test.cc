@@ -663,5 +663,15 @@ TEST_F(SignedWrites, FromTheFutureDoNotBlockANewReplica) {
   EXPECT_TRUE(sync(2).ready());
 }
 
+TEST_F(SignedWrites, KeepAnOutvotedNewReplicaUnreadyWhileItRejectsThem) {
+  ASSERT_TRUE(write_signed(0, "right"));
+  run(settled);
+  set_clocks(seconds(-600));
+  correction_us = -600'000'000;
+  start(2);
+  run(settled);
+  EXPECT_FALSE(sync(2).ready());
+}
+
 }  // namespace
 }  // namespace starling::kv

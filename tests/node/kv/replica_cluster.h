@@ -43,6 +43,7 @@ class Cluster {
   Instant now{};
   std::function<bool(MapEntry&, bool)> admit;  // for later starts
   bool confirmed_time = false;
+  std::int64_t correction_us = 0;
   std::size_t cell_size = SIZE_MAX;  // if set, the first two members of each cell are bridges
 
   std::size_t size() const { return members_.size(); }
@@ -227,7 +228,7 @@ class Cluster {
                      static_cast<std::uint64_t>(passed.count() + member.clock_us)};
   }
   KvReplica::Time time_of(const Member& member) const {
-    return {now, clock_of(member), confirmed_time};
+    return {now, clock_of(member), confirmed_time, correction_us};
   }
   // The cookie that `giver` issued to `taker`.
   static SyncCookie cookie(std::size_t giver, std::size_t taker) {
