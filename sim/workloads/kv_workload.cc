@@ -23,7 +23,8 @@ void KvWorkload::configure(NodeId node, NodeSetup& setup) {
 }
 
 void KvWorkload::on_start(NodeId node, NodeHost& host) {
-  if (world_.clock_error(node) > Duration{}) started_fast_.insert(world_.process(node));
+  if (world_.clock_error(node) > Duration{})
+    started_fast_[world_.process(node)] = world_.clock_error(node);
   if (!host.store) return;
   host.store->replica().map().for_each([&](const kv::MapEntry& entry) { on_entry(node, entry); });
 }
@@ -149,7 +150,9 @@ Error KvWorkload::write(NodeId node) {
                                                                            : entry.error();
   }
   write.timestamp = entry->timestamp;
-  write.waits = sign && started_fast_.contains(write.writer) && is_in_future(write.timestamp);
+  const auto fast = started_fast_.find(write.writer);
+  write.waits = sign && fast != started_fast_.end() && fast->second == world_.clock_error(node) &&
+                is_in_future(kv::Timestamp{to_number(write.timestamp) - kv::timestamp_skew_us_max});
   write.wrong_timestamp =
       !sign && to_number(entry->timestamp) != simulated_wall_us(nullptr, world_.now());
   if (world_.leaving(node))
@@ -177,7 +180,8 @@ bool KvWorkload::is_waiting(const std::optional<kv::MapEntry>& entry) {
 }
 
 std::optional<Violation> KvWorkload::check(NodeId node, const Written& write) {
-  if (write.lost || (write.waits && is_in_future(write.timestamp))) return std::nullopt;
+  if (write.lost || (write.waits && is_in_future(write.timestamp) && !write.copies.contains(node)))
+    return std::nullopt;
   const auto violation = [&](Rule rule, const char* text) {
     return Violation{rule, world_.now(), node,
                      member::format_text("{}={} from {} {}", write.key, &write - written_.data(),
@@ -239,12 +243,16 @@ std::vector<Violation> KvWorkload::check_all() {
       }
     }
     const auto differs = std::ranges::find_if(written_, [&](const Written& write) {
-      const auto own = read(node, write.key), first = read(all[0], write.key);
-      return own != first && !is_waiting(own) && !is_waiting(first);
+      const auto own = read(node, write.key);
+      if (is_waiting(own) && world_.host(node)->logged("Signed entry is from the future") > 0)
+        return false;
+      const auto first = std::ranges::find_if(
+          all, [&](NodeId each) { return !is_waiting(read(each, write.key)); });
+      return first != all.end() && own != read(*first, write.key);
     });
     if (differs == written_.end()) continue;
     found.push_back({Rule::replicas_differ, world_.now(), node,
-                     differs->key + " differs from " + name_of(all[0])});
+                     differs->key + " differs from another replica"});
   }
   return found;
 }

@@ -84,7 +84,7 @@ class KvWorkload final : private Client {
   Random random_;
   std::vector<Written> written_;                                   // in chronological order
   std::map<std::pair<ProcessId, std::string>, std::size_t> held_;  // the write that a key has
-  std::set<ProcessId> started_fast_;
+  std::map<ProcessId, Duration> started_fast_;                     // and by how much
 };
 
 }  // namespace starling::sim
