@@ -18,6 +18,7 @@ capi_sources = files(
   'c/polled.cc',
   'c/requests.cc',
   'c/saved_state.cc',
+  'c/unread_events.cc',
 )
 capi_lib = static_library('starling_capi', capi_sources, include_directories: [root, public_include],
   dependencies: xxhash, cpp_args: [engine_arguments, version_argument], gnu_symbol_visibility: 'hidden')

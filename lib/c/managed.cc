@@ -15,10 +15,12 @@
 #include "io/host_names.h"
 #include "io/sockets/transport.h"
 #include "io/storage/file_storage.h"
+#include "io/storage/text_file.h"
 #include "io/thread/doorbell.h"
 #include "io/thread/run_shard.h"
 #include "io/thread/thread.h"
 #include "lib/c/node.h"
+#include "lib/c/unread_events.h"
 
 using namespace starling;
 using namespace starling::capi;
@@ -75,6 +77,8 @@ class ManagedNode final : public starling_node {
   };
 
   Result<node::Storage*> open_storage(Settings& settings) override;
+  Result<void> restore_events(const std::string& path);
+  std::string save_events();
   void end_threads();
   void run_control();
   Instant poll_member();
@@ -122,6 +126,8 @@ class ManagedNode final : public starling_node {
   Instant held_until_{};    // see starling_hold_senders()
   std::optional<std::string> join_error_;  // empty after a successful "start_join"
   std::optional<Error> leave_result_;
+  std::uint64_t restored_ = 0;  // the events in the file of the earlier run, until all are read
+  bool resumes_from_peers_ = false;  // the node is stopping, and its next run can read the logs
 };
 
 ManagedNode::~ManagedNode() {
@@ -142,10 +148,13 @@ void ManagedNode::end_threads() {
 
 Result<node::Storage*> ManagedNode::open_storage(Settings& settings) {
   if (settings.data_dir.empty()) return nullptr;
-  const io::StatePaths paths = io::in_data_directory(settings.data_dir);
+  io::StatePaths paths = io::in_data_directory(settings.data_dir);
+  paths.handlers = paths.handlers.substr(0, paths.handlers.rfind('/')) + "/events";
   auto lock = io::lock_data_directory(settings.data_dir);
   auto files = lock ? io::read_state_files(paths) : std::unexpected(lock.error());
   if (!files) return system_failure(files.error());
+  if (const auto restored = restore_events(paths.handlers); !restored)
+    return std::unexpected(restored.error());
   storage_.emplace(
       paths, [this] { work_.ring(); }, std::move(*lock));
   EngineOptions& engine = settings.engine;
@@ -164,11 +173,39 @@ Result<node::Storage*> ManagedNode::open_storage(Settings& settings) {
   return &*storage_;
 }
 
+Result<void> ManagedNode::restore_events(const std::string& path) {
+  if (!io::file_exists(path) && errno == ENOENT) return {};
+  const auto content = io::read_text_file(path, SSIZE_MAX);
+  if (!content) return system_failure(content.error());
+  if (!restore_unread(*content, pending))
+    return system_failure(path + " is damaged; move the file aside to start without it");
+  restored_ = pending.progress().accepted;
+  return {};
+}
+
+// Returns an error, or "". The last checkpoint passes the unread events only if their file is
+// durable.
+std::string ManagedNode::save_events() {
+  inner().end_delivery();
+  if (!out_of_memory_) member().drain(SIZE_MAX);  // no log repeats the gossiped events
+  const node::Checkpoints::Progress read = pending.progress();
+  if (read.passed == read.accepted) return {};
+  node::SavedFile& file = inner().handlers_file;
+  file.save(save_unread(pending));
+  file.flush();
+  std::string error = storage_->finish(node::SavedFile::write_timeout);
+  if (file.pending())
+    inner().checkpoints()->watch(node::Checkpoints::Stage::consumers, {[read] { return read; }});
+  return error;
+}
+
 int ManagedNode::save_and_end() {
   end_threads();
   if (!storage_) return STARLING_OK;
+  const Instant until = now() + node::SavedFile::write_timeout;
+  std::string error = save_events();
   inner().close();
-  const std::string error = storage_->finish(node::SavedFile::write_timeout);
+  if (const std::string last = storage_->finish(until - now()); error.empty()) error = last;
   return error.empty() ? STARLING_OK : fail(STARLING_ESYSTEM, error);
 }
 
@@ -228,12 +265,9 @@ Result<void> ManagedNode::join_at_start() {
 int ManagedNode::leave_within(Duration timeout) {
   std::unique_lock guard(shared_->mutex);
   unread_since_ = held_until_ = {};  // the application reads no more events
+  resumes_from_peers_ = storage_ && members().mirror().living() > 1;
   work_.ring();
-  inner().leave({timeout / 2, drain_max}, [this](const Error& error) {
-    leave_result_ = error;
-    // The application can then read its last events, so that the next run repeats none.
-    member().context().timers.after({}, [this] { inner().end_delivery(); });
-  });
+  inner().leave({timeout / 2, drain_max}, [this](const Error& error) { leave_result_ = error; });
   polled_.wait_for(guard, timeout, [this] { return leave_result_ || stopped_; });
   if (stopped_) return STARLING_OK;
   if (leave_result_) return leave_result_->empty() ? STARLING_OK : fail(*leave_result_);
@@ -266,6 +300,8 @@ Instant ManagedNode::senders_wait_until() {
   const Instant at = now();
   if (at < held_until_) return held_until_;
   if (!reader_is_behind()) return Instant::max();
+  // The logs keep the events that the queue would drop, unless that blocks the last broadcasts.
+  if (resumes_from_peers_ && member().user_events().drained()) return at + stall_timeout;
   const Instant stalls_at = (was_readable_ ? unread_since_ : at) + stall_timeout;
   if (at < stalls_at) return stalls_at;
   pending.enforce_limit();
@@ -384,6 +420,10 @@ int ManagedNode::next_events(std::span<starling_event> events, int timeout_ms) {
       const bool was_behind = reader_is_behind();
       const std::size_t count = pending.pop(events);
       unread_since_ = at;
+      if (restored_ > 0 && pending.progress().passed >= restored_) {
+        restored_ = 0;
+        inner().handlers_file.save("");
+      }
       if (was_behind && !reader_is_behind()) work_.ring();
       return static_cast<int>(count);
     });

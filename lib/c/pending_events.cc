@@ -22,11 +22,6 @@ bool is_exempt(starling_event_kind kind) {
          (kind >= STARLING_ORDERED_EVENT && kind <= STARLING_ORDERED_PROGRESS);
 }
 
-bool is_resumed(starling_event_kind kind) {
-  return kind == STARLING_USER_EVENT || kind == STARLING_USER_EVENT_GAP ||
-         kind == STARLING_OVERFLOW;
-}
-
 }  // namespace
 
 void OwnedEvent::set_signer(std::string_view signer) {

@@ -32,6 +32,12 @@ struct PlainEvent {
   bool coalesce = false;
 };
 
+// Returns true for the kinds that continue across a restart.
+inline bool is_resumed(starling_event_kind kind) {
+  return kind == STARLING_USER_EVENT || kind == STARLING_USER_EVENT_GAP ||
+         kind == STARLING_OVERFLOW;
+}
+
 class PendingEvents {
  public:
   explicit PendingEvents(std::size_t bytes_max) : bytes_max_(bytes_max) {}
@@ -46,6 +52,10 @@ class PendingEvents {
   // Moves the oldest events to `out` and returns their number, which is 0 only if the queue or
   // `out` is empty. Their data is valid until the next call.
   std::size_t pop(std::span<starling_event> out);
+  // Clears OwnedEvent::on_read of the queued events.
+  void cancel_callbacks() {
+    for (Stored& stored : owned_) stored.event.on_read = nullptr;
+  }
 
   // Enforces the limit until the next pop(). Otherwise the node's backpressure bounds the queue,
   // and a whole batch of events may exceed the limit.

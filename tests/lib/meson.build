@@ -17,6 +17,7 @@ lib_tests = files(
   'c/requests_test.cc',
   'c/saved_state_test.cc',
   'c/shared_table_test.cc',
+  'c/unread_events_test.cc',
 )
 test_programs += {
   'program': executable('lib_test', lib_tests, dependencies: [capi_static, test_support, alloc_counter, gtest]),

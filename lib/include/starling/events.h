@@ -144,8 +144,8 @@ STARLING_API int starling_next_event(starling_node* node, starling_event* event,
    result below `count` does not mean that the queue is empty.
 
    Unordered user events of up to 16 KiB need no allocation unless they are signed. With "data_dir",
-   all returned events count as delivered. A stop with unread events repeats the last ones, as a
-   crash does, so call starling_leave() and read until STARLING_ESTOPPED first. */
+   all returned events count as delivered. After starling_stop(), the next run continues with the
+   first unread user event. */
 STARLING_API int starling_next_events(starling_node* node, starling_event* events, size_t count,
                                       int timeout_ms);
 

@@ -34,8 +34,8 @@ STARLING_API int starling_hold_senders(starling_node* node, int milliseconds);
 
 /* Leaves the cluster and frees `node`, which may be NULL. Blocks for at most `leave_timeout_ms`
    while sent events and the leave spread. With 0, the node stops at once, and peers report it as
-   failed. With "data_dir", it also waits up to 5 s for the disk. No other thread may be using the
-   node.
+   failed. With "data_dir", it also saves the unread user events, and waits up to 5 s for the disk.
+   No other thread may be using the node.
 
    Returns STARLING_OK, STARLING_ETIMEOUT if peers may lack the leave, events or KV writes, or
    STARLING_ESYSTEM if the state was not saved; the node is freed in all cases. Returns

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "tests/lib/c/application.h"
+#include "tests/support/temporary_directory.h"
 
 namespace starling::test {
 namespace {
@@ -194,6 +195,49 @@ TEST(ManagedNode, WaitAfterALeaveEndsOnlyAfterTheBacklog) {
   for (starling_event event{.size = sizeof event}; starling_next_event(a.node, &event, -1) == 1;)
     received += event.kind == STARLING_USER_EVENT;
   EXPECT_EQ(received, 1);
+}
+
+starling_request broadcast_when_possible(const Managed& sender, const std::string& name) {
+  for (;; std::this_thread::yield()) {
+    const starling_request id = starling_broadcast(sender.node, name.c_str(), nullptr, 0, nullptr);
+    if (id != STARLING_EBUSY) return id;
+  }
+}
+
+TEST(ManagedNode, StopWithUnreadEventsResumesAtTheFirstOfThem) {
+  const TemporaryDirectory directory;
+  const Managed a("a", {});
+  Options options{
+      {"start_join", a.address()}, {"data_dir", directory.path()}, {"event_queue_bytes", "65536"}};
+  int sent = 0, read = 0;
+  // The second run reads only some of the saved events, and the third reads all.
+  for (const auto& [sends, reads] : {std::pair(3'000, 5), {0, 5}, {0, 2'990}, {1, 1}}) {
+    Managed b("b", options);
+    ASSERT_EQ(b.result, STARLING_OK) << starling_last_error();
+    options.emplace_back("bind", b.address());
+    if (sent == 0) a.wait_for_peer();
+    for (int i = 0; i < sends; ++i)
+      ASSERT_GT(broadcast_when_possible(a, std::to_string(sent++)), 0);
+    for (int i = 0; i < reads; ++i)
+      ASSERT_EQ(b.next(STARLING_USER_EVENT).name, std::to_string(read++));
+    ASSERT_EQ(starling_stop(std::exchange(b.node, nullptr), read == 5 ? wait_ms : 0), STARLING_OK);
+  }
+  directory.write("events", "damaged");
+  EXPECT_EQ(Managed("b", options).result, STARLING_ESYSTEM);
+}
+
+TEST(ManagedNode, StopThatCannotSaveTheUnreadEventsSkipsNone) {
+  const TemporaryDirectory directory;
+  const Managed a("a", {});
+  Options options{{"start_join", a.address()}, {"data_dir", directory.path()}};
+  Managed b("b", options);
+  options.emplace_back("bind", b.address());
+  b.next(STARLING_READY);
+  a.wait_for_peer();
+  a.broadcast(1);
+  std::filesystem::create_directory(directory.path("events.new"));
+  EXPECT_EQ(starling_stop(std::exchange(b.node, nullptr), wait_ms), STARLING_ESYSTEM);
+  EXPECT_EQ(Managed("b", options).next(STARLING_USER_EVENT).name, "1");
 }
 
 }  // namespace
