@@ -32,6 +32,9 @@ using Transports = std::vector<std::unique_ptr<io::Transport>>;
 constexpr std::size_t events_per_poll = 1'024, events_per_step = 128;
 // An application that reads nothing for this long no longer slows down senders.
 constexpr Duration stall_timeout = std::chrono::seconds(1);
+// With the KV store or ordering the logs never pause, so the queue must hold the events that arrive
+// while an active reader waits for a CPU.
+constexpr std::size_t unpaused_queue_bytes_min = 16u << 20;
 
 std::unexpected<Failure> system_failure(std::string text) {
   return std::unexpected(Failure{STARLING_ESYSTEM, std::move(text)});
@@ -87,6 +90,7 @@ class ManagedNode final : public starling_node {
   void on_shard_events();
   bool wait_for_events(Duration at_most);
   bool reader_is_behind() const { return pending.bytes() >= settings().event_queue_bytes / 32; }
+  void limit_queue();
   Instant senders_wait_until();
   void wake_shards();
 
@@ -308,9 +312,14 @@ Instant ManagedNode::senders_wait_until() {
   return Instant::max();
 }
 
+void ManagedNode::limit_queue() {
+  const std::size_t bytes_min = kv || ordering ? unpaused_queue_bytes_min : 0;
+  if (pending.bytes() >= std::max(settings().event_queue_bytes, bytes_min)) pending.enforce_limit();
+}
+
 // Within a step, large events must not pass the limit before the backpressure applies.
 void ManagedNode::on_event(const Event& event) {
-  if (pending.bytes() >= settings().event_queue_bytes) pending.enforce_limit();
+  limit_queue();
   starling_node::on_event(event);
   if (reader_is_behind() && !kv && !ordering) engine().events().pause_logs(true);
 }
@@ -321,7 +330,7 @@ Instant ManagedNode::drain_member() {
   std::size_t drained = 0;
   Instant resume_at{};
   for (std::size_t step = 1; step > 0 && drained < events_per_poll; drained += step) {
-    if (pending.bytes() >= settings().event_queue_bytes) pending.enforce_limit();
+    limit_queue();
     resume_at = senders_wait_until();
     // The retained logs can be the application's backlog only if it is their only reader.
     const bool waits = resume_at != Instant::max();

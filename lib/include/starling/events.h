@@ -128,10 +128,10 @@ typedef struct {
    A starling peer's user events are reported once and in the order sent, or replaced by a gap. If
    the application falls behind, their senders slow down. A managed node ends this backpressure if
    the application reads nothing for a second. Its KV store and ordering never wait, so with either
-   the senders keep at least half their rate. Once its queue holds "event_queue_bytes",
-   STARLING_OVERFLOW counts further events. Completions, deliveries to subscriptions,
-   STARLING_NAME_LOST and the newest keyring are never dropped. A half-full queue rejects messages,
-   and the sender of a reliable one gets an error.
+   the senders keep at least half their rate, and an active reader may be 16 MiB behind. Otherwise,
+   once its queue holds "event_queue_bytes", STARLING_OVERFLOW counts further events. Completions,
+   deliveries to subscriptions, STARLING_NAME_LOST and the newest keyring are never dropped. A
+   half-full queue rejects messages, and the sender of a reliable one gets an error.
 
    Returns 1 if an event was stored; 0 if none is pending; STARLING_EINVAL if `event->size` is too
    small to include `kind`; STARLING_EINTR if a signal handler or starling_interrupt() ends the

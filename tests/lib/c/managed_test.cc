@@ -240,5 +240,17 @@ TEST(ManagedNode, StopThatCannotSaveTheUnreadEventsSkipsNone) {
   EXPECT_EQ(Managed("b", options).next(STARLING_USER_EVENT).name, "1");
 }
 
+TEST(ManagedNode, BurstDoesNotOverflowTheSmallQueueOfAnActiveReaderWithAService) {
+  const Managed a("a", {{"event_queue_bytes", "65536"}}, true);
+  a.next(STARLING_READY);
+  for (int i = 0; i < 1'000; ++i) ASSERT_GT(broadcast_when_possible(a, std::string(400, 'n')), 0);
+  starling_event event{.size = sizeof event};
+  for (int read = 0; read < 1'000; read += event.kind == STARLING_USER_EVENT) {
+    ASSERT_EQ(starling_next_event(a.node, &event, wait_ms), 1);
+    ASSERT_NE(event.kind, STARLING_OVERFLOW);
+    if (read < 10) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
+}
+
 }  // namespace
 }  // namespace starling::test
