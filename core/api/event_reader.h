@@ -48,6 +48,15 @@ class EventReader {
   // from on_event.
   std::vector<LogPlace> take_places() { return logs_.take_places(); }
 
+  // Makes drain() stop reading the logs once it has reassembled `bytes` more, until the next call.
+  void limit_reassembly(std::size_t bytes) { logs_.limit_reassembly(bytes); }
+  // Returns true if that limit is reached.
+  bool reassembly_waits() const { return logs_.reassembly_waits(); }
+  // Call from on_event to keep the payload of a large User event without a copy. Returns a buffer
+  // that ends with `payload`, aligned like heap memory, and a NUL. It holds the event's other views
+  // too. Returns an empty one if the caller has to copy the payload.
+  std::vector<std::byte> take_buffer(Bytes payload) { return logs_.take_buffer(payload); }
+
  private:
   // Points the event's payload to its PayloadLoan, if it has one. Returns PayloadLoan::active.
   static std::uint32_t* resolve_loan(Event& event) {

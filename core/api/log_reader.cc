@@ -10,6 +10,7 @@ namespace {
 
 // A released buffer above this size is freed, so that one large event does not stay resident.
 constexpr std::size_t partial_kept_bytes_max = 16u << 10;
+constexpr std::size_t payload_alignment = alignof(std::max_align_t);
 // Entries per generation of the set of recent events. Half are used, which is four times what
 // Serf's buffer holds.
 constexpr std::size_t recent_entries = 4'096;
@@ -42,7 +43,7 @@ const Event* LogReader::next() {
       event = take_event();
     } else if (partials_used_ > partials_max || partial_bytes_ > partial_bytes_max) {
       event = evict_partial();
-    } else if (!take_record()) {
+    } else if (reassembly_waits() || !take_record()) {
       return nullptr;
     } else {
       const Bytes record = rings_[ring_].front();
@@ -91,15 +92,16 @@ const Event* LogReader::begin_packet(const log_records::Packet& packet) {
   if (tracks_) note_place(end_of(packet));
   rest_ = packet.bytes.subspan(packet.first_start);
   starts_ = packet.starts;
+  allowance_ -= std::min<std::uint64_t>(allowance_, packet.first_start);
   Partial* const partial = partials_used_ > 0 ? find_partial(packet_.log) : nullptr;
   if (partial == nullptr) return nullptr;
   extend(*partial, packet.bytes.first(packet.first_start));
-  const Decoded<std::size_t> length = log_event_length(partial->bytes);
+  const Decoded<std::size_t> length = log_event_length(partial->record());
   const bool incomplete =
-      length ? partial->bytes.size() < *length : length.error().fault == WireFault::truncated;
+      length ? partial->record().size() < *length : length.error().fault == WireFault::truncated;
   if (incomplete && rest_.empty()) return nullptr;
   finished_ = partial;
-  const Decoded<LogEvent> event = decode_log_event(partial->bytes);
+  const Decoded<LogEvent> event = decode_log_event(partial->record());
   return event ? user(*event) : gap(packet_.log.sender, partial->counted);
 }
 
@@ -196,20 +198,42 @@ LogReader::Partial* LogReader::find_partial(const LogId& log) {
   return found == partials_.end() ? nullptr : &*found;
 }
 
-// The buffer grows with the bytes received, not with the size that the sender claims.
+// The buffer grows with the bytes received, not with the size that the sender claims. Growing
+// copies it, so a few large events, which cannot exceed the limit together, get their size early.
 void LogReader::extend(Partial& partial, Bytes bytes) {
   const std::size_t size = partial.bytes.size() + bytes.size();
   if (size > partial.bytes.capacity()) {
-    const std::size_t length = log_event_length(partial.bytes).value_or(size);
-    partial.bytes.reserve(std::clamp(length, size, 8 * size));
+    const std::size_t length = log_event_length(partial.record()).value_or(size);
+    const bool whole = length > std::max(size, partial_kept_bytes_max) &&
+                       partial.bytes.size() >= LogEventPrefix().size() &&
+                       partials_used_ <= partial_bytes_max / event_bytes_upper;
+    partial.bytes.reserve(whole ? length + payload_alignment : std::clamp(length, size, 8 * size));
+    if (whole) {
+      // Decoding reads only the prefix, which has arrived.
+      const Decoded<LogEvent> event = decode_log_event({partial.bytes.data(), length});
+      const std::size_t offset = event ? length - event->payload.size() : 0;
+      partial.padding = round_up(offset, payload_alignment) - offset;
+      partial.bytes.insert(partial.bytes.begin(), partial.padding, std::byte{});
+    }
   }
   partial.bytes.insert(partial.bytes.end(), bytes.begin(), bytes.end());
   partial.updated = records_read_;
   partial_bytes_ += bytes.size();
 }
 
+std::vector<std::byte> LogReader::take_buffer(Bytes payload) {
+  if (finished_ == nullptr) return {};
+  std::vector<std::byte>& bytes = finished_->bytes;
+  if (payload.data() + payload.size() != bytes.data() + bytes.size() ||
+      (bytes.size() - payload.size()) % payload_alignment != 0 || bytes.size() == bytes.capacity())
+    return {};
+  partial_bytes_ -= bytes.size() - std::exchange(finished_->padding, 0);
+  bytes.push_back({});
+  return std::exchange(bytes, {});
+}
+
 void LogReader::release(Partial& partial) {
-  partial_bytes_ -= partial.bytes.size();
+  partial_bytes_ -= partial.bytes.size() - std::exchange(partial.padding, 0);
   --partials_used_;
   partial.used = false;
   partial.bytes.clear();

@@ -66,6 +66,9 @@ class LogReader {
   // See EventReader.
   void track_places() { tracks_ = true; }
   std::vector<LogPlace> take_places();
+  void limit_reassembly(std::size_t bytes) { allowance_ = bytes; }
+  bool reassembly_waits() const { return allowance_ == 0; }
+  std::vector<std::byte> take_buffer(Bytes payload);
 
  private:
   struct Partial {
@@ -75,6 +78,8 @@ class LogReader {
     std::uint64_t updated = 0;  // value of records_read_
     LogPlace start = {};
     std::vector<std::byte> bytes;
+    std::size_t padding = 0;  // precedes the record, and aligns its payload
+    Bytes record() const { return Bytes(bytes).subspan(padding); }
   };
   enum class Path : std::uint8_t { gossip, log };
 
@@ -107,6 +112,7 @@ class LogReader {
   std::vector<Partial> partials_;
   Partial* finished_ = nullptr;  // holds the bytes of `event_`
   std::size_t partials_used_ = 0, partial_bytes_ = 0;
+  std::uint64_t allowance_ = UINT64_MAX;
 
   // Two generations of an open-addressing set of recently returned events.
   std::span<std::uint64_t> recent_;

@@ -383,10 +383,15 @@ void Node::on_user_event(const events::User& user) {
     return pending.push_plain(
         {user.name, sender, as_text(user.payload), to_number(user.time), user.coalesce});
   }
-  OwnedEvent event{.fields = {.kind = STARLING_USER_EVENT, .lamport_time = to_number(user.time)},
+  OwnedEvent event{.fields = {.kind = STARLING_USER_EVENT,
+                              .payload = as_text(user.payload).data(),
+                              .payload_bytes = user.payload.size(),
+                              .lamport_time = to_number(user.time)},
                    .name = std::string(user.name),
-                   .sender = std::string(sender),
-                   .payload = std::string(as_text(user.payload))};
+                   .sender = std::string(sender)};
+  if (user.payload.size() > PlainEvent::bytes_max)
+    event.buffer = engine().events().take_buffer(user.payload);
+  if (event.buffer.empty()) event.payload = as_text(user.payload);
   event.set_signer(member_->context().gate.signer());
   if (user.coalesce) event.fields.flags |= STARLING_EVENT_COALESCE;
   if (const auto stamp = read_message<Stamp>(user.stamp); stamp && stamp->kind <= StampKind::time) {

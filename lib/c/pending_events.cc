@@ -4,10 +4,14 @@
 #include <cstring>
 #include <utility>
 
+#include "io/mapped_memory.h"
+
 namespace starling::capi {
 namespace {
 
 constexpr std::size_t kept_buffer_bytes = 4u << 20;
+// More than a polled node reassembles per call, so that buffers do not accumulate.
+constexpr std::size_t release_step_bytes = 512u << 10;
 constexpr starling_event blank_event{.size = sizeof(starling_event),
                                      .name = "",
                                      .sender = "",
@@ -29,7 +33,8 @@ void OwnedEvent::set_signer(std::string_view signer) {
 }
 
 std::size_t OwnedEvent::bytes() const {
-  std::size_t sum = sizeof *this + name.size() + sender.size() + payload.size() + cursor.size();
+  std::size_t sum =
+      sizeof *this + name.size() + sender.size() + payload.size() + cursor.size() + buffer.size();
   for (const auto& pair : pairs) sum += sizeof pair + pair.first.size() + pair.second.size();
   return sum;
 }
@@ -121,9 +126,23 @@ void PendingEvents::push_success(starling_request id) {
   ++completions_;
 }
 
+// The time to free a buffer grows with its resident pages.
+inline void PendingEvents::release_read() {
+  for (; owned_read_ > 0; --owned_read_, owned_.pop_front()) {
+    std::vector<std::byte>& buffer = owned_.front().event.buffer;
+    if (releases_in_steps_ && buffer.size() > 2 * release_step_bytes)
+      releasing_.push_back(std::move(buffer));
+  }
+  if (releasing_.empty()) return;
+  std::vector<std::byte>& buffer = releasing_.back();
+  if (buffer.size() <= release_step_bytes) return releasing_.pop_back();
+  io::MappedMemory::release_pages(std::span(buffer).last(release_step_bytes));
+  buffer.resize(buffer.size() - release_step_bytes);
+}
+
 std::size_t PendingEvents::pop(std::span<starling_event> out) {
   enforced_ = false;
-  for (; owned_read_ > 0; --owned_read_) owned_.pop_front();
+  release_read();
   if (read_ == reading_.used) {
     // A large buffer is freed once the backlog that it was for has ended.
     if (reading_.capacity > kept_buffer_bytes && filling_.used < reading_.capacity / 16)
@@ -175,8 +194,10 @@ starling_event PendingEvents::take_owned() {
   event.size = sizeof event;
   event.name = owned.name.c_str();
   event.sender = owned.sender.c_str();
-  event.payload = owned.payload.c_str();
-  event.payload_bytes = owned.payload.size();
+  if (owned.buffer.empty()) {
+    event.payload = owned.payload.c_str();
+    event.payload_bytes = owned.payload.size();
+  }
   event.pairs = pairs.data();
   event.pair_count = pairs.size();
   event.topic = owned.topic.c_str();

@@ -18,6 +18,7 @@ struct OwnedEvent {
   std::string name, sender, payload, topic, id, cursor;
   Pairs pairs;
   std::function<void()> on_read;  // may be empty, and may add events
+  std::vector<std::byte> buffer;  // if not empty, holds `fields.payload`, which replaces `payload`
 
   // Adds the pair "signer", unless `signer` is empty.
   void set_signer(std::string_view signer);
@@ -41,6 +42,9 @@ inline bool is_resumed(starling_event_kind kind) {
 class PendingEvents {
  public:
   explicit PendingEvents(std::size_t bytes_max) : bytes_max_(bytes_max) {}
+
+  // Spreads the release of a large OwnedEvent::buffer over the following calls of pop().
+  void release_in_steps() { releases_in_steps_ = true; }
 
   // Queue the event. If bytes() is at an enforced limit, they count the event in a
   // STARLING_OVERFLOW event instead. The kinds that lib/include/starling/events.h guarantees are
@@ -85,6 +89,7 @@ class PendingEvents {
   char* append(const Record& record);
   OwnedEvent& append_owned(OwnedEvent event);
   void drop();
+  void release_read();
   starling_event take_owned();
 
   const std::size_t bytes_max_;
@@ -93,7 +98,8 @@ class PendingEvents {
   std::deque<Stored> owned_;
   std::size_t owned_read_ = 0;  // by the last pop()
   std::size_t bytes_ = 0, completions_ = 0;
-  bool enforced_ = false;
+  std::vector<std::vector<std::byte>> releasing_;
+  bool enforced_ = false, releases_in_steps_ = false;
   std::uint64_t dropped_ = 0;
   node::Checkpoints::Progress progress_;
   OwnedEvent* overflow_ = nullptr;  // queued, and followed only by events that are never dropped

@@ -16,11 +16,16 @@ constexpr Duration shard_poll_interval = std::chrono::milliseconds(1);
 constexpr Instant first_instant{std::chrono::hours(1)};
 // A later time is a wrong clock, and could overflow a deadline.
 constexpr Duration age_max = std::chrono::years(100);
+// Each bounds one read of events to about 100 us: the engine's events that yield none for the
+// application, and the bytes of large events.
+constexpr std::size_t silent_events_max = 256, reassembled_bytes_max = 96u << 10;
 
 class PolledNode final : public starling_node {
  public:
   PolledNode(Settings settings, std::uint64_t start_ns)
-      : starling_node(NodeKind::polled, std::move(settings)), start_ns_(start_ns) {}
+      : starling_node(NodeKind::polled, std::move(settings)), start_ns_(start_ns) {
+    pending.release_in_steps();
+  }
   ~PolledNode() override { destroy_member(); }
 
   // Runs `body` as the only caller of `shard`.
@@ -51,6 +56,7 @@ class PolledNode final : public starling_node {
     std::atomic<Instant> now = first_instant;  // written by advance(); the control thread reads it
   };
 
+  void drain_member(std::size_t events_max);
   int advance(std::uint32_t shard, std::uint64_t now_ns);
   std::uint64_t nanoseconds_of(Instant at) const {
     if (at == Instant::max()) return UINT64_MAX;
@@ -149,20 +155,30 @@ int PolledNode::next_stream_op(starling_stream_op& op) {
   return 1;
 }
 
+void PolledNode::drain_member(std::size_t events_max) {
+  engine().events().limit_reassembly(reassembled_bytes_max);
+  const member::Timers& timers = member().context().timers;
+  bool more = true, timers_ran = false;
+  for (std::size_t total = 0; more && total < silent_events_max && !stopped_;) {
+    // At least one from each kind of ring.
+    const std::size_t drained = member().drain(std::max<std::size_t>(events_max, 2));
+    const bool timer_due = timers.next() <= now() && !std::exchange(timers_ran, true);
+    if (timer_due) member().run_timers();
+    if (drained > 0 || timer_due) report_readiness();
+    total += drained;
+    more = drained > 0 && pending.empty();
+  }
+  more |= engine().events().reassembly_waits();
+  member_due_.store(more ? now() : timers.next(), std::memory_order_release);  // for deadline_ns()
+}
+
 // Events stay in the engine until the application asks for one, so the engine's backpressure
 // applies.
 int PolledNode::next_events(std::span<starling_event> events, int timeout_ms) {
   if (timeout_ms != 0) return fail(STARLING_EINVAL, "a polled node needs a timeout_ms of 0");
   return call_node(this, [&] {
     // A subscription refills the queue as it is read, so it must not keep the member waiting.
-    for (bool more = pending.bytes() == 0; more && !stopped_;) {
-      // At least one from each kind of ring.
-      const bool drained = member().drain(std::max<std::size_t>(events.size(), 2)) > 0;
-      const bool timer_due = member().context().timers.next() <= now();
-      member_due_.store(member().run_timers(), std::memory_order_release);  // for deadline_ns()
-      if (drained || timer_due) report_readiness();
-      more = drained && pending.empty();
-    }
+    if (pending.bytes() == 0) drain_member(events.size());
     return static_cast<int>(pending.pop(events));
   });
 }

@@ -123,15 +123,16 @@ typedef struct {
    read events. A managed node waits up to `timeout_ms`, or without limit if that is negative.
 
    A polled node needs a `timeout_ms` of 0. It responds to key changes and name votes in this call,
-   so call it after each poll until it returns 0.
+   so call it after each poll until it returns 0. One call does bounded work; if more remains,
+   starling_deadline() is due at once.
 
    A starling peer's user events are reported once and in the order sent, or replaced by a gap. If
    the application falls behind, their senders slow down. A managed node ends this backpressure if
    the application reads nothing for a second. Its KV store and ordering never wait, so with either
-   the senders keep at least half their rate, and an active reader may be 16 MiB behind. Otherwise,
-   once its queue holds "event_queue_bytes", STARLING_OVERFLOW counts further events. Completions,
-   deliveries to subscriptions, STARLING_NAME_LOST and the newest keyring are never dropped. A
-   half-full queue rejects messages, and the sender of a reliable one gets an error.
+   the senders keep at least half their rate, and an active reader's limit is at least 16 MiB.
+   Once the queue is at its limit, "event_queue_bytes", STARLING_OVERFLOW counts further events.
+   Completions, deliveries to subscriptions, STARLING_NAME_LOST and the newest keyring are never
+   dropped. A half-full queue rejects messages, and the sender of a reliable one gets an error.
 
    Returns 1 if an event was stored; 0 if none is pending; STARLING_EINVAL if `event->size` is too
    small to include `kind`; STARLING_EINTR if a signal handler or starling_interrupt() ends the

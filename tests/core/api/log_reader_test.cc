@@ -146,5 +146,25 @@ TEST_F(LogReaderTest, PlaceFollowsTheLastEventAndPrecedesAnIncompleteOne) {
   EXPECT_EQ(places(), (Numbers{{9, 23, 0, 0}}));
 }
 
+TEST_F(LogReaderTest, LargeEventWaitsAtTheLimitAndItsBufferIsTakenWithoutACopy) {
+  const std::string text(40'000, 'p'), record = event_record(text);
+  for (const std::size_t first : {1, 2, 500}) {
+    packet(1, "", record.substr(0, first), 1);
+    for (std::size_t at = first; at < record.size(); at += 1'000)
+      packet(1, record.substr(at, 1'000), "", 0);
+    reader_.limit_reassembly(30'000);
+    ASSERT_EQ(reader_.next(), nullptr);
+    EXPECT_TRUE(reader_.reassembly_waits());
+    reader_.limit_reassembly(30'000);
+    const Bytes payload = reader_.next()->as<events::User>()->payload;
+    EXPECT_TRUE(reader_.take_buffer(as_bytes(text)).empty());
+    const std::vector<std::byte> buffer = reader_.take_buffer(payload);
+    EXPECT_EQ(reader_.next(), nullptr);
+    ASSERT_EQ(payload.data() + payload.size() + 1, buffer.data() + buffer.size());
+    EXPECT_EQ(reinterpret_cast<std::uintptr_t>(payload.data()) % alignof(std::max_align_t), 0u);
+    EXPECT_TRUE(as_text(payload) == text && buffer.back() == std::byte{});
+  }
+}
+
 }  // namespace
 }  // namespace starling

@@ -79,5 +79,26 @@ TEST_F(Bursts, NeedNoAllocation) {
   EXPECT_GT(received, 3'000);
 }
 
+TEST_F(Bursts, LargeEventIsReassembledOverSeveralReads) {
+  Program& a = start("a", 1);
+  run(100);
+  const std::string text = std::string(2 << 20, 'x') + "end";
+  broadcast(a, "large", text);
+  starling_poll_result result;
+  for (int i = 0; i < 100; ++i)
+    starling_poll(a.node, 0, now_ += 1'000, nullptr, 0, a.tx.data(), a.tx.size(), &result);
+  starling_event event{.size = sizeof event};
+  int reads = 0;
+  for (; event.kind != STARLING_USER_EVENT && reads < 1'000; ++reads) {
+    starling_next_event(a.node, &event, 0);
+    EXPECT_TRUE(reads > 0 || starling_deadline(a.node) <= now_);
+    for (int i = 0; i < 100; ++i)
+      starling_poll(a.node, 0, now_ += 10'000, nullptr, 0, a.tx.data(), a.tx.size(), &result);
+  }
+  EXPECT_GE(reads, 16);
+  ASSERT_EQ(event.payload_bytes, text.size());
+  EXPECT_TRUE(event.payload == text);
+}
+
 }  // namespace
 }  // namespace starling::test
