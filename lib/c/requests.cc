@@ -9,6 +9,9 @@ using namespace starling::capi;
 namespace {
 
 constexpr ClusterProtocol serf = ClusterProtocol::serf;
+// Each bounds the time for which a burst holds the lock to about 100 us.
+constexpr std::size_t burst_events_max = 512, signed_burst_events_max = 4,
+                      burst_bytes_max = 256u << 10;
 
 bool has_null(const char* const* strings, std::size_t count) {
   return count > 0 && (strings == nullptr || std::count(strings, strings + count, nullptr) > 0);
@@ -141,15 +144,21 @@ starling_request starling_broadcast_burst(starling_node* node, const starling_us
     commands::UserEvent command{.coalesce = given.coalesce != 0,
                                 .gossip = *rule,
                                 .starling_only = given.starling_only != 0};
+    const bool signs = node->settings().sign_key != nullptr;
+    std::size_t burst_bytes = 0;
     const auto submit = [&] {
       const auto& [name, payload, bytes] = events[*count];
       if (name == nullptr) return fail_null();
       if (const int code = check_payload(payload, bytes, event_bytes_upper)) return code;
       command.name = name;
       command.payload = bytes_at(payload, bytes);
+      const bool borrows = given.borrow_payload != 0 && bytes > PlainEvent::bytes_max && !signs;
+      command.borrowed_payload = borrows ? std::exchange(command.payload, {}) : Bytes();
+      burst_bytes += command.name.size() + bytes;
       return node->broadcast(id, command);
     };
-    for (; *count < offered; ++*count) {
+    const std::size_t end = std::min(offered, signs ? signed_burst_events_max : burst_events_max);
+    for (; *count < end && burst_bytes < burst_bytes_max; ++*count) {
       if (const int code = guarded(submit)) return *count == 0 ? code : STARLING_OK;
     }
     return STARLING_OK;

@@ -41,6 +41,9 @@ typedef struct {
   const char* stop_rule; /* as for `starling event -gossip`; NULL: the reliable broadcast */
   int coalesce;          /* receivers may skip the event for a later one of its name */
   int starling_only;     /* accept an event that is too large for Serf members */
+  /* Saves the copy of a large payload, which takes about 1 ms per MiB. The payload must then stay
+     unchanged until the completion, or after STARLING_NAME_LOST until the node is freed. */
+  int borrow_payload;
 } starling_broadcast_options;
 
 /* Broadcasts a user event to all members, including the local one. `options` may be NULL. An event
@@ -60,6 +63,7 @@ typedef struct {
 
 /* Like starling_broadcast(), for the first of `*count` events and as many of the following ones as
    the node accepts now. Stores their number in `*count`, or 0 with an error. Pass the rest again.
+   To bound its time, a call ends after 512 events or 256 KiB, or after 4 events with "sign_key".
 
    They share one completion. If some have failed, it has the first error, and the keys of `pairs`
    are their indexes. The others were sent. */

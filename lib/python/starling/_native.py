@@ -83,7 +83,13 @@ class Event(Structure):
 
 
 class BroadcastOptions(Structure):
-    _fields_ = [("size", c_size_t), ("stop_rule", c_char_p), ("coalesce", c_int), ("starling_only", c_int)]
+    _fields_ = [
+        ("size", c_size_t),
+        ("stop_rule", c_char_p),
+        ("coalesce", c_int),
+        ("starling_only", c_int),
+        ("borrow_payload", c_int),
+    ]
 
 
 class UserEvent(Structure):

@@ -95,9 +95,34 @@ TEST_F(Bursts, LargeEventIsReassembledOverSeveralReads) {
     for (int i = 0; i < 100; ++i)
       starling_poll(a.node, 0, now_ += 10'000, nullptr, 0, a.tx.data(), a.tx.size(), &result);
   }
-  EXPECT_GE(reads, 16);
+  EXPECT_GE(reads, 21);
   ASSERT_EQ(event.payload_bytes, text.size());
   EXPECT_TRUE(event.payload == text);
+}
+
+TEST_F(Bursts, OneCallTakesABoundedNumberOfEventsAndBytes) {
+  Program& a = start("a", 1);
+  const std::string text(128 << 10, 'x');
+  for (const auto& [bytes, taken] : {std::pair(text.size(), 2u), {0, 512u}}) {
+    const std::vector<starling_user_event> events(600, {"e", text.data(), bytes});
+    std::size_t count = events.size();
+    finish(a, starling_broadcast_burst(a.node, events.data(), &count, nullptr));
+    EXPECT_EQ(count, taken);
+  }
+}
+
+TEST_F(Bursts, BorrowedPayloadIsNotCopiedByTheCallOrReadAfterTheCompletion) {
+  Program &a = start("a", 1), &b = start("b", 2);
+  finish(b, join(b, 1));
+  run(1'000);
+  std::string text(2 << 20, 'a');
+  const starling_broadcast_options options{.size = sizeof options, .borrow_payload = 1};
+  const starling_request id = starling_broadcast(a.node, "e", text.data(), text.size(), &options);
+  std::ranges::fill(text, 'b');  // the shard has not been polled
+  EXPECT_EQ(finish(a, id).result, STARLING_OK);
+  std::ranges::fill(text, 'c');
+  run(2'000);
+  EXPECT_TRUE(all(b, STARLING_USER_EVENT).at(0).text == std::string(text.size(), 'b'));
 }
 
 }  // namespace
