@@ -99,6 +99,9 @@ void JoinLoop::on_member(const events::Member& event, MemberStatus before, const
 void JoinLoop::add_peer(std::string_view name, const Endpoint& at) {
   if (unmapped_endpoint(at) != unmapped_endpoint(own_) && !context_.host.hosts(name))
     ++peers_[unmapped_endpoint(at)];
+  // Rehashing blocks the thread, so a large table grows while it is still small.
+  constexpr std::size_t many_peers = 512, reserved_peers = 16'384;
+  if (peers_.size() == many_peers) peers_.reserve(reserved_peers);
 }
 
 void JoinLoop::remove_peer(const Endpoint& at) {

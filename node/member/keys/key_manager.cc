@@ -302,14 +302,14 @@ void KeyManager::send_query(std::vector<std::string> missing) {
 
 // Gossip does not repair a query. The retry names its receivers, because the other members would
 // deny a signed request as a replay.
-void KeyManager::retry_missing() {
-  std::vector<std::string> missing;
-  MembersMirror::Walk walk;
-  members_.visit_more(walk, SIZE_MAX, [&](const MemberView& row) {
-    if (missing.size() <= retried_members_max && is_live_status(row.status) &&
-        !responders_.contains(to_number(hash_name(row.name))))
-      missing.emplace_back(row.name);
-  });
+void KeyManager::retry_missing(MembersMirror::Walk walk, std::vector<std::string> missing) {
+  const bool more =
+      members_.visit_more(walk, MembersMirror::rows_per_poll, [&](const MemberView& row) {
+        if (missing.size() <= retried_members_max && is_live_status(row.status) &&
+            !responders_.contains(to_number(hash_name(row.name))))
+          missing.emplace_back(row.name);
+      });
+  if (more) return void(context_.timers.after({}, [=, this] { retry_missing(walk, missing); }));
   if (missing.empty() || missing.size() > retried_members_max ||
       outcome_.num_resp + missing.size() != outcome_.num_nodes)
     return end_request(outcome_error());

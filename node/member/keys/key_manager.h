@@ -107,7 +107,7 @@ class KeyManager {
   void ask(const ClusterRequest& cluster_request);
   // Sends the current request to the `missing` members, or to all members if that is empty.
   void send_query(std::vector<std::string> missing);
-  void retry_missing();
+  void retry_missing(MembersMirror::Walk walk = {}, std::vector<std::string> missing = {});
   Error outcome_error() const;
   void on_response(std::string_view from, std::string_view payload);
   void end_request(const Error& error);

@@ -11,7 +11,7 @@ namespace starling::member {
 namespace {
 
 constexpr std::size_t index_size_min = 64;
-constexpr std::size_t index_doubling_rows = 16'384;
+constexpr std::size_t index_doubling_rows = 512, index_middle_rows = 16'384;
 constexpr std::size_t retained_limit_min = 1024;
 
 Tags tags_of(const events::Member& event) {
@@ -71,8 +71,11 @@ std::size_t MembersMirror::position_of(std::string_view name) const {
 void MembersMirror::index_insert(std::string_view name, std::uint32_t slot) {
   if ((size_ + 1) * 2 > index_.size()) {
     const std::vector<std::uint32_t> before = std::move(index_);
-    // Rehashing blocks the thread, so a large index grows to the reserved size in one step.
-    const std::size_t rows = size_ < index_doubling_rows ? 0 : rows_.capacity();
+    // Rehashing blocks the thread, so a large index grows to the reserved size in two steps.
+    const std::size_t rows = size_ < index_doubling_rows ? 0
+                             : size_ < index_middle_rows
+                                 ? std::min(rows_.capacity(), index_middle_rows)
+                                 : rows_.capacity();
     index_.assign(std::bit_ceil(std::max(before.size(), rows) * 2), 0);
     for (const std::uint32_t number : before) {
       if (number != 0) index_[position_of(rows_[number - 1].name)] = number;

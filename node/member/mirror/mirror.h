@@ -45,6 +45,8 @@ class MembersMirror {
   // Lists up to this size are sorted by name. Sorting longer lists would block the control thread
   // for too long.
   static constexpr std::size_t sorted_max = 16'384;
+  // A timer visits this many rows per poll, which takes about 100 us with a lookup for each.
+  static constexpr std::size_t rows_per_poll = 512;
 
   // Reserves capacity for `members_max` rows. More rows are accepted, but cause reallocation
   // pauses. `secret` must be random if peers are untrusted; see HashKey.

@@ -154,9 +154,10 @@ void QueryManager::offer_to_silent_members(QueryTicket ticket) {
   for (const std::string& name : query.nodes) {
     if (const std::optional<MemberView> member = members_.find(name)) offer(*member);
   }
-  MembersMirror::Walk walk;
-  if (query.nodes.empty() && members_.living() <= query.replied.size() + query_offers_max)
-    members_.visit_more(walk, SIZE_MAX, offer);
+  if (query.nodes.empty() && members_.living() <= query.replied.size() + query_offers_max &&
+      members_.visit_more(query.offer_walk, MembersMirror::rows_per_poll, offer))
+    return query.offer->after({});
+  query.offer_walk = {};
   if (++query.offer_rounds < query_offer_rounds) return query.offer->after(query.offer_interval);
   query.offer = nullptr;
 }

@@ -142,6 +142,7 @@ class QueryManager {
     Duration offer_interval{}, end_delay{};
     std::unique_ptr<Timer> offer = {};  // null after the last round
     std::uint32_t offer_rounds = 0;
+    MembersMirror::Walk offer_walk = {};
     std::unordered_set<NameHash> replied = {};
   };
   void offer_to_silent_members(QueryTicket ticket);

@@ -52,6 +52,13 @@ struct MemberFixture : NetworkNode, sim::MemberHost {
     return world.run_until(now() + time, done);
   }
   void run_for(Duration time) { world.run_until(now() + time); }
+  // Adds departed members to the mirror, so that a walk reaches later ones only in its third step.
+  void pad_mirror() {
+    for (std::size_t i = 0; i < 2 * MembersMirror::rows_per_poll; ++i) {
+      const std::string name = "left" + std::to_string(i);
+      mirror.apply({.status = MemberStatus::left, .name = name});
+    }
+  }
   // Returns the error of a join through `seed`.
   std::string join(const MemberFixture& seed) {
     std::optional<std::string> result;

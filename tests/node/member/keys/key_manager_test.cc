@@ -219,6 +219,7 @@ TEST(KeyManager, DisabledQueriesAreRefusedAndNotSent) {
 TEST(KeyManager, RequestIsRepeatedOnlyForMembersThatMissedIt) {
   const Keyring keyring = ring_of({base64_key('a')});
   Cluster asker(keyring);
+  asker.pad_mirror();
   MemberFixture peer("peer", with_keyring(keyring));
   ASSERT_EQ(peer.join(asker), "");
   asker.run_for(5s);

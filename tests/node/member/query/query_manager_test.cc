@@ -252,5 +252,31 @@ TEST(QueryNames, InternalNamesAreRejectedForClients) {
   EXPECT_EQ(validate_query_name({.name = "_serf_"}), refused);
 }
 
+TEST(QueryManager, MissedQueryIsOfferedToTheLastMemberOfALongList) {
+  QueryManagerFixture f;
+  f.pad_mirror();
+  MemberFixture peer("peer");
+  ASSERT_EQ(peer.join(f), "");
+  f.run_for(5s);
+  f.world.links().close(f.node, peer.node);
+  f.ask({.name = "load"});
+  f.run_for(1200ms);  // gossip and the first offer are lost
+  f.world.links().open_again(f.node, peer.node);
+  EXPECT_TRUE(f.run_until([&] { return !peer.seen.empty(); }, 1s));
+}
+
+TEST(QueryManager, EndFollowsTheLastReplyBy200MillisecondsByDefault) {
+  QueryManagerFixture f;
+  const auto delay_of = [&](const QueryParams& params) {
+    const auto ping = f.ask(params);
+    EXPECT_TRUE(f.run_until([&] { return ping->acks.size() == 2; }));
+    const Instant replied = f.now();
+    EXPECT_TRUE(f.run_until([&] { return ping->done; }));
+    return std::chrono::round<std::chrono::duration<int, std::deci>>(f.now() - replied);
+  };
+  EXPECT_EQ(delay_of({.name = "_serf_ping", .want_acks = true}), 200ms);
+  EXPECT_EQ(delay_of({.name = "_serf_ping", .want_acks = true, .end_delay = {}}), 0ms);
+}
+
 }  // namespace
 }  // namespace starling::member
