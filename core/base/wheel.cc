@@ -52,9 +52,8 @@ Instant TimerWheel::due(TimerId id) const {
 }
 
 Instant TimerWheel::next_due() const {
-  const bool due_now =
-      nodes_[ready_head].next != ready_head || nodes_[firing_head].next != firing_head;
-  if (due_now) return instant_of(current_);
+  if (!is_empty(ready_head) || !is_empty(firing_head) || !is_empty(cascading_head))
+    return instant_of(current_);
   std::uint64_t tick = 0;
   std::uint32_t head = nil;
   return next_event(tick, head) ? instant_of(tick) : Instant::max();
@@ -96,6 +95,11 @@ void TimerWheel::append(std::uint32_t head, std::uint32_t node) {
   nodes_[last].next = node;
   nodes_[head].previous = node;
   update_occupied(head);
+}
+
+void TimerWheel::prepend(std::uint32_t head, std::uint32_t node) {
+  // The list is circular, so appending to its first node inserts before that node.
+  append(nodes_[head].next == nil ? head : nodes_[head].next, node);
 }
 
 void TimerWheel::detach(std::uint32_t node) {
@@ -170,16 +174,17 @@ bool TimerWheel::step(std::uint64_t target) {
     return false;
   }
   current_ = tick;
-  // Detaches the list first, because timers in the overflow list may be appended to it again.
-  const std::uint32_t first = nodes_[head].next;
-  const std::uint32_t last = nodes_[head].previous;
-  nodes_[head].next = nodes_[head].previous = head;
-  update_occupied(head);
-  for (std::uint32_t node = first;;) {
-    const std::uint32_t next = nodes_[node].next;
-    append(head_for(nodes_[node].tick, firing_head), node);
-    if (node == last) return true;
-    node = next;
+  splice(head, head < slot_heads + slots ? firing_head : cascading_head);
+  return true;
+}
+
+// Works from the back, so that the timers stay ahead of those that are armed between two batches.
+void TimerWheel::cascade() {
+  constexpr std::uint32_t batch = 1'024;
+  for (std::uint32_t moved = 0; moved < batch && !is_empty(cascading_head); ++moved) {
+    const std::uint32_t node = nodes_[cascading_head].previous;
+    detach(node);
+    prepend(head_for(nodes_[node].tick, firing_head), node);
   }
 }
 

@@ -47,13 +47,18 @@ class TimerWheel {
 
   // Fires the timers due by `now`, ordered by tick and then by arming order. on_fire may arm or
   // cancel any timer. If on_fire returns false, advance() stops and returns false, and the
-  // remaining timers stay due.
-  template <std::predicate<TimerId> OnFire>
-  bool advance(Instant now, OnFire&& on_fire) {
+  // remaining timers stay due. The same applies if `interrupt`, which is called between the batches
+  // of a long cascade, returns true.
+  template <std::predicate<TimerId> OnFire, std::predicate<> Interrupt = std::false_type>
+  bool advance(Instant now, OnFire&& on_fire, const Interrupt& interrupt = {}) {
     const std::uint64_t target = std::max(tick_before(now), current_);
     splice(ready_head, firing_head);
     while (true) {
-      while (nodes_[firing_head].next != firing_head) {
+      while (!is_empty(cascading_head)) {
+        cascade();
+        if (!is_empty(cascading_head) && interrupt()) return false;
+      }
+      while (!is_empty(firing_head)) {
         const std::uint32_t node = nodes_[firing_head].next;
         unlink(node);
         if (!on_fire(TimerId{node - timers_first})) {
@@ -81,8 +86,10 @@ class TimerWheel {
   static constexpr std::uint32_t far_head = slot_heads + levels * slots;
   static constexpr std::uint32_t ready_head = far_head + 1;     // due; fires in the next advance
   static constexpr std::uint32_t firing_head = ready_head + 1;  // due; fires in this advance
-  static constexpr std::uint32_t timers_first = firing_head + 1;
+  static constexpr std::uint32_t cascading_head = firing_head + 1;  // must move to a finer level
+  static constexpr std::uint32_t timers_first = cascading_head + 1;
 
+  bool is_empty(std::uint32_t head) const { return nodes_[head].next == head; }
   std::uint32_t node_of(TimerId id) const {
     const auto number = static_cast<std::uint32_t>(id);
     DCHECK(number < timers_max_);
@@ -95,15 +102,18 @@ class TimerWheel {
   // Returns the list for a timer at `tick`, or `due_head` if that tick has been reached.
   std::uint32_t head_for(std::uint64_t tick, std::uint32_t due_head) const;
   void append(std::uint32_t head, std::uint32_t node);
+  void prepend(std::uint32_t head, std::uint32_t node);
   void detach(std::uint32_t node);
   void unlink(std::uint32_t node);  // detaches the timer and marks it as unarmed
   void splice(std::uint32_t from, std::uint32_t to);
   void update_occupied(std::uint32_t head);
   // Finds the next slot that must fire or cascade, and its tick. Returns false if there is none.
   bool next_event(std::uint64_t& tick, std::uint32_t& head) const;
-  // Advances to the tick that next_event() finds and redistributes that slot's timers. If there is
+  // Advances to the tick that next_event() finds and takes that slot's timers. If there is
   // no such tick up to `target`, advances to `target` and returns false.
   bool step(std::uint64_t target);
+  // Redistributes a batch of the timers that step() has taken.
+  void cascade();
 
   std::span<Node> nodes_;
   std::array<std::array<std::uint64_t, slots / 64>, levels> occupied_{};

@@ -297,5 +297,19 @@ TEST(Wheel, AllocatesNothing) {
   EXPECT_EQ(allocations.count(), 0u);
 }
 
+TEST(Wheel, InterruptedCascadeKeepsArmingOrder) {
+  constexpr std::uint32_t count = 5'000;
+  Wheel w(count + 1);
+  for (std::uint32_t id = 0; id < count; ++id) w.wheel.arm(TimerId{id}, zero + 300ms);
+  EXPECT_FALSE(w.wheel.advance(
+      zero + 256ms, [](TimerId) { return true; }, std::true_type{}));
+  EXPECT_EQ(w.wheel.next_due(), zero + 256ms);
+  w.wheel.arm(TimerId{count}, zero + 300ms);
+  w.wheel.cancel(TimerId{0});
+  const Ids fired = w.fire(zero + 300ms);
+  EXPECT_EQ(fired.size(), count);
+  EXPECT_TRUE(std::ranges::is_sorted(fired));
+}
+
 }  // namespace
 }  // namespace starling
