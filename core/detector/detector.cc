@@ -77,8 +77,9 @@ void Detector::on_fixed_timer(Instant now, DetectorTimer id) {
     case DetectorTimer::probe_tick:
       return probe_ticks(state_, now);
     case DetectorTimer::successors:
-      if (refresh_successors(state_, now)) choose_liveness_targets(state_, now);
-      return;
+      return refresh_successors(state_, now);
+    case DetectorTimer::successors_more:
+      return continue_successor_rebuild(state_, now);
     case DetectorTimer::urgent:
       return urgent_due(state_, now);
     case DetectorTimer::urgent_more:

@@ -39,6 +39,9 @@ struct HeartbeatTarget {
   // For a representative: the other successors at its address, capped at `crowd`.
   std::uint8_t beside = 0;
   bool lost = false;  // counted as a lost observer since its last ack; see successors.h
+  // While representatives are chosen: the next value of `beside`, and the address's entry + 1.
+  std::uint8_t next_beside = 0;
+  std::uint32_t address_entry = 0;
   Slot slot{};
   NameHash hash{};          // detects that the slot was reused for another name
   DetectTime time{};        // if empty, the member gets urgent updates but no heartbeats
@@ -116,10 +119,6 @@ class HeartbeatTable {
     return sum.total();
   }
 
-  // To rebuild the table, call begin(), then follow() for each successor, then end().
-  void begin() {
-    for (HeartbeatTarget& row : rows_.first(end_)) row.seen = false;
-  }
   // Returns the member's row, creating it if necessary, or nullptr if the table is full.
   HeartbeatTarget* follow(Slot slot, NameHash hash) {
     HeartbeatTarget* row = find(slot);
@@ -135,39 +134,57 @@ class HeartbeatTable {
     row->seen = true;
     return row;
   }
-  // Removes each row not passed to follow() since begin(), after calling on_gone on it.
-  template <std::invocable<HeartbeatTarget&> OnGone>
-  void end(OnGone&& on_gone) {
-    for (std::uint32_t index = 0; index < end_; ++index) {
-      HeartbeatTarget& row = rows_[index];
-      if (!row.used || row.seen) continue;
-      on_gone(row);
-      row_of_[index_of(row.slot)] = 0;
-      row = {};
-      --size_;
-      lowest_ = std::min(lowest_, index);
-    }
+  void remove(HeartbeatTarget& row) {
+    set_representative(row, false);
+    row_of_[index_of(row.slot)] = 0;
+    row = {};
+    --size_;
+    lowest_ = std::min(lowest_, index_of_row(row));
     while (end_ > 0 && !rows_[end_ - 1].used) --end_;
   }
 
-  // Chooses one live member to represent each address. A member with an enforced detection time is
-  // preferred, because only such a representative gets a liveness connection, and among those an
-  // observer. `is_live` takes a HeartbeatTarget. `endpoint_of` takes a Slot and is called only for
-  // live members.
-  template <class IsLive, class EndpointOf>
-  void choose_representatives(const IsLive& is_live, const EndpointOf& endpoint_of) {
+  // To choose one live member to represent each address, call begin_choice(), nominate() for each
+  // row, appoint() for each row, and end_choice(). No row may be removed after its nomination. An
+  // address keeps its representative until the next one is appointed.
+  void begin_choice() {
     std::ranges::fill(representatives_, 0u);
-    std::ranges::fill(representative_bits_, 0u);
-    living_ = lone_ = addresses_ = 0;
-    for (HeartbeatTarget& row : rows_.first(end_)) row.counted = row.represents_address = false;
-    for (const int preference : {2, 1, 0}) {
-      for (HeartbeatTarget& row : rows_.first(end_)) {
-        if (row.used && (row.time.is_enforced() ? 1 + row.observer : 0) == preference &&
-            is_live(row))
-          count_at_address(row, endpoint_of);
-      }
-    }
+    next_counts_ = {};
   }
+  // `endpoint_of` takes a HeartbeatTarget. It returns a pointer to the member's address, or nullptr
+  // unless the member is live.
+  template <class EndpointOf>
+  void nominate(HeartbeatTarget& row, const EndpointOf& endpoint_of) {
+    row.next_beside = 0;
+    const Endpoint* const at = endpoint_of(row);
+    if (at == nullptr) return;
+    const std::size_t mask = representatives_.size() - 1;
+    std::size_t probe = hash_bytes(at->address.bytes(), seed_ ^ at->port) & mask;
+    for (; representatives_[probe] != 0; probe = (probe + 1) & mask) {
+      const Endpoint* const other = endpoint_of(rows_[representatives_[probe] - 1]);
+      if (other != nullptr && *other == *at) break;
+    }
+    row.address_entry = static_cast<std::uint32_t>(probe + 1);
+    if (representatives_[probe] != 0) {
+      HeartbeatTarget& best = rows_[representatives_[probe] - 1];
+      if (best.next_beside < HeartbeatTarget::crowd) ++best.next_beside;
+      if (preference(row) <= preference(best)) return;
+      row.next_beside = best.next_beside;
+    }
+    representatives_[probe] = index_of_row(row) + 1;
+  }
+  void appoint(HeartbeatTarget& row) {
+    set_representative(row, false);
+    row.counted = row.address_entry != 0;
+    if (!row.counted) return;
+    HeartbeatTarget& best = rows_[representatives_[row.address_entry - 1] - 1];
+    set_representative(best, true);
+    best.beside = best.next_beside;
+    row.address_entry = 0;
+    ++next_counts_.living;
+    next_counts_.addresses += row.represents_address;
+    next_counts_.lone += row.lone();
+  }
+  void end_choice() { counts_ = next_counts_; }
   // Returns the first representative at or after `index`, or end(). A bitmap avoids scanning the
   // rows: with gateways, only a few of them are representatives.
   std::uint32_t next_representative(std::uint32_t index) const {
@@ -180,9 +197,9 @@ class HeartbeatTable {
   }
   // The numbers of live successors, of their distinct addresses, and of those addresses that have
   // at most `crowd` successors.
-  std::uint32_t living() const { return living_; }
-  std::uint32_t addresses() const { return addresses_; }
-  std::uint32_t lone() const { return lone_; }
+  std::uint32_t living() const { return counts_.living; }
+  std::uint32_t addresses() const { return counts_.addresses; }
+  std::uint32_t lone() const { return counts_.lone; }
 
   HeartbeatTarget* find(Slot slot) {
     const std::uint32_t index = row_of_[index_of(slot)];
@@ -232,27 +249,20 @@ class HeartbeatTable {
   }
 
  private:
-  template <class EndpointOf>
-  void count_at_address(HeartbeatTarget& row, const EndpointOf& endpoint_of) {
-    const std::uint32_t index = index_of_row(row);
-    const std::size_t mask = representatives_.size() - 1;
-    const Endpoint& at = endpoint_of(row.slot);
-    std::size_t probe = hash_bytes(at.address.bytes(), seed_ ^ at.port) & mask;
-    const auto is_free = [&] { return representatives_[probe] == 0; };
-    while (!is_free() && !(endpoint_of(rows_[representatives_[probe] - 1].slot) == at))
-      probe = (probe + 1) & mask;
-    row.counted = true;
-    row.represents_address = is_free();
-    ++living_;
-    if (row.represents_address) {
-      representatives_[probe] = index + 1;
-      representative_bits_[index / 64] |= std::uint64_t{1} << index % 64;
-      row.beside = 0;
-      ++addresses_;
-      ++lone_;
-    } else if (HeartbeatTarget& successor = rows_[representatives_[probe] - 1]; successor.lone()) {
-      lone_ -= ++successor.beside == HeartbeatTarget::crowd;
-    }
+  struct Counts {
+    std::uint32_t living = 0, addresses = 0, lone = 0;
+  };
+
+  // A member with an enforced detection time is preferred, because only such a representative gets
+  // a liveness connection, and among those an observer.
+  static int preference(const HeartbeatTarget& row) {
+    return row.time.is_enforced() ? 1 + row.observer : 0;
+  }
+  void set_representative(HeartbeatTarget& row, bool represents) {
+    row.represents_address = represents;
+    std::uint64_t& word = representative_bits_[index_of_row(row) / 64];
+    const std::uint64_t bit = std::uint64_t{1} << index_of_row(row) % 64;
+    word = represents ? word | bit : word & ~bit;
   }
   static constexpr std::size_t representative_entries(std::uint32_t rows_max) {
     return std::bit_ceil(2 * std::size_t{rows_max});
@@ -269,7 +279,7 @@ class HeartbeatTable {
   std::span<std::uint64_t> representative_bits_;  // one bit per row, set for representatives
   std::uint32_t size_ = 0;
   std::uint32_t end_ = 0;
-  std::uint32_t living_ = 0, addresses_ = 0, lone_ = 0;
+  Counts counts_, next_counts_;
   std::uint32_t lowest_ = 0;  // all lower indexes are in use
 };
 

@@ -18,9 +18,6 @@ namespace {
 
 using Phase = HostFailure::Phase;
 
-// Limits on the rows scanned and the deaths declared in one poll: tens of microseconds of work.
-constexpr std::uint32_t rows_per_poll = 8'192;
-constexpr std::uint32_t deaths_per_poll = 128;
 constexpr std::uint32_t host_quorum_probes_max = 4;
 constexpr Duration default_host_timeout = std::chrono::seconds(1);
 // Members with a longer timeout are left to SWIM.
@@ -39,6 +36,7 @@ Duration host_timeout_for(const ShardState& shard, const HostFailure& failure, S
 void restart_host_scan(DetectorState& detector, Instant now) {
   ShardState& shard = detector.shard;
   detector.host_failures.next = Slot{0};
+  shard.walks.cancel(detector.timer(DetectorTimer::host_failures));
   shard.wheel.arm(detector.timer(DetectorTimer::host_failures), now);
 }
 
@@ -172,15 +170,17 @@ void resync_recovered_host(DetectorState& detector, Instant now, Slot returned) 
 void host_failure_due(DetectorState& detector, Instant now) {
   ShardState& shard = detector.shard;
   const Instant soon = now + std::chrono::milliseconds(1);
+  const TimerId timer = detector.timer(DetectorTimer::host_failures);
   // Do not declare deaths faster than urgent updates can be sent.
-  if (shard.urgency.count > 0)
-    return shard.wheel.arm(detector.timer(DetectorTimer::host_failures), soon);
+  if (shard.urgency.count > 0) {
+    const bool sending = shard.walks.pending(detector.timer(DetectorTimer::urgent_more));
+    return sending ? shard.walks.resume(timer) : shard.wheel.arm(timer, soon);
+  }
   HostFailures& host_failures = detector.host_failures;
   const std::uint32_t end = to_number(shard.members.slots_end());
   std::uint32_t row = to_number(host_failures.next);
-  std::uint32_t deaths = 0;
-  for (std::uint32_t scanned = 0; row < end && scanned < rows_per_poll && deaths < deaths_per_poll;
-       ++scanned, ++row) {
+  Slice slice(shard.walks);
+  for (; row < end && slice.take(row_cost::read); ++row) {
     const Slot slot{row};
     if (!shard.members.occupied(slot) || !is_exposed(shard.members.state(slot))) continue;
     const Endpoint& at = shard.members.endpoint(slot);
@@ -194,13 +194,13 @@ void host_failure_due(DetectorState& detector, Instant now) {
         failure.timeout = timeout;
       }
       if (failure.phase != Phase::gone || timeout > failure.timeout) continue;
-      ++deaths;
+      slice.charge(row_cost::remove);
       declare_host_failure(detector, now, slot);
       break;
     }
   }
   host_failures.next = Slot{row};
-  if (row < end) return shard.wheel.arm(detector.timer(DetectorTimer::host_failures), soon);
+  if (row < end) return shard.resume_walk(timer, slice, soon);
   finish_host_scan(detector, now);
 }
 

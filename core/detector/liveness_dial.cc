@@ -171,29 +171,37 @@ OutboundLiveness* liveness_entry_for(DetectorState& detector, ShardId observer,
 
 }  // namespace
 
-void choose_liveness_targets(DetectorState& detector, Instant now) {
+void offer_liveness_candidate(const DetectorState& detector, const HeartbeatTarget& row,
+                              LivenessCandidates& candidates) {
+  auto& [rows, count, observers] = candidates;
+  // Observers come first, because hosted members can contribute the address of every gateway.
+  const std::uint32_t place = row.observer ? observers : count;
+  if (place == rows.size() || !needs_liveness(detector.shard, row)) return;
+  observers += row.observer;
+  count += count < rows.size();
+  std::copy_backward(rows.begin() + place, rows.begin() + count - 1, rows.begin() + count);
+  rows[place] = detector.heartbeats.index_of_row(row);
+}
+
+void choose_liveness_targets(DetectorState& detector, Instant now,
+                             const LivenessCandidates& candidates) {
   ShardState& shard = detector.shard;
   if (!shard.options.swim.streams) return;
   std::array<LivenessTarget, LivenessConnections::outbound_max> targets;
   std::size_t count = 0;
-  // Observers come first, because hosted members can contribute the address of every gateway.
-  for (const bool observer : {true, false}) {
-    for (std::uint32_t index = detector.heartbeats.next_representative(0);
-         index < detector.heartbeats.end() && count < targets.size();
-         index = detector.heartbeats.next_representative(index + 1)) {
-      const HeartbeatTarget& row = detector.heartbeats.at(index);
-      if (row.observer != observer || !needs_liveness(shard, row)) continue;
-      // To a node that is starting, all members are new.
-      const Instant joined_at = shard.members.state_changed(row.slot);
-      const bool is_new =
-          row.observer && now < joined_at + join_lifetime &&
-          joined_at > shard.created + 2 * join_lifetime &&
-          (row.last_ack == Instant{} || now < row.returned_at + join_lifetime || row.restarts);
-      targets[count++] = {.member = row.hash,
-                          .at = shard.members.endpoint(row.slot),
-                          .joined_at = is_new ? joined_at : Instant{},
-                          .has_exited = row.has_exited};
-    }
+  for (const std::uint32_t index : std::span(candidates.rows).first(candidates.count)) {
+    const HeartbeatTarget& row = detector.heartbeats.at(index);
+    if (!needs_liveness(shard, row)) continue;
+    // To a node that is starting, all members are new.
+    const Instant joined_at = shard.members.state_changed(row.slot);
+    const bool is_new =
+        row.observer && now < joined_at + join_lifetime &&
+        joined_at > shard.created + 2 * join_lifetime &&
+        (row.last_ack == Instant{} || now < row.returned_at + join_lifetime || row.restarts);
+    targets[count++] = {.member = row.hash,
+                        .at = shard.members.endpoint(row.slot),
+                        .joined_at = is_new ? joined_at : Instant{},
+                        .has_exited = row.has_exited};
   }
   if (count == 0 && !detector.liveness.has_targets) return;
   const Bytes all = std::as_bytes(std::span(targets).first(count));

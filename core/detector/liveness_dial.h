@@ -33,7 +33,11 @@
 namespace starling {
 
 // Sends this shard's liveness targets to shard 0. Called after the successor list has changed.
-void choose_liveness_targets(DetectorState& detector, Instant now);
+void choose_liveness_targets(DetectorState& detector, Instant now,
+                             const LivenessCandidates& candidates);
+// Adds `row` to `candidates` if it needs a connection and fits.
+void offer_liveness_candidate(const DetectorState& detector, const HeartbeatTarget& row,
+                              LivenessCandidates& candidates);
 
 // Shard 0 only. Replaces the targets of shard `observer`. `targets` is an array of LivenessTarget.
 void request_liveness(DetectorState& detector, Instant now, ShardId observer, Bytes targets);

@@ -329,6 +329,12 @@ void quorum_probe_due(DetectorState& detector, Instant now, std::uint32_t index)
     return finish_probe(detector, now, probe, {.result = QuorumResult::deferred});
   if (!probe.round.open) {
     refresh_voters(detector, now);
+    // The first scan for voters ends sooner than a round without voters would.
+    if (detector.voters.listed_at == Instant{} &&
+        shard.walks.pending(detector.timer(DetectorTimer::address_scan))) {
+      probe.due = now;
+      return shard.wheel.arm(detector.quorum_timer(index), now);
+    }
     probe.lossy = probe.lossy || shows_loss(probe, now);
     const QuorumFacts facts = facts_of(detector, now, probe);
     note_queued_peer(detector, probe, shard.view->transfers.last_queued());

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <span>
 
+#include "core/state/walks.h"
 #include "core/swim/member_table.h"
 
 namespace starling {
@@ -46,10 +47,11 @@ class RingIndex {
   // Continues a pass over the marked rows, and returns true if the pass is complete. `priority_of`
   // must return RingPriority::none for a free slot.
   template <std::invocable<Slot> PriorityOf>
-  bool update(const MemberTable& members, const PriorityOf& priority_of) {
-    for (std::uint32_t rows = 0; next_word_ < marks_.size(); ++next_word_) {
-      if (rows >= batch_rows) return false;
-      for (std::uint64_t& word = marks_[next_word_]; word != 0; word &= word - 1, ++rows) {
+  bool update(const MemberTable& members, Slice& slice, const PriorityOf& priority_of) {
+    for (; next_word_ < marks_.size(); ++next_word_) {
+      if (!slice.take(row_cost::skip)) return false;
+      for (std::uint64_t& word = marks_[next_word_]; word != 0; word &= word - 1) {
+        slice.charge(row_cost::update);
         const Slot slot{next_word_ * 64 + static_cast<std::uint32_t>(std::countr_zero(word))};
         move(members, slot, priority_of(slot));
       }
@@ -66,9 +68,6 @@ class RingIndex {
   }
 
  private:
-  // A few hundred microseconds of work.
-  static constexpr std::uint32_t batch_rows = 4'096;
-
   static std::uint64_t list_number(RingPriority priority, std::uint64_t arc) {
     return static_cast<std::uint64_t>(priority) << arc_bits | arc;
   }

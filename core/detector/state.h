@@ -128,11 +128,50 @@ struct AddressScan {
   Slot next{};
 };
 
+// The heartbeat rows that get liveness connections, observers first; see liveness_dial.h.
+struct LivenessCandidates {
+  std::array<std::uint32_t, LivenessConnections::outbound_max> rows{};
+  std::uint32_t count = 0, observers = 0;
+};
+
+// A rebuild of the ring successors, which may take several polls; see successors.h.
+struct SuccessorRebuild {
+  // A starling peer that sends heartbeats.
+  struct Observer {
+    std::uint64_t distance = UINT64_MAX;
+    std::uint64_t at = 0;  // a hash of its address
+  };
+  // The position in a walk along the ring.
+  struct Ring {
+    std::uint32_t arcs = 0, rows = 0;  // read so far
+    bool overflowed = false;
+  };
+  // The position within a phase.
+  struct Cursor {
+    Ring ring;
+    std::uint32_t priority = 0, taken = 0, row = 0;
+  };
+
+  bool running = false;
+  bool again = false;        // the next rebuild is due already
+  bool indexed = false;      // the successors may outnumber the rows of the heartbeat table
+  bool lacked_rows = false;  // former successors held the rows that new ones need
+  bool refused = false;      // a member with a detection time did not fit
+  std::uint32_t lost = 0;    // observers to report to the other shards
+  std::uint32_t phase = 0;
+  Cursor cursor;
+  // One more than observers_per_member, because one may share the observed member's address.
+  std::array<Observer, ShardView::observers_shown> nearest;
+  std::array<std::uint32_t, 64> shorter_than{};  // histogram of log2(detection time)
+  double pings_per_second = 0;
+  LivenessCandidates liveness;
+};
 // The ring successors between two rebuilds; see successors.h.
 struct Successors {
   std::optional<RingIndex> index;  // empty if the heartbeat table can hold all members
   Duration min_detect_time{};      // shorter detection times are raised to this minimum
-  Instant rebuilt_at{};
+  SuccessorRebuild rebuild;
+  Instant rebuilt_at{};     // when the last rebuild began
   std::uint64_t reach = 0;  // the distance on the ring to which that rebuild has looked
   // Observers among the successors that have failed: recently on any shard, and on this shard since
   // the other shards were last notified.
@@ -193,6 +232,7 @@ struct Deaths {
 enum class DetectorTimer : std::uint32_t {
   probe_tick,
   successors,            // refreshes the ring successors
+  successors_more,       // continues that refresh
   urgent,                // starts the next round of urgent gossip
   urgent_more,           // sends urgent updates to the remaining ring successors
   host_failures,         // scans the table for members at the address of a failed member

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "core/detector/heartbeat.h"
+#include "core/detector/liveness_dial.h"
 #include "core/swim/rules.h"
 #include "core/swim/versions.h"
 
@@ -16,7 +17,6 @@ namespace starling {
 namespace {
 
 constexpr Duration successor_refresh_interval = std::chrono::seconds(1);
-constexpr Duration index_batch_interval = std::chrono::milliseconds(1);
 constexpr std::uint32_t small_table_rows = 96;
 // A failed member stays in the list this long, so that it is notified of its death.
 constexpr Duration dead_notice_period = std::chrono::minutes(10);
@@ -55,43 +55,42 @@ RingPriority ring_priority(const ShardState& shard, Instant now, Slot slot) {
   return detect_time(shard, slot) ? RingPriority::timed_node : RingPriority::node;
 }
 
-// Whether the successors may outnumber the rows of the heartbeat table.
-bool uses_ring_index(const DetectorState& detector) {
-  return to_number(detector.shard.members.slots_end()) > detector.heartbeats.capacity();
-}
-
 // Calls visit(Slot, Distance) for the observable rows of one priority after this node, arc by arc.
 // While the index is not in use, all rows have RingPriority::none. Before each arc, calls
 // keep_going(Distance) with the arc's minimum distance, and stops if it returns false or if more
 // rows were read than the heartbeat table holds. In a small table, where most arcs are empty,
-// visits all rows in slot order instead.
+// visits all rows in slot order instead. Returns false if the walk must continue in another slice.
 template <class KeepGoing, class Visit>
-void walk(DetectorState& detector, Instant now, RingPriority priority, KeepGoing&& keep_going,
-          Visit&& visit) {
+bool walk(DetectorState& detector, Instant now, Slice& slice, RingPriority priority,
+          KeepGoing&& keep_going, Visit&& visit) {
   const ShardState& shard = detector.shard;
   const NameHash self = shard.hosted.at(0).hash;
-  RingIndex* const index = uses_ring_index(detector) ? &*detector.successors.index : nullptr;
+  SuccessorRebuild& rebuild = detector.successors.rebuild;
+  std::uint32_t& step = rebuild.cursor.ring.arcs;
+  std::uint32_t& rows_read = rebuild.cursor.ring.rows;
+  RingIndex* const index = rebuild.indexed ? &*detector.successors.index : nullptr;
   const bool from_index = priority != RingPriority::none;
-  if (from_index && index == nullptr) return;
+  if (from_index && index == nullptr) return true;
   const std::uint32_t rows = to_number(shard.members.slots_end());
-  if (index == nullptr && rows <= small_table_rows) {
+  if (index == nullptr && rows <= small_table_rows && step == 0) {
     for (std::uint32_t row = 0; row < rows; ++row) {
       if (is_observable(shard, now, Slot{row}))
         visit(Slot{row}, ring_distance(self, shard.members.hash(Slot{row})));
     }
-    return;
+    return true;
   }
   const unsigned bits = from_index ? RingIndex::arc_bits : bucket_bits;
   const std::uint64_t arcs = std::uint64_t{1} << bits;
   const Distance width = Distance{1} << (64 - bits);
-  std::uint32_t rows_read = 0;
   // This node's arc is visited twice: first for the hashes after its own, last for the rest.
-  for (std::uint64_t step = 0; step <= arcs; ++step) {
+  for (; step <= arcs; ++step) {
     const std::uint64_t arc = ((to_number(self) >> (64 - bits)) + step) & (arcs - 1);
     const Distance start = step == 0 ? 0 : arc * width - to_number(self);
-    if (rows_read > detector.heartbeats.capacity() || !keep_going(start)) return;
+    if (rows_read > detector.heartbeats.capacity() || !keep_going(start)) break;
+    if (!slice.take(row_cost::skip)) return false;
     const auto read = [&](Slot slot) {
       rows_read += step > 0;
+      slice.charge(row_cost::update);
       if (!is_observable(shard, now, slot)) return from_index ? index->mark(slot) : void();
       if (!from_index && index != nullptr && index->contains(slot)) return;
       const Distance distance = ring_distance(self, shard.members.hash(slot));
@@ -102,14 +101,21 @@ void walk(DetectorState& detector, Instant now, RingPriority priority, KeepGoing
     from_index ? index->for_each(priority, arc, read)
                : shard.members.for_each_in_buckets(static_cast<Bucket>(arc), 1, read);
   }
+  return true;
 }
 
-// A starling peer that sends heartbeats. Nearest holds one more than observers_per_member, because
-// one of them may share the observed member's address.
-struct Observer {
-  Distance distance = no_distance;
-  std::uint64_t at = 0;  // a hash of its address
-};
+// Calls visit(HeartbeatTarget&) for the rows in use. Returns false if some remain.
+template <class Visit>
+bool walk_heartbeats(DetectorState& detector, Slice& slice, Duration cost, const Visit& visit) {
+  HeartbeatTable& table = detector.heartbeats;
+  for (std::uint32_t& row = detector.successors.rebuild.cursor.row; row < table.end(); ++row) {
+    if (!slice.take(cost)) return false;
+    if (table.at(row).used) visit(table.at(row));
+  }
+  return true;
+}
+
+using Observer = SuccessorRebuild::Observer;
 using Nearest = std::array<Observer, ShardView::observers_shown>;
 static_assert(ShardView::observers_shown == observers_per_member + 1);
 
@@ -147,17 +153,44 @@ bool is_working_observer(const DetectorState& detector, Slot slot) {
   return row == nullptr || (row->time && row->sent < heartbeat_attempts);
 }
 
-// Returns the nearest observers after this node. Its successors end at the last of them.
-Nearest find_observers(DetectorState& detector, Instant now) {
+// Only the first hosted member acts as an observer, because the others would fail with it.
+bool is_local_observer(const ShardState& shard) {
+  const Hosted& first = shard.hosted.at(0);
+  return (shard.options.versions.abilities & ability_heartbeats) != 0 && first.used &&
+         first.leave == LeaveStage::none;
+}
+
+// Keeps or creates the member's row. Returns false if the table is full.
+bool follow(DetectorState& detector, Instant now, Slot slot) {
+  const NameHash hash = detector.shard.members.hash(slot);
+  HeartbeatTarget* const previous = detector.heartbeats.find(slot);
+  if (previous != nullptr && previous->hash != hash) stop_heartbeats(detector, now, *previous);
+  HeartbeatTarget* const row = detector.heartbeats.follow(slot, hash);
+  if (row == nullptr) return false;
+  row->observer = (detector.shard.members.versions(slot).abilities & ability_heartbeats) != 0;
+  return true;
+}
+
+bool update_ring_index(DetectorState& detector, Instant now, Slice& slice) {
+  const auto priority_of = [&](Slot slot) { return ring_priority(detector.shard, now, slot); };
+  return !detector.successors.rebuild.indexed ||
+         detector.successors.index->update(detector.shard.members, slice, priority_of);
+}
+
+// Finds the nearest observers after this node. Its successors end at the last of them.
+bool find_observers(DetectorState& detector, Instant now, Slice& slice) {
   ShardState& shard = detector.shard;
-  Nearest nearest{};
-  walk(
-      detector, now, uses_ring_index(detector) ? RingPriority::observer : RingPriority::none,
+  if (!is_local_observer(shard)) return true;
+  SuccessorRebuild& rebuild = detector.successors.rebuild;
+  Nearest& nearest = rebuild.nearest;
+  const bool done = walk(
+      detector, now, slice, rebuild.indexed ? RingPriority::observer : RingPriority::none,
       [&](Distance) { return nearest.back().distance == no_distance; },
       [&](Slot slot, Distance distance) {
         if (is_working_observer(detector, slot))
           insert(nearest, {distance, endpoint_hash_of(shard, slot)});
       });
+  if (!done) return false;
   if (!shard.alone()) {
     ShardView& mine = shard.view->shard(shard.id);
     for (std::size_t i = 0; i < nearest.size(); ++i) {
@@ -176,40 +209,47 @@ Nearest find_observers(DetectorState& detector, Instant now) {
       }
     }
   }
-  return nearest;
+  detector.successors.reach = nearest.back().distance;
+  return true;
 }
 
-// Calls take(Slot) for as many successors as the heartbeat table holds, in order of priority.
-// Returns true if a member with a detection time did not fit.
-template <class Take>
-bool select_successors(DetectorState& detector, Instant now, const Nearest& nearest, Take&& take) {
+// Follows as many successors as the heartbeat table holds, in order of priority.
+bool select_successors(DetectorState& detector, Instant now, Slice& slice) {
   const ShardState& shard = detector.shard;
-  const Distance end = nearest.back().distance;
-  std::uint32_t space = detector.heartbeats.capacity();
-  bool refused = false;
-  for (unsigned priority = 0; priority <= static_cast<unsigned>(RingPriority::none); ++priority) {
-    bool overflowed = false;
-    walk(
-        detector, now, static_cast<RingPriority>(priority),
-        [&](Distance start) { return start <= end && !overflowed; },
-        [&](Slot slot, Distance distance) {
-          if (distance > end || !should_observe(shard, nearest, slot, distance)) return;
-          if (space > 0) {
-            --space;
-            return take(slot);
-          }
-          overflowed = true;
-          refused = refused || detect_time(shard, slot);
-        });
+  if (!is_local_observer(shard)) return true;
+  SuccessorRebuild& rebuild = detector.successors.rebuild;
+  SuccessorRebuild::Cursor& cursor = rebuild.cursor;
+  const Distance end = rebuild.nearest.back().distance;
+  const auto keep_going = [&](Distance start) { return start <= end && !cursor.ring.overflowed; };
+  const auto visit = [&](Slot slot, Distance distance) {
+    if (distance > end || !should_observe(shard, rebuild.nearest, slot, distance)) return;
+    if (cursor.taken < detector.heartbeats.capacity()) {
+      ++cursor.taken;
+      rebuild.lacked_rows |= !follow(detector, now, slot);
+    } else {
+      cursor.ring.overflowed = true;
+      rebuild.refused = rebuild.refused || detect_time(shard, slot);
+    }
+  };
+  for (; cursor.priority <= static_cast<unsigned>(RingPriority::none); ++cursor.priority) {
+    if (!walk(detector, now, slice, static_cast<RingPriority>(cursor.priority), keep_going, visit))
+      return false;
+    cursor.ring = {};
   }
-  return refused;
+  return true;
 }
 
-// Only the first hosted member acts as an observer, because the others would fail with it.
-bool is_local_observer(const ShardState& shard) {
-  const Hosted& first = shard.hosted.at(0);
-  return (shard.options.versions.abilities & ability_heartbeats) != 0 && first.used &&
-         first.leave == LeaveStage::none;
+bool drop_former_successors(DetectorState& detector, Instant now, Slice& slice) {
+  return walk_heartbeats(detector, slice, row_cost::read, [&](HeartbeatTarget& row) {
+    if (row.seen) return;
+    stop_heartbeats(detector, now, row);
+    detector.heartbeats.remove(row);
+    slice.charge(row_cost::update);
+  });
+}
+
+bool select_remaining_successors(DetectorState& detector, Instant now, Slice& slice) {
+  return !detector.successors.rebuild.lacked_rows || select_successors(detector, now, slice);
 }
 
 double heartbeat_rate(Duration within) {
@@ -220,19 +260,9 @@ double heartbeat_rate(Duration within) {
 // rate is within it already. Members with longer times are unaffected.
 Duration min_detect_time(const DetectorState& detector) {
   const ShardState& shard = detector.shard;
-  std::array<std::uint32_t, 64> shorter_than{};  // histogram of log2(detection time)
-  double pings = 0;
-  for (std::uint32_t index = 0; index < detector.heartbeats.end(); ++index) {
-    const HeartbeatTarget& row = detector.heartbeats.at(index);
-    if (!row.used || row.last_ack == Instant{}) continue;
-    const DetectTime time = detect_time(shard, row.slot);
-    if (!time) continue;
-    ++shorter_than[static_cast<std::size_t>(
-        std::bit_width(static_cast<std::uint64_t>(time.within.count())))];
-    pings += heartbeat_rate(time.within);
-  }
+  const auto& shorter_than = detector.successors.rebuild.shorter_than;
   const double upper = pings_per_second_max / shard.shards;
-  if (pings <= upper) return {};
+  if (detector.successors.rebuild.pings_per_second <= upper) return {};
   // Estimate the total rate for each power of two as the minimum, from the longest time down, and
   // stop when it exceeds the limit.
   std::uint32_t rows = std::accumulate(shorter_than.begin(), shorter_than.end(), 0u);
@@ -246,6 +276,21 @@ Duration min_detect_time(const DetectorState& detector) {
   return {};
 }
 
+bool limit_heartbeat_rate(DetectorState& detector, Instant, Slice& slice) {
+  SuccessorRebuild& rebuild = detector.successors.rebuild;
+  const bool done = walk_heartbeats(detector, slice, row_cost::read, [&](HeartbeatTarget& row) {
+    if (row.last_ack == Instant{} || !is_current(detector.shard.members, row)) return;
+    slice.charge(row_cost::update);
+    const DetectTime time = detect_time(detector.shard, row.slot);
+    if (!time) return;
+    ++rebuild.shorter_than[static_cast<std::size_t>(
+        std::bit_width(static_cast<std::uint64_t>(time.within.count())))];
+    rebuild.pings_per_second += heartbeat_rate(time.within);
+  });
+  if (done) detector.successors.min_detect_time = min_detect_time(detector);
+  return done;
+}
+
 void load_detect_time(DetectorState& detector, Instant now, HeartbeatTarget& row) {
   const DetectTime before = row.time;
   row.time = detect_time(detector.shard, row.slot);
@@ -254,56 +299,66 @@ void load_detect_time(DetectorState& detector, Instant now, HeartbeatTarget& row
   start_heartbeats(detector, now, row, row.time.within < before.within);
 }
 
-// Keeps or creates the member's row. Returns false if the table is full.
-bool follow(DetectorState& detector, Instant now, Slot slot) {
-  const NameHash hash = detector.shard.members.hash(slot);
-  HeartbeatTarget* const previous = detector.heartbeats.find(slot);
-  if (previous != nullptr && previous->hash != hash) stop_heartbeats(detector, now, *previous);
-  HeartbeatTarget* const row = detector.heartbeats.follow(slot, hash);
-  if (row == nullptr) return false;
-  row->observer = (detector.shard.members.versions(slot).abilities & ability_heartbeats) != 0;
-  return true;
+bool load_successors(DetectorState& detector, Instant now, Slice& slice) {
+  const MemberTable& members = detector.shard.members;
+  const auto live_endpoint = [&](const HeartbeatTarget& row) {
+    const bool live = members.occupied(row.slot) && is_exposed(members.state(row.slot));
+    return live ? &members.endpoint(row.slot) : nullptr;
+  };
+  return walk_heartbeats(detector, slice, 2 * row_cost::update, [&](HeartbeatTarget& row) {
+    row.seen = false;
+    if (!is_current(members, row)) return;
+    load_detect_time(detector, now, row);
+    detector.heartbeats.nominate(row, live_endpoint);
+  });
 }
 
-void rebuild_successors(DetectorState& detector, Instant now) {
-  ShardState& shard = detector.shard;
-  HeartbeatTable& table = detector.heartbeats;
-  Nearest nearest{};
-  bool complete = true;
-  const auto take = [&](Slot slot) { complete &= follow(detector, now, slot); };
-  table.begin();
-  if (is_local_observer(shard)) {
-    nearest = find_observers(detector, now);
-    shard.counters.heartbeat_targets_refused += select_successors(detector, now, nearest, take);
-  }
-  table.end([&](HeartbeatTarget& row) { stop_heartbeats(detector, now, row); });
-  // The rows of former successors are free only now.
-  if (!complete) select_successors(detector, now, nearest, take);
-  detector.successors.min_detect_time = min_detect_time(detector);
-  for (std::uint32_t index = 0; index < table.end(); ++index) {
-    if (table.at(index).used) load_detect_time(detector, now, table.at(index));
-  }
-  table.choose_representatives(
-      [&](const HeartbeatTarget& row) { return is_exposed(shard.members.state(row.slot)); },
-      [&](Slot slot) -> const Endpoint& { return shard.members.endpoint(slot); });
-  detector.successors.rebuilt_at = now;
-  detector.successors.reach = nearest.back().distance;
-  // The other shards read this shard's nearest observers, so they rebuild afterward.
-  if (const std::uint32_t lost = std::exchange(detector.successors.lost_unreported, 0))
-    send_to_other_shards(detector, detector_messages::ObserversLost{lost});
+bool appoint_representatives(DetectorState& detector, Instant, Slice& slice) {
+  return walk_heartbeats(detector, slice, row_cost::read, [&](HeartbeatTarget& row) {
+    detector.heartbeats.appoint(row);
+    offer_liveness_candidate(detector, row, detector.successors.rebuild.liveness);
+  });
 }
+
+// Each phase returns false if it must continue in another slice.
+constexpr std::array rebuild_phases{
+    update_ring_index,           find_observers,       select_successors, drop_former_successors,
+    select_remaining_successors, limit_heartbeat_rate, load_successors,   appoint_representatives};
 
 }  // namespace
 
-bool refresh_successors(DetectorState& detector, Instant now) {
+void refresh_successors(DetectorState& detector, Instant now) {
   ShardState& shard = detector.shard;
-  const auto priority_of = [&](Slot slot) { return ring_priority(shard, now, slot); };
-  const bool ready =
-      !uses_ring_index(detector) || detector.successors.index->update(shard.members, priority_of);
-  shard.wheel.arm(detector.timer(DetectorTimer::successors),
-                  now + (ready ? successor_refresh_interval : index_batch_interval));
-  if (ready) rebuild_successors(detector, now);
-  return ready;
+  Successors& successors = detector.successors;
+  successors.rebuild.again = successors.rebuild.running;
+  if (successors.rebuild.running) return;
+  shard.wheel.arm(detector.timer(DetectorTimer::successors), now + successor_refresh_interval);
+  successors.rebuild = {
+      .running = true,
+      .indexed = to_number(shard.members.slots_end()) > detector.heartbeats.capacity(),
+      .lost = std::exchange(successors.lost_unreported, 0)};
+  successors.rebuilt_at = now;
+  successors.reach = no_distance;
+  detector.heartbeats.begin_choice();
+  continue_successor_rebuild(detector, now);
+}
+
+void continue_successor_rebuild(DetectorState& detector, Instant now) {
+  ShardState& shard = detector.shard;
+  SuccessorRebuild& rebuild = detector.successors.rebuild;
+  for (Slice slice(shard.walks); rebuild.phase < rebuild_phases.size(); ++rebuild.phase) {
+    if (!rebuild_phases[rebuild.phase](detector, now, slice))
+      return shard.walks.resume(detector.timer(DetectorTimer::successors_more));
+    rebuild.cursor = {};
+  }
+  rebuild.running = false;
+  detector.heartbeats.end_choice();
+  shard.counters.heartbeat_targets_refused += rebuild.refused;
+  // The other shards read this shard's nearest observers, so they rebuild afterward.
+  if (rebuild.lost > 0)
+    send_to_other_shards(detector, detector_messages::ObserversLost{rebuild.lost});
+  choose_liveness_targets(detector, now, rebuild.liveness);
+  if (rebuild.again) shard.wheel.arm(detector.timer(DetectorTimer::successors), now);
 }
 
 void queue_successor_check(DetectorState& detector, Slot slot) {

@@ -11,7 +11,7 @@
 // successors get those rows in order of priority (ring_index.h), so that hosted members cannot
 // displace nodes. Hosted members without a detection time come last: they need no heartbeats, and
 // only show which addresses are gateways. The work of a rebuild is proportional to the capacity of
-// the heartbeat table.
+// the heartbeat table. It runs in slices (state/walks.h), between which the table stays usable.
 //
 // Each shard observes the rows that it owns, and publishes the ring positions of its nearest
 // starling peers to the other shards.
@@ -21,8 +21,10 @@
 
 namespace starling {
 
-// Timer handler. Rebuilds the successor list. Returns false if the work continues in a later poll.
-bool refresh_successors(DetectorState& detector, Instant now);
+// Timer handlers. They begin and continue a rebuild of the successor list, which ends with the
+// choice of the liveness connections.
+void refresh_successors(DetectorState& detector, Instant now);
+void continue_successor_rebuild(DetectorState& detector, Instant now);
 // Call when a member joins, changes its tags or abilities, or is no longer hosted by this node.
 void queue_successor_check(DetectorState& detector, Slot slot);
 

@@ -47,13 +47,14 @@ PackedMessages pack(ShardState& shard) {
 }
 
 // Sends the message to the successors from index `next` on. Returns false if the tx buffers ran
-// out.
+// out, or if the optional `slice` was interrupted.
 bool notify_successors(DetectorState& detector, const detector_messages::Urgent& message,
-                       std::uint32_t& next) {
+                       std::uint32_t& next, Slice* slice = nullptr) {
   ShardState& shard = detector.shard;
   const std::uint64_t bytes_before = shard.counters.bytes_out;
   for (; (next = detector.heartbeats.next_representative(next)) < detector.heartbeats.end();
        ++next) {
+    if (slice != nullptr && slice->interrupted()) break;
     const HeartbeatTarget& successor = detector.heartbeats.at(next);
     if ((message.lone && !successor.lone()) || !should_notify(shard, successor)) continue;
     if (successor.returned_at >= message.returned_before) continue;
@@ -61,25 +62,26 @@ bool notify_successors(DetectorState& detector, const detector_messages::Urgent&
     send_datagram(shard, shard.members.endpoint(successor.slot), message.body,
                   shard.members.versions(successor.slot).protocol_max >= 5);
     ++shard.counters.urgent_packets;
+    if (slice != nullptr) slice->charge(row_cost::send);
   }
   spend_on_gossip(shard, shard.counters.bytes_out - bytes_before);
   return next >= detector.heartbeats.end();
 }
 
-// Sends every urgent update to all successors. Returns false if some must wait for tx buffers or
-// for the allowance.
-bool send_urgent_updates(DetectorState& detector, Instant now) {
+// Sends every urgent update to all successors. Returns false if some must wait for tx buffers,
+// for the allowance or for the next poll.
+bool send_urgent_updates(DetectorState& detector, Instant now, Slice& slice) {
   ShardState& shard = detector.shard;
   Urgency& urgency = shard.urgency;
   if (shard.options.swim.gossip_bytes_per_second_max == 0) urgency.count = urgency.next = 0;
   while (urgency.count > 0) {
-    if (!may_send_more(shard, now)) return false;
+    if (!may_send_more(shard, now) || slice.interrupted()) return false;
     const PackedMessages packed = pack(shard);
     urgency.packed = packed.updates;
     if (!packed.body.empty()) {
       if (urgency.next == 0 && !shard.alone())
         send_to_other_shards(detector, detector_messages::Urgent{.body = packed.body});
-      if (!notify_successors(detector, {.body = packed.body}, urgency.next)) return false;
+      if (!notify_successors(detector, {.body = packed.body}, urgency.next, &slice)) return false;
     }
     urgency.next = 0;
     std::ranges::copy(urgency.updates.first(urgency.count).subspan(packed.updates),
@@ -132,11 +134,13 @@ void urgent_tick(DetectorState& detector, Instant now) {
   const TimerId again = detector.timer(DetectorTimer::urgent);
   // Notify the successors first. In a small cluster, one gossip round can reach the retransmit
   // limit and remove the update from the queue.
-  const bool finished = send_urgent_updates(detector, now);
+  Slice slice(shard.walks);
+  const bool finished = send_urgent_updates(detector, now, slice);
   if (std::exchange(urgency.immediate, false) && !shard.wheel.armed(again))
     urgent_due(detector, now);
   if (!finished)
-    shard.wheel.arm(detector.timer(DetectorTimer::urgent_more), now + std::chrono::milliseconds(1));
+    shard.resume_walk(detector.timer(DetectorTimer::urgent_more), slice,
+                      now + std::chrono::milliseconds(1));
 }
 
 void urgent_due(DetectorState& detector, Instant now) {

@@ -10,8 +10,6 @@ namespace starling {
 
 namespace {
 
-// About 100 microseconds of work.
-constexpr std::uint32_t address_rows_per_poll = 8'192;
 constexpr Duration voters_request_interval = std::chrono::milliseconds(50);
 // A refresh that no probe has continued for this long holds outdated samples and starts again.
 constexpr Duration voters_refresh_timeout = std::chrono::seconds(1);
@@ -111,7 +109,8 @@ void address_scan_due(DetectorState& detector, Instant now) {
   const std::uint64_t own_rank = rank_of(shard.options.advertise, shard.options.seed);
   const std::uint32_t end = to_number(shard.members.slots_end());
   std::uint32_t row = to_number(scan.next);
-  for (const std::uint32_t last = std::min(end, row + address_rows_per_poll); row < last; ++row) {
+  Slice slice(shard.walks);
+  for (; row < end && slice.take(row_cost::read); ++row) {
     if (!counts_as_member(detector, Slot{row}, scan.request.unconfirmed_since)) continue;
     const Endpoint& at = shard.members.endpoint(Slot{row});
     const std::uint64_t rank = rank_of(at, shard.options.seed);
@@ -119,7 +118,8 @@ void address_scan_due(DetectorState& detector, Instant now) {
   }
   scan.next = Slot{row};
   const TimerId again = detector.timer(DetectorTimer::address_scan);
-  if (row < end) return shard.wheel.arm(again, now);
+  if (row < end) return shard.resume_walk(again, slice, now);
+  shard.walks.cancel(again);
   shard.wheel.cancel(again);
   send_to_shard(detector, now, shard_zero,
                 detector_messages::Voters{.number = scan.request.number,

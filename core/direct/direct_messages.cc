@@ -3,6 +3,7 @@
 #include "core/state/cookie.h"
 #include "core/state/freshness.h"
 #include "core/state/send.h"
+#include "core/state/starling_peers.h"
 #include "core/swim/rules.h"
 #include "core/swim/versions.h"
 
@@ -41,17 +42,17 @@ std::optional<Endpoint> address_for(ShardState& shard, const commands::DirectMes
   }
   if (command.at.port != 0) return command.at;
   const ServicePeers service = service_peers(shard, command.content);
+  if (service.count == 0) return std::nullopt;
+  const StarlingPeers peers(shard);
   std::array<Slot, 1> sampled;
   const auto no_recipient = [&](Slot slot) {
     return shard.is_self(slot) || !accepts_direct_messages(shard, slot) ||
            !has_service(shard.members.versions(slot), service.lacks);
   };
-  if (shard.peers.sample(shard.rng, sampled, no_recipient) > 0)
-    return shard.members.endpoint(sampled[0]);
+  if (peers.sample(sampled, no_recipient) > 0) return shard.members.endpoint(sampled[0]);
   // Sampling can miss a few recipients among many members.
-  if (service.count == 0) return std::nullopt;
   std::uint32_t skip = shard.rng.below(service.count);
-  for (const Slot slot : shard.peers.all()) {
+  for (const Slot slot : peers.candidates()) {
     if (!no_recipient(slot) && skip-- == 0) return shard.members.endpoint(slot);
   }
   return std::nullopt;

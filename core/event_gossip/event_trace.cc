@@ -5,6 +5,7 @@
 #include "core/state/cookie.h"
 #include "core/state/route.h"
 #include "core/state/send.h"
+#include "core/state/starling_peers.h"
 #include "core/swim/rules.h"
 #include "core/swim/versions.h"
 
@@ -51,14 +52,15 @@ void report_local_delivery(ShardState& shard, Instant now, std::uint64_t request
 
 // Fills `chosen` with the distinct endpoints of random live starling peers. Returns their number.
 std::size_t sample_trace_peers(ShardState& shard, std::span<Endpoint> chosen) {
-  const std::uint32_t members = shard.peers.size();
+  const StarlingPeers peers(shard);
+  const auto members = static_cast<std::uint32_t>(peers.candidates().size());
   if (members == 0) return 0;
   // The list is shuffled, so the entries after a random index are a random sample.
   const std::uint32_t first = shard.rng.below(members);
   std::size_t count = 0;
   for (std::uint32_t look = 0; look < std::min(members, trace_scan_rows_max); ++look) {
     if (count == chosen.size()) break;
-    const Slot slot = shard.peers.at((first + look) % members);
+    const Slot slot = peers.candidates()[(first + look) % members];
     if (shard.is_self(slot) || !is_exposed(shard.members.state(slot)) ||
         !speaks_extensions(shard.members.versions(slot))) {
       continue;

@@ -8,6 +8,7 @@
 #include "core/state/cookie.h"
 #include "core/state/route.h"
 #include "core/state/send.h"
+#include "core/state/starling_peers.h"
 #include "core/swim/rules.h"
 #include "core/swim/versions.h"
 
@@ -54,8 +55,8 @@ std::uint32_t sample_starling_peers(ShardState& shard, std::span<Slot> chosen) {
     return shard.is_self(slot) || !is_exposed(shard.members.state(slot)) ||
            !speaks_extensions(shard.members.versions(slot));
   };
-  std::size_t found =
-      shard.peers.sample(shard.rng, std::span(sampled).first(chosen.size()), ineligible);
+  const StarlingPeers peers(shard);
+  std::size_t found = peers.sample(std::span(sampled).first(chosen.size()), ineligible);
   std::uint32_t count = 0;
   for (const Slot slot : std::span(sampled).first(found)) {
     if (contains_endpoint(shard, chosen.first(count), shard.members.endpoint(slot))) continue;
@@ -64,10 +65,9 @@ std::uint32_t sample_starling_peers(ShardState& shard, std::span<Slot> chosen) {
   if (count == found) return count;
   // Some picks shared an address. Make one attempt to replace them.
   const std::span<const Slot> before = chosen.first(count);
-  found = shard.peers.sample(
-      shard.rng, std::span(sampled).first(chosen.size() - count), [&](Slot slot) {
-        return ineligible(slot) || contains_endpoint(shard, before, shard.members.endpoint(slot));
-      });
+  found = peers.sample(std::span(sampled).first(chosen.size() - count), [&](Slot slot) {
+    return ineligible(slot) || contains_endpoint(shard, before, shard.members.endpoint(slot));
+  });
   for (const Slot slot : std::span(sampled).first(found)) {
     if (contains_endpoint(shard, chosen.first(count), shard.members.endpoint(slot))) continue;
     chosen[count++] = slot;

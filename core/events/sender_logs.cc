@@ -18,8 +18,6 @@ namespace starling {
 
 namespace {
 
-// Logs served per poll; the rest stay at the front of the queue.
-constexpr std::uint32_t served_logs_max = 64;
 // Serving a log sends up to four datagrams besides its packets, and at least one of those.
 constexpr std::size_t served_log_packets_min = 5;
 constexpr Duration finish_retry_interval = std::chrono::milliseconds(100);
@@ -77,7 +75,7 @@ SenderLogs::SenderLogs(Arena& arena, ShardState& shard, EventGossipState& event_
     state_.shared().run.store(state_.own_id.run, std::memory_order_relaxed);
   resume_logs(state_, start);
   set_own_tree_position(state_, as_bytes(shard.options.meta));
-  maintain_tree(state_);
+  maintain_tree(state_, start);
 }
 
 bool SenderLogs::append(Instant now, std::uint64_t request_id, const commands::UserEvent& command) {
@@ -193,7 +191,7 @@ SenderLogs::PollEnd SenderLogs::end_poll(Instant now) {
   correct_downtime(state_, now);
   PollEnd end{.next_due = replace_reverted_run(state_, now)};
   end.next_due = std::min(end.next_due, raise_epoch(state_, now));
-  if (maintain_tree(state_)) end.next_due = now + std::chrono::milliseconds(1);
+  end.next_due = std::min(end.next_due, maintain_tree(state_, now));
   // A peer that has joined or returned may lack events, or have some that this node lacks.
   if (const std::uint32_t peers = shard.log_peers(); peers > std::exchange(known_peers_, peers)) {
     compare_heads_soon(state_, now);
@@ -203,8 +201,10 @@ SenderLogs::PollEnd SenderLogs::end_poll(Instant now) {
     resumes_ = false;
     state_.comparison.probe(*peer);
   }
-  for (std::uint32_t left = std::min(state_.ready_count, served_logs_max);
-       left > 0 && shard.out.packets_left() >= served_log_packets_min; --left) {
+  Slice slice(shard.walks);
+  for (std::uint32_t left = state_.ready_count;
+       left > 0 && shard.out.packets_left() >= served_log_packets_min && slice.take(row_cost::send);
+       --left) {
     SenderLog& log = state_.logs.at(state_.ready[state_.ready_first]);
     state_.ready_first = (state_.ready_first + 1) % static_cast<std::uint32_t>(state_.ready.size());
     --state_.ready_count;

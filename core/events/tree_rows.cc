@@ -9,9 +9,6 @@ namespace starling {
 
 namespace {
 
-// Rows per step of a scan. A step takes at most a few hundred microseconds.
-constexpr std::uint32_t tree_scan_rows = 2'048;
-
 TreePosition position_of(NameHash name, Bytes meta) {
   std::string_view zone;
   for_each_tag(meta, [&](const Tag& tag) {
@@ -66,18 +63,20 @@ void offer_to_branch(LogState& state, BranchId id, const TreeMember& member) {
   write_branch(state, id, branch);
 }
 
-void scan_tree_rows(LogState& state) {
+void scan_tree_rows(LogState& state, Slice& slice) {
   TreeRows& rows = state.rows;
   if (rows.scan_next == 0) rows.scan_needed = false;
   const std::uint32_t slots = to_number(state.shard.members.slots_end());
-  const std::uint32_t end = std::min(slots, rows.scan_next + tree_scan_rows);
-  for (std::uint32_t index = rows.scan_next; index < end; ++index) {
+  std::uint32_t index = rows.scan_next;
+  for (; index < slots && slice.take(row_cost::read); ++index) {
     if (rows.branch_of[index] == 0) continue;
     const BranchId id{static_cast<std::uint8_t>(rows.branch_of[index] - 1)};
-    if (rows.scan_all || lacks_candidates(state, id)) update_tree_row(state, Slot{index});
+    if (!rows.scan_all && !lacks_candidates(state, id)) continue;
+    update_tree_row(state, Slot{index});
+    slice.charge(row_cost::update - row_cost::read);
   }
-  rows.scan_next = end == slots ? 0 : end;
-  if (end == slots) rows.scan_all = false;
+  rows.scan_next = index < slots ? index : 0;
+  if (index >= slots) rows.scan_all = false;
 }
 
 // A branch stays unsent until every shard has taken it.
@@ -124,7 +123,7 @@ void update_tree_row(LogState& state, Slot slot) {
   if (relays) offer_to_branch(state, id, {name, members.endpoint(slot)});
 }
 
-bool maintain_tree(LogState& state) {
+Instant maintain_tree(LogState& state, Instant now) {
   TreeRows& rows = state.rows;
   // Pairs with the store in set_own_tree_position().
   const TreePosition own{state.shared().position.load(std::memory_order_relaxed)};
@@ -132,9 +131,11 @@ bool maintain_tree(LogState& state) {
     rows.scan_needed = rows.scan_all = true;
     rows.scan_next = 0;
   }
-  if (rows.scan_needed || rows.scan_next > 0) scan_tree_rows(state);
+  Slice slice(state.shard.walks);
+  if (rows.scan_needed || rows.scan_next > 0) scan_tree_rows(state, slice);
   if (!state.shard.alone()) send_branches(state);
-  return rows.scan_needed || rows.scan_next > 0 || rows.unsent.any();
+  if (!rows.scan_needed && rows.scan_next == 0 && rows.unsent.none()) return Instant::max();
+  return slice.interrupted() ? now : now + std::chrono::milliseconds(1);
 }
 
 }  // namespace starling

@@ -14,7 +14,7 @@ void set_own_tree_position(LogState& state, Bytes meta);
 // Adds, moves or removes the member in `slot`, according to its row. Idempotent.
 void update_tree_row(LogState& state, Slot slot);
 // Call at the end of each poll. Continues the scan, and sends changed branches to the other shards.
-// Returns true if work remains.
-bool maintain_tree(LogState& state);
+// Returns when the remaining work is due, or Instant::max().
+Instant maintain_tree(LogState& state, Instant now);
 
 }  // namespace starling

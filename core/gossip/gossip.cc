@@ -174,6 +174,26 @@ bool may_send_surplus(ShardState& shard, Instant now) {
          shard.out.packets_left() >= shard.out.packets_reserved() + round_packets;
 }
 
+// Leaves a backlog to the next poll and returns true if the budget is spent.
+bool defer_surplus(GossipState& gossip) {
+  if (!backlogged(gossip.shard) || !gossip.shard.walks.budget_spent()) return false;
+  gossip.shard.walks.resume(gossip.timer(GossipTimer::gossip_surplus));
+  return true;
+}
+
+void prune_queues(GossipState& gossip) {
+  ShardState& shard = gossip.shard;
+  Slice slice(shard.walks);
+  for (Dissemination*& queue : gossip.pruned) {
+    while (queue != nullptr && queue->size() > shard.options.serf.queue_depth_max) {
+      if (!slice.take(row_cost::read))
+        return shard.walks.resume(gossip.timer(GossipTimer::queue_prune));
+      queue->prune(queue->size() - 1);
+    }
+    queue = nullptr;
+  }
+}
+
 }  // namespace
 
 bool gossip_round(GossipState& gossip, Instant now) {
@@ -194,7 +214,7 @@ bool may_send_more(ShardState& shard, Instant now) {
 void gossip_tick(GossipState& gossip, Instant now) {
   gossip.shard.dead_gossip_targets = count_dead_targets(gossip.shard, now);
   gossip_round(gossip, now);
-  gossip_surplus_tick(gossip, now);
+  if (!defer_surplus(gossip)) gossip_surplus_tick(gossip, now);
 }
 
 void gossip_surplus_tick(GossipState& gossip, Instant now) {
@@ -206,6 +226,7 @@ void gossip_surplus_tick(GossipState& gossip, Instant now) {
       return;
     }
     failed_attempts = gossip_round(gossip, now) ? 0 : failed_attempts + 1;
+    if (failed_attempts == 0 && defer_surplus(gossip)) return;
   }
 }
 
@@ -233,14 +254,14 @@ void queue_check_tick(GossipState& gossip, Instant now) {
     Dissemination& queue;
   } queues[] = {
       {"Intent", shard.intent_queue}, {"Event", shard.event_queue}, {"Query", shard.query_queue}};
+  std::size_t count = 0;
   for (const auto& [name, queue] : queues) {
     if (queue.size() < serf.queue_depth_warning) continue;
     shard.report.trace(now, TraceKind::queue_warning, {.number = queue.size(), .text = name},
                        shard.counters);
-    if (queue.size() > serf.queue_depth_max) {
-      queue.prune(static_cast<std::uint32_t>(serf.queue_depth_max));
-    }
+    gossip.pruned[count++] = &queue;
   }
+  prune_queues(gossip);
 }
 
 // An idle single-shard node is not woken for gossip ticks. With several shards the tick always
@@ -316,6 +337,8 @@ void on_timer(GossipState& gossip, Instant now, TimerId id) {
       return gossip_tick(gossip, now);
     case GossipTimer::queue_check:
       return queue_check_tick(gossip, now);
+    case GossipTimer::queue_prune:
+      return prune_queues(gossip);
     case GossipTimer::count:
       break;
   }

@@ -13,6 +13,7 @@ enum class GossipTimer : std::uint32_t {
   gossip,
   gossip_surplus,
   queue_check,
+  queue_prune,
   count,
 };
 
@@ -31,6 +32,7 @@ struct GossipState {
     return none;
   }();
   std::array<RecentTargets, shards_max> recent;  // recent local targets, by originating shard
+  std::array<Dissemination*, 3> pruned{};        // the queues that a check has yet to prune
   Instant last_tick{};            // last tick, or the start; later ticks follow at whole intervals
   Instant last_announce_round{};  // last extra round for announcements by id
   Instant sample_exhausted_at = Instant::min();  // the poll in which a sample ran out of attempts

@@ -12,8 +12,6 @@ namespace starling {
 
 namespace {
 
-// Leaves started per poll. Each takes a few microseconds.
-constexpr std::uint32_t leaves_per_poll = 256;
 // Interval at which a leaving engine checks for newly hosted members.
 constexpr Duration leave_recheck_interval = std::chrono::milliseconds(100);
 // Retry interval for finishing a leave while the event ring or the shard queues are full.
@@ -80,15 +78,14 @@ void leave_memberlist(MembershipState& membership, Instant now, Hosted& member) 
 
 // If the peers have left too, a broadcast has no receiver and would wait for its timeout. Returns
 // true if a member of this shard still waits for a broadcast.
-bool end_unreceived_broadcasts(MembershipState& membership, Instant now) {
+bool end_unreceived_broadcasts(MembershipState& membership, Instant now, Slice& slice) {
   ShardState& shard = membership.shard;
-  std::uint32_t ended = 0;
   for (std::uint32_t i = 0; i < shard.hosted.end(); ++i) {
     Hosted& member = shard.hosted.at(i);
     if (!member.used || member.slot == no_slot ||
         (member.leave != LeaveStage::intent && member.leave != LeaveStage::dead))
       continue;
-    if (shard.has_live_peers() || ended++ == leaves_per_poll) return true;
+    if (shard.has_live_peers() || !slice.take(row_cost::remove)) return true;
     leave_due(membership, now, member);
   }
   return false;
@@ -150,20 +147,21 @@ void leave_all(MembershipState& membership, Instant now, std::uint64_t request_i
 
 void leave_more(MembershipState& membership, Instant now) {
   ShardState& shard = membership.shard;
-  std::uint32_t begun = 0;
+  Slice slice(shard.walks);
   for (std::uint32_t looked_at = 0; looked_at < shard.hosted.end(); ++looked_at) {
-    if (shard.hosted.staying() == 0 || begun == leaves_per_poll) break;
+    if (shard.hosted.staying() == 0 || slice.over()) break;
     if (membership.leaving.next >= shard.hosted.end()) membership.leaving.next = 0;
     Hosted& member = shard.hosted.at(membership.leaving.next++);
     if (!member.used || member.slot == no_slot || member.leave != LeaveStage::none) continue;
     begin_leave(membership, now, member, 0);
-    ++begun;
+    slice.charge(row_cost::remove);
   }
-  const bool broadcasts = shard.hosted.staying() == 0 && end_unreceived_broadcasts(membership, now);
+  const bool broadcasts =
+      shard.hosted.staying() == 0 && end_unreceived_broadcasts(membership, now, slice);
   member_has_left(membership, now);
   const TimerId more = membership.timer(MembershipTimer::leave_more);
   if (membership.leaving.all) request_leave(shard, now);
-  if (shard.hosted.staying() > 0) return shard.wheel.arm(more, now);
+  if (shard.hosted.staying() > 0 || slice.over()) return shard.resume_walk(more, slice, now);
   if (membership.leaving.all || broadcasts) shard.wheel.arm(more, now + leave_recheck_interval);
 }
 

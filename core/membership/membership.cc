@@ -95,6 +95,8 @@ void on_timer(MembershipState& membership, Instant now, TimerId id) {
   switch (membership.timer.kind_of(id)) {
     case MembershipTimer::reap:
       return reap_tick(membership, now);
+    case MembershipTimer::sweep_more:
+      return sweep_nodes(membership, now);
     case MembershipTimer::leave_more:
       return leave_more(membership, now);
     case MembershipTimer::member_wants:

@@ -129,6 +129,8 @@ void reap_nodes(MembershipState& membership, Instant now);
 // Continues the sweep on a probe tick. If the table is nearly full, starts a sweep without waiting
 // for the end of the probe round, which takes days in a cluster of a million.
 void reap_more_nodes(MembershipState& membership, Instant now);
+// Continues the part of the sweep that one of these two functions has begun.
+void sweep_nodes(MembershipState& membership, Instant now);
 // Runs Serf's reaper and rearms the timer.
 void reap_tick(MembershipState& membership, Instant now);
 // Arms the timer of Serf's reaper. Call once.

@@ -10,27 +10,28 @@ namespace starling {
 
 namespace {
 
-// The maximum number of rows examined in one poll. Removing a row takes about a microsecond, and
-// skipping one takes a few nanoseconds.
-constexpr std::uint32_t reap_budget = 4096;
-// The retry delay when the budget ran out or the application has not drained its events.
+// Limits the CPU time for a large table that is nearly full, and so is swept continuously.
+constexpr std::uint32_t sweep_rows_per_tick = 4'096;
+// The retry delay when the application has not drained its events.
 constexpr Duration retry_delay = std::chrono::milliseconds(100);
 
 // Resets members that are stuck in the leaving status to alive. A leave takes two broadcast
 // timeouts plus the propagation delay. A member that is still alive after twice that time has
 // rejoined, and its join intent was lost or overtaken by an older intent. Serf would show such a
 // member as leaving forever.
-void revive_stuck_leavers(ShardState& shard, Instant now) {
+void revive_stuck_leavers(MembershipState& membership, Instant now, Slice& slice) {
+  ShardState& shard = membership.shard;
   const SerfOptions& serf = shard.options.serf;
   const Duration timeout = 2 * (2 * serf.broadcast_timeout + serf.leave_propagate_delay);
-  // Iterate backward, because removing an entry moves the last entry into its position.
-  auto index = static_cast<std::uint32_t>(shard.serf.leaving().size());
-  for (std::uint32_t examined = 0; index > 0 && examined < reap_budget; ++examined) {
-    const Slot slot = shard.serf.leaving()[--index];
+  std::uint32_t& index = membership.reaping.leavers_checked;
+  while (index < shard.serf.leaving().size() && slice.take(row_cost::read)) {
+    const Slot slot = shard.serf.leaving()[index++];
     if (shard.is_self(slot) || !shard.members.listed(slot)) continue;
     if (shard.members.state(slot) != MemberState::alive) continue;
     if (now - shard.serf.gone_since(slot) <= timeout) continue;
     shard.serf.cancel_leave(slot);
+    --index;  // the last entry has moved into this position
+    slice.charge(row_cost::update);
     shard.report.member(now, shard.members, shard.serf, slot, std::nullopt, shard.counters);
   }
 }
@@ -50,11 +51,6 @@ bool reap_node(MembershipState& membership, Instant now, Slot slot) {
   return true;
 }
 
-void sweep_nodes(MembershipState& membership, Instant now) {
-  membership.shard.peers.sweep(reap_budget,
-                               [&](Slot slot) { return reap_node(membership, now, slot); });
-}
-
 // Returns true if less than an eighth of the rows is free.
 bool is_nearly_full(const MemberTable& members) {
   return members.capacity() - members.size() < members.capacity() / 8;
@@ -62,9 +58,20 @@ bool is_nearly_full(const MemberTable& members) {
 
 }  // namespace
 
+void sweep_nodes(MembershipState& membership, Instant now) {
+  ShardState& shard = membership.shard;
+  const auto reap = [&](Slot slot) { return reap_node(membership, now, slot); };
+  Slice slice(shard.walks);
+  for (std::uint32_t& rows = membership.reaping.sweep_rows; rows > 0 && shard.peers.sweeping();
+       --rows) {
+    if (slice.over()) return shard.walks.resume(membership.timer(MembershipTimer::sweep_more));
+    slice.charge(shard.peers.sweep(1, reap) > 0 ? row_cost::remove : row_cost::read);
+  }
+}
+
 void reap_nodes(MembershipState& membership, Instant now) {
   membership.shard.peers.start_sweep();
-  sweep_nodes(membership, now);
+  reap_more_nodes(membership, now);
 }
 
 void reap_more_nodes(MembershipState& membership, Instant now) {
@@ -76,31 +83,37 @@ void reap_more_nodes(MembershipState& membership, Instant now) {
     membership.reaping.crowded_sweep = now;
     shard.peers.start_sweep();
   }
+  membership.reaping.sweep_rows = sweep_rows_per_tick;
   sweep_nodes(membership, now);
 }
 
 void reap_tick(MembershipState& membership, Instant now) {
   ShardState& shard = membership.shard;
   const SerfOptions& serf = shard.options.serf;
-  shard.recent_intents.expire(now, serf.recent_intent_timeout);
-  revive_stuck_leavers(shard, now);
-  bool finished = true;
-  if (shard.report.has_spare_capacity()) {
-    finished =
-        shard.serf.reap(now,
-                        {.reconnect = serf.reconnect_timeout,
-                         .tombstone = serf.tombstone_timeout,
-                         .prune = prune_delay(shard)},
-                        reap_budget, [&](Slot slot) {
-                          shard.report.member(now, shard.members, shard.serf, slot,
-                                              MemberEventKind::reap, shard.counters);
-                          forget_coordinate(membership.coordinates, shard.members.name(slot));
-                          shard.serf.erase(slot);
-                          release_row(membership, slot);
-                        });
+  const TimerId timer = membership.timer(MembershipTimer::reap);
+  Slice slice(shard.walks);
+  while (!slice.over() && shard.recent_intents.expire(now, serf.recent_intent_timeout, 1) > 0)
+    slice.charge(row_cost::update);
+  revive_stuck_leavers(membership, now, slice);
+  const auto reap = [&](Slot slot) {
+    shard.report.member(now, shard.members, shard.serf, slot, MemberEventKind::reap,
+                        shard.counters);
+    forget_coordinate(membership.coordinates, shard.members.name(slot));
+    shard.serf.erase(slot);
+    release_row(membership, slot);
+    slice.charge(row_cost::remove);
+  };
+  const SerfMembers::ReapTimeouts timeouts{.reconnect = serf.reconnect_timeout,
+                                           .tombstone = serf.tombstone_timeout,
+                                           .prune = prune_delay(shard)};
+  if (!slice.over() && !shard.report.has_spare_capacity())
+    return shard.wheel.arm(timer, now + retry_delay);
+  while (slice.take(row_cost::read)) {
+    if (!shard.serf.reap(now, timeouts, 1, reap)) continue;
+    membership.reaping.leavers_checked = 0;
+    return shard.wheel.arm(timer, now + serf.reap_interval);
   }
-  shard.wheel.arm(membership.timer(MembershipTimer::reap),
-                  now + (finished ? serf.reap_interval : retry_delay));
+  shard.resume_walk(timer, slice, now);
 }
 
 void start_reaper(MembershipState& membership, Instant now) {

@@ -11,6 +11,7 @@ namespace starling {
 
 enum class MembershipTimer : std::uint32_t {
   reap,
+  sweep_more,      // continues the sweep of the node list
   leave_more,      // starts the leave of the next batch of hosted members
   member_wants,    // an IWANT request for member updates has timed out
   address_claims,  // a retained address claim may be due
@@ -22,7 +23,9 @@ struct Reaping {
   // Limit on pending prunes of members that are still leaving. Further ones wait for the reaper.
   static constexpr std::uint32_t prunes_max = 64;
   std::array<Slot, prunes_max> prunes;
-  Instant crowded_sweep{};  // start of the last sweep triggered by a nearly full table
+  std::uint32_t sweep_rows = 0;       // rows that the sweep may examine before the next probe tick
+  std::uint32_t leavers_checked = 0;  // by the current run of the reaper
+  Instant crowded_sweep{};            // start of the last sweep triggered by a nearly full table
 };
 
 // Progress of a leave of all hosted members.

@@ -81,9 +81,9 @@ std::optional<RecentIntent> RecentIntents::find(NameHash name) const {
   return RecentIntent{entry.kind, entry.time};
 }
 
-std::uint32_t RecentIntents::expire(Instant now, Duration age) {
+std::uint32_t RecentIntents::expire(Instant now, Duration age, std::uint32_t count_max) {
   std::uint32_t expired = 0;
-  while (oldest_ != nothing && now - entries_[oldest_].updated_at > age) {
+  while (expired < count_max && oldest_ != nothing && now - entries_[oldest_].updated_at > age) {
     remove(oldest_);
     ++expired;
   }

@@ -39,7 +39,8 @@ class RecentIntents {
   std::optional<RecentIntent> find(NameHash name) const;
 
   // Drops the entries last updated more than `age` ago and returns their number.
-  std::uint32_t expire(Instant now, Duration age);
+  // Stops after `count_max` intents.
+  std::uint32_t expire(Instant now, Duration age, std::uint32_t count_max = UINT32_MAX);
 
   std::uint32_t size() const { return size_; }
   std::uint64_t evictions() const { return evictions_; }

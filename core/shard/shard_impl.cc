@@ -81,8 +81,9 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
       pause == Instant::min() || shard_.alone() || shard_.view->drained_since(pause, shard_.id);
   shard_.out.lend(tx);
   shard_.out.drop_taken_ops();
-  shard_.report.flush(now, shard_.members, shard_.serf,
-                      [&](Slot slot) { release_row(*components_.membership, slot); });
+  shard_.walks.begin_poll(budget);
+  const std::size_t walks = shard_.walks.queued().size();
+  const bool flushed = flush_reports(now);
   set_queue_times(shard_, now);
   begin_freshness(shard_, now);
 
@@ -108,6 +109,7 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
   const bool timers_wait = shard_.pause_guard.waits(now) || cut_short;
   const bool all_fired = timers_wait ? all_read : fire_timers(now, budget);
   const bool more_streams = continue_streams(*components_.sync, now, budget);
+  if (walks > 0 && !shard_.pause_guard.waits(now)) resume_walks(now, walks);
   event_gossip_tick(*components_.event_gossip, now);
   components_.detector.end_poll(now);
   const SenderLogs::PollEnd logs = components_.logs.end_poll(now);
@@ -137,6 +139,8 @@ PollResult ShardImpl::poll(Instant now, std::span<const RxPacket> rx, std::span<
                     : timers_wait ? now + backlog_recheck_interval
                                   : shard_.wheel.next_due();
   result.next_due = std::min({result.next_due, user_events.next_due, logs.next_due, time_due});
+  if (!flushed || (!timers_wait && !shard_.walks.queued().empty())) result.next_due = now;
+  shard_.walks.end_poll();
   // Nothing wakes the shard when the application drains its events, so poll again soon.
   if (commands.waiting || shard_.report.waits()) {
     result.next_due = std::min(result.next_due, now + backlog_recheck_interval);
@@ -195,15 +199,34 @@ bool ShardImpl::on_stream(Instant now, const StreamEvent& event) {
 bool ShardImpl::fire_timers(Instant now, const Budget& budget) {
   std::uint32_t left = timers_per_poll;
   return shard_.wheel.advance(
-      now, [&](TimerId id) { return fire(now, id) && --left > 0 && !budget.spent(); });
+      now, [&](TimerId id) { return fire(now, id) && --left > 0 && !budget.spent(); },
+      [&] { return budget.spent(); });
+}
+
+void ShardImpl::resume_walks(Instant now, std::size_t count) {
+  const Walks& walks = shard_.walks;
+  while (!walks.queued().empty()) {
+    if (!fire(now, walks.queued().front()) || --count == 0 || walks.budget_spent()) return;
+  }
+}
+
+bool ShardImpl::flush_reports(Instant now) {
+  Slice slice(shard_.walks);
+  shard_.report.flush(now, shard_.members, shard_.serf, [&](Slot slot) {
+    release_row(*components_.membership, slot);
+    slice.charge(row_cost::update);
+    return !slice.interrupted();
+  });
+  return !slice.interrupted();
 }
 
 bool ShardImpl::fire(Instant now, TimerId id) {
   if (shard_.out.packets_left() <
       std::max(gossip_packets_max(shard_), components_.detector.packets_per_timer())) {
-    shard_.wheel.arm(id, now);
+    if (!shard_.walks.pending(id)) shard_.wheel.arm(id, now);
     return false;
   }
+  shard_.walks.cancel(id);
   if (id == requests_timer) {
     resend_requests(shard_, now);
   } else {

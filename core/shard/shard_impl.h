@@ -52,6 +52,10 @@ class ShardImpl {
   Commands take_commands(Instant now, const Budget& budget);
   // Fires a batch of expired timers. Returns false if more remain.
   bool fire_timers(Instant now, const Budget& budget);
+  // Continues at most `count` pending walks, and at least one even if the budget is spent.
+  void resume_walks(Instant now, std::size_t count);
+  // Reports deferred rows to the application. Returns false if the budget interrupted that.
+  bool flush_reports(Instant now);
   // Fires one timer. If too few tx buffers remain, rearms it for the next poll and returns false.
   bool fire(Instant now, TimerId id);
 

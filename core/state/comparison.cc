@@ -178,7 +178,8 @@ void Comparison::send_page(const Peer& to, std::uint32_t id, const PageRequest& 
 
 void Comparison::continue_pull(Instant now) {
   now_ = now;
-  while (may_respond(shard_)) {
+  shard_.walks.cancel(timer_);
+  while (may_respond(shard_) && !shard_.walks.pending(timer_)) {
     const std::optional<Pull::Request> request = pull_.next_request(now, *this);
     if (!request) break;
     std::visit(
@@ -186,6 +187,7 @@ void Comparison::continue_pull(Instant now) {
           send(source_.peer, PullStep{request->id, body}, source_.floor);
         },
         request->body);
+    if (shard_.walks.budget_spent()) shard_.walks.resume(timer_);
   }
   if (pull_.running())
     return shard_.wheel.arm(timer_, std::max(pull_.next_due(), now + std::chrono::milliseconds(1)));

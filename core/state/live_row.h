@@ -22,7 +22,10 @@ class LiveRow {
   void count(std::uint32_t change) const {
     if (shard_.is_self(slot_) || !is_exposed(shard_.members.state(slot_))) return;
     shard_.live_others += change;
-    if (speaks_extensions(shard_.members.versions(slot_))) shard_.live_starling_peers += change;
+    if (speaks_extensions(shard_.members.versions(slot_))) {
+      shard_.live_starling_peers += change;
+      shard_.live_starling_bits[index_of(slot_) / 64] ^= std::uint64_t{1} << index_of(slot_) % 64;
+    }
     if (has_service(shard_.members.versions(slot_), ability_lacks_kv))
       shard_.live_kv_peers += change;
     if (has_service(shard_.members.versions(slot_), ability_lacks_ordering))

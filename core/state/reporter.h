@@ -38,14 +38,13 @@ class Reporter {
   void member(Instant now, const MemberTable& members, const SerfMembers& serf, Slot slot,
               std::optional<MemberEventKind> change, Counters& counters);
   // Sends deferred responses, then deferred rows, while the ring has space. Calls on_row(Slot) for
-  // each row sent.
-  template <std::invocable<Slot> OnRow>
+  // each row sent, and stops if it returns false.
+  template <std::predicate<Slot> OnRow>
   void flush(Instant now, const MemberTable& members, const SerfMembers& serf, OnRow&& on_row) {
     if (!flush_responses()) return;
     while (queue_count_ > 0) {
       const std::optional<Slot> slot = flush_row(now, members, serf);
-      if (!slot) return;
-      on_row(*slot);
+      if (!slot || !on_row(*slot)) return;
     }
   }
   // Whether the row is waiting to be reported. A pending row must not be freed.

@@ -36,6 +36,7 @@
 #include "core/state/shard_queues.h"
 #include "core/state/shard_requests.h"
 #include "core/state/urgent_queue.h"
+#include "core/state/walks.h"
 #include "core/state/workspace.h"
 #include "core/swim/admission.h"
 #include "core/swim/dissemination.h"
@@ -134,6 +135,10 @@ struct ShardState {
   // member ticks once per probe interval.
   Duration probe_spacing() const;
   SequenceNumber next_sequence();
+  // Resumes a walk at once if the budget has interrupted `slice`, and otherwise at `paced`.
+  void resume_walk(TimerId timer, Slice& slice, Instant paced) {
+    slice.interrupted() ? walks.resume(timer) : wheel.arm(timer, paced);
+  }
 
   const EngineOptions options;
   EnvelopePolicy policy;  // only commands::SetLabel changes it
@@ -145,6 +150,7 @@ struct ShardState {
   const Entropy cookie_key;  // identical in all shards; see cookie.h
   BucketMap buckets;
   TimerWheel wheel;
+  Walks walks;
   PauseGuard pause_guard;
   Outbox out;
   std::optional<NodeView> own_view;  // used only if the node has a single shard
@@ -174,6 +180,7 @@ struct ShardState {
   // memberlist layer.
   MemberTable members;
   PeerList peers;
+  std::span<std::uint64_t> live_starling_bits;  // one bit per slot; see starling_peers.h
   Suspicions suspicions;
   Urgency urgency;
   HostedMembers hosted;

@@ -115,7 +115,9 @@ void continue_pull(SyncState& sync, Instant now) {
   Pull& pull = sync.digest_sync->pull;
   const PullSource& source = sync.digest_sync->started.source;
   const MemberSet set(sync, now);
-  while (may_respond(shard)) {
+  const TimerId timer = sync.timer(SyncTimer::pull);
+  shard.walks.cancel(timer);
+  while (may_respond(shard) && !shard.walks.pending(timer)) {
     const std::optional<Pull::Request> request = pull.next_request(now, set);
     if (!request) break;
     std::visit(
@@ -123,8 +125,8 @@ void continue_pull(SyncState& sync, Instant now) {
           send_sync(shard, source.peer, {source.summary.cookie, request->id, body});
         },
         request->body);
+    if (shard.walks.budget_spent()) shard.walks.resume(timer);
   }
-  const TimerId timer = sync.timer(SyncTimer::pull);
   shard.pulling = pull.running();
   if (pull.running())
     return shard.wheel.arm(timer, std::max(pull.next_due(), now + std::chrono::milliseconds(1)));

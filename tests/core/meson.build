@@ -143,6 +143,7 @@ core_tests = files(
   'state/shard_requests_test.cc',
   'state/shard_state_test.cc',
   'state/urgent_queue_test.cc',
+  'state/walks_test.cc',
   'stats/stats_test.cc',
   'stream/block_queue_test.cc',
   'stream/compress_reader_test.cc',

@@ -23,7 +23,17 @@ class AddressRepresentatives : public testing::Test {
     endpoints_[member].port = port;
     return *list.follow(Slot{member}, NameHash{member + 1});
   }
-  void choose() { list.choose_representatives(is_live_, endpoint_of_); }
+  // Calls `after_step` wherever a slice can end.
+  void choose(const std::function<void()>& after_step = [] {}) {
+    const auto endpoint_of = [this](const HeartbeatTarget& row) {
+      return row.slot == gone ? nullptr : &endpoints_[index_of(row.slot)];
+    };
+    list.begin_choice();
+    for (std::uint32_t i = 0; i < list.end(); ++i, after_step())
+      list.nominate(list.at(i), endpoint_of);
+    for (std::uint32_t i = 0; i < list.end(); ++i, after_step()) list.appoint(list.at(i));
+    list.end_choice();
+  }
   std::vector<std::uint32_t> indexes_from(std::uint32_t index) const {
     std::vector<std::uint32_t> all;
     for (; (index = list.next_representative(index)) < list.end(); ++index) all.push_back(index);
@@ -32,13 +42,6 @@ class AddressRepresentatives : public testing::Test {
 
   std::array<Endpoint, rows> endpoints_{};
   std::optional<Slot> gone;
-  const std::function<bool(const HeartbeatTarget&)> is_live_ = [this](const HeartbeatTarget& row) {
-    return row.slot != gone;
-  };
-  const std::function<const Endpoint&(Slot)> endpoint_of_ = [this](Slot slot) -> const Endpoint& {
-    EXPECT_NE(slot, gone) << "the row of a dead member may have been erased";
-    return endpoints_[index_of(slot)];
-  };
   ArenaBlock block_{HeartbeatTable::footprint(rows, rows)};
   HeartbeatTable list{block_.arena(), rows, rows, 1};
 };
@@ -67,6 +70,18 @@ TEST_F(AddressRepresentatives, DeadMemberIsNeitherCountedNorChosen) {
   EXPECT_EQ(indexes_from(0), (Indexes{1, 3}));
   EXPECT_EQ(list.living(), 3u);
   EXPECT_EQ(list.addresses(), 2u);
+}
+
+TEST_F(AddressRepresentatives, AddressKeepsRepresentativeDuringChoice) {
+  for (const std::uint32_t member : {0u, 1u, 2u}) follow(member, 7);
+  choose();
+  list.at(2).time.within = std::chrono::seconds(1);
+  choose([&] {
+    EXPECT_EQ(indexes_from(0).size(), 1u);
+    EXPECT_EQ(list.living(), 3u);
+  });
+  EXPECT_EQ(indexes_from(0), Indexes{2});
+  EXPECT_EQ(list.at(2).beside, 2);
 }
 
 }  // namespace

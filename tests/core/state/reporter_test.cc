@@ -43,7 +43,10 @@ class SlowApplication : public testing::Test {
     return seen;
   }
   void flush() {
-    reporter_.flush(Instant{}, members_, serf_, [&](Slot slot) { sent_.push_back(slot); });
+    reporter_.flush(Instant{}, members_, serf_, [&](Slot slot) {
+      sent_.push_back(slot);
+      return true;
+    });
   }
 
   test::ArenaBlock memory_;
