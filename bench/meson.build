@@ -28,8 +28,10 @@ executable('delay_line', 'links/delay_line.cc', build_by_default: false)
 executable('event_load', 'event_load.cc', include_directories: root, build_by_default: false)
 executable('order_load', 'order_load.cc', dependencies: dependency('libnghttp2'), include_directories: root,
   build_by_default: false)
+call_cost = executable('call_cost', 'libraries/call_cost.cc', 'samples.cc', '../tests/support/alloc_counter.cc',
+  dependencies: capi_static, include_directories: root, build_by_default: false)
 # Debian lacks Zenoh; see README.md.
-library_loads = []
+library_loads = [call_cost]
 foreach name, parts : {
   'managed_load': ['libraries/managed.cc', capi],
   'polled_load': ['libraries/polled.cc', capi_static],

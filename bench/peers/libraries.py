@@ -18,7 +18,13 @@ def load(directory, system, *arguments):
     return json.loads(run("env", "-C", directory, path, *arguments))
 
 
+def call_cost(members):
+    return json.loads(run(BUILD / "bench/call_cost", members))
+
+
 def measure(recorder, rounds, scale):
+    for _, members in itertools.product(range(rounds), (1024, 10000)):
+        recorder.take(str(members), "", call_cost, members)
     with tempfile.TemporaryDirectory() as directory:
         for arguments in CERTIFICATES:
             run("env", "-C", directory, *f"openssl req -x509 -newkey rsa:2048 -nodes {arguments}".split())

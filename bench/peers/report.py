@@ -139,6 +139,19 @@ def library(columns, large_goal="", latency_goal=""):
 TABLES = {
     "polled": library({"polled": "polled node", "zeromq": "ZeroMQ"}),
     "managed": library({"managed": "managed node", "zenoh": "Zenoh"}, "ratio ≤ 1.5", "ratio ≤ 1.2"),
+    "calls": Table(
+        "libraries",
+        {"10000": "10,000 members", "1024": "1,024 members"},
+        ("10000", "1024"),
+        [
+            Row("longest budgeted call, µs", "call", "ratio ≤ 1.5"),
+            Row("longest `starling_poll_budget()`, µs", "poll", "≤ 100"),
+            Row("longest `starling_on_stream()`, µs", "stream", "≤ 100"),
+            Row("allocations per event", "allocations", "≤ 0", systems=("10000", "1024")),
+            Row("`starling_footprint()`, MB; goal for 10,000", "block", "≤ 48"),
+            Row("the same; goal for 1,024", "block", "≤ 16", systems=("1024",)),
+        ],
+    ),
     "detection": Table(
         "detection",
         {"starling": "starling, `-detect 1s`", "default": "starling, default", "serf": "Serf"},
