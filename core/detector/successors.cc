@@ -90,9 +90,10 @@ bool walk(DetectorState& detector, Instant now, Slice& slice, RingPriority prior
     if (!slice.take(row_cost::skip)) return false;
     const auto read = [&](Slot slot) {
       rows_read += step > 0;
-      slice.charge(row_cost::update);
-      if (!is_observable(shard, now, slot)) return from_index ? index->mark(slot) : void();
+      slice.charge(row_cost::read);
       if (!from_index && index != nullptr && index->contains(slot)) return;
+      slice.charge(row_cost::update - row_cost::read);
+      if (!is_observable(shard, now, slot)) return from_index ? index->mark(slot) : void();
       const Distance distance = ring_distance(self, shard.members.hash(slot));
       const bool near = distance < width;
       if ((step == 0 && !near) || (step == arcs && near)) return;
