@@ -26,8 +26,8 @@ endif
 executable('delay_line', 'links/delay_line.cc', build_by_default: false)
 # The load clients of scripts/bench.
 executable('event_load', 'event_load.cc', include_directories: root, build_by_default: false)
-executable('order_load', 'order_load.cc', dependencies: dependency('libnghttp2'), include_directories: root,
-  build_by_default: false)
+executable('order_load', 'order_load.cc', include_directories: root, build_by_default: false,
+  dependencies: [dependency('libnghttp2'), dependency('libcpg', required: false, disabler: true)])
 call_cost = executable('call_cost', 'libraries/call_cost.cc', 'samples.cc', '../tests/support/alloc_counter.cc',
   dependencies: capi_static, include_directories: root, build_by_default: false)
 # Debian lacks Zenoh; see README.md.

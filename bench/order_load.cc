@@ -1,12 +1,13 @@
-// The load client of scripts/bench. Publishes in total order over starling's RPC, or puts to
-// etcd over gRPC, and receives the events with `follow` or a watch at every subscriber.
+// The load client of scripts/bench. Publishes in total order over starling's RPC, puts to etcd over
+// gRPC, or multicasts to a Corosync process group, and receives the events at every subscriber.
 //
-//   order_load starling|etcd SIZE RATE WINDOW SECONDS PUBLISHER,... SUBSCRIBER,...
+//   order_load starling|etcd|corosync SIZE RATE WINDOW SECONDS PUBLISHER,... SUBSCRIBER,...
 //
 // Each address (IPv4:port) gets a connection of its own. With a RATE, event k is due at k / RATE,
 // and its latency counts from then until the last subscriber has it. With RATE 0, each publisher
 // keeps WINDOW requests outstanding. Prints "started" when the load starts, then one line of JSON.
 #include <poll.h>
+#include <sched.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
@@ -17,6 +18,7 @@
 #include <random>
 #include <utility>
 
+#include <corosync/cpg.h>
 #include <nghttp2/nghttp2.h>
 #include <protozero/pbf_reader.hpp>
 #include <protozero/pbf_writer.hpp>
@@ -44,19 +46,19 @@ struct Observer {
 
 // A connection, and one system's protocol on it.
 struct Client {
-  Client(const std::string& address, Observer& owner) : socket(dial(address)), observer(owner) {}
+  Client(int descriptor, Observer& owner) : socket(descriptor), observer(owner) {}
   virtual ~Client() = default;
   virtual void publish(std::uint32_t number, Text payload) = 0;
   virtual void subscribe() = 0;
   // Handles the complete messages at the front of `bytes`, and returns the rest.
-  virtual Text take(Text bytes) = 0;
+  virtual Text take(Text bytes) { return bytes; }
 
-  void write() {
+  virtual void write() {
     if (output.empty()) return;
     const ssize_t sent = send(socket, output.data(), output.size(), MSG_NOSIGNAL);
     if (sent > 0) output.erase(0, static_cast<std::size_t>(sent));
   }
-  void read() {
+  virtual void read() {
     if (input.size() - input_bytes < read_bytes / 2) input.resize(2 * input.size());
     const ssize_t count = recv(socket, input.data() + input_bytes, input.size() - input_bytes, 0);
     if (count < 0 && errno == EAGAIN) return;
@@ -66,7 +68,7 @@ struct Client {
     input_bytes = rest.size();
   }
 
-  const int socket;
+  int socket;
   Observer& observer;
   std::size_t subscriber = SIZE_MAX;  // its index, if this is a subscriber
   std::size_t outstanding = 0;
@@ -83,7 +85,7 @@ std::string big_endian(std::size_t value) {
 
 class StarlingClient final : public Client {
  public:
-  StarlingClient(const std::string& address, Observer& owner) : Client(address, owner) {
+  StarlingClient(const std::string& address, Observer& owner) : Client(dial(address), owner) {
     output = rpc_header("handshake") + "\x81" + packed("Version") + "\x01";
     header_.back() = '\xce';  // a 32-bit Seq follows
   }
@@ -132,7 +134,7 @@ class StarlingClient final : public Client {
 // The field numbers are those of etcd's rpc.proto and kv.proto.
 class EtcdClient final : public Client {
  public:
-  EtcdClient(const std::string& address, Observer& owner) : Client(address, owner) {
+  EtcdClient(const std::string& address, Observer& owner) : Client(dial(address), owner) {
     nghttp2_session_callbacks* callbacks = nullptr;
     nghttp2_session_callbacks_new(&callbacks);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
@@ -248,10 +250,72 @@ class EtcdClient final : public Client {
   std::map<std::int32_t, Call> calls_;
 };
 
+// The address is the path of the daemon's network namespace. A process can join a group only once
+// per daemon, so publishers use the handle of the subscriber with their address. The delivery at
+// that daemon counts as the response.
+class CorosyncClient final : public Client {
+ public:
+  CorosyncClient(const std::string& address, Observer& owner)
+      : Client(-1, owner), address_(address), handle_(handles_[address]) {}
+
+  void publish(std::uint32_t, Text payload) override {
+    event_bytes_ = payload.size();
+    output += payload;
+  }
+  void subscribe() override {
+    const int network = open(address_.c_str(), O_RDONLY);
+    cpg_callbacks_t callbacks{.cpg_deliver_fn = on_message, .cpg_confchg_fn = on_change};
+    const cpg_name group{4, "load"};
+    if (setns(network, CLONE_NEWNET) != 0 || cpg_initialize(&handle_, &callbacks) != CS_OK ||
+        cpg_local_get(handle_, &node_) != CS_OK || cpg_join(handle_, &group) != CS_OK) {
+      fail("failed to join the process group: namespace=" + address_);
+    }
+    close(network);
+    cpg_context_set(handle_, this);
+    cpg_fd_get(handle_, &socket);
+  }
+  void write() override {
+    std::size_t sent = 0;
+    for (; sent < output.size(); sent += event_bytes_) {
+      const iovec event{output.data() + sent, event_bytes_};
+      if (cpg_mcast_joined(handle_, CPG_TYPE_AGREED, &event, 1) != CS_OK) break;
+    }
+    output.erase(0, sent);
+  }
+  void read() override {
+    if (cpg_dispatch(handle_, CS_DISPATCH_ALL) != CS_OK) fail("a server closed its connection");
+  }
+
+ private:
+  static CorosyncClient& owner_of(cpg_handle_t handle) {
+    void* context = nullptr;
+    cpg_context_get(handle, &context);
+    return *static_cast<CorosyncClient*>(context);
+  }
+  static void on_message(cpg_handle_t handle, const cpg_name*, std::uint32_t node, std::uint32_t,
+                         void* data, std::size_t bytes) {
+    CorosyncClient& self = owner_of(handle);
+    Stamp stamp;
+    std::memcpy(&stamp, data, sizeof stamp);
+    if (node == self.node_) self.observer.on_response(stamp.number, true);
+    self.observer.on_event(self.subscriber, {static_cast<const char*>(data), bytes});
+  }
+  static void on_change(cpg_handle_t handle, const cpg_name*, const cpg_address*, std::size_t,
+                        const cpg_address*, std::size_t, const cpg_address*, std::size_t) {
+    owner_of(handle).subscribed = true;
+  }
+
+  static inline std::map<std::string, cpg_handle_t> handles_;
+  const std::string address_;
+  cpg_handle_t& handle_;
+  unsigned node_ = 0;
+  std::size_t event_bytes_ = 0;
+};
+
 class Load final : Observer {
  public:
   explicit Load(char** arguments)
-      : etcd_(Text(arguments[1]) == "etcd"),
+      : system_(arguments[1]),
         rate_(std::atof(arguments[3])),
         window_(std::strtoul(arguments[4], nullptr, 10)),
         duration_ns_(static_cast<std::int64_t>(std::atof(arguments[5]) * second_ns)),
@@ -323,7 +387,11 @@ class Load final : Observer {
 
   unsigned all_seen() const { return (1U << subscribers_.size()) - 1; }
   void connect(const std::string& address) {
-    if (etcd_) return clients_.push_back(std::make_unique<EtcdClient>(address, observer()));
+    if (system_ == "corosync")
+      return clients_.push_back(std::make_unique<CorosyncClient>(address, observer()));
+    if (system_ == "etcd")
+      return clients_.push_back(std::make_unique<EtcdClient>(address, observer()));
+    if (system_ != "starling") fail("unknown system: expected starling, etcd or corosync");
     clients_.push_back(std::make_unique<StarlingClient>(address, observer()));
   }
   Observer& observer() { return *this; }
@@ -407,7 +475,7 @@ class Load final : Observer {
     // etcd does not order the concurrent requests of one client.
     const std::uint32_t next =
         std::exchange(subscriber.next_of_publisher[event.publisher], stamp.number + 1);
-    misordered_ += !etcd_ && stamp.number < next;
+    misordered_ += stamp.number < next && system_ != "etcd";
     event.seen |= static_cast<std::uint8_t>(1U << index);
     if (event.seen != all_seen()) return;
     ++delivered_;
@@ -416,7 +484,7 @@ class Load final : Observer {
     if (rate_ > 0) latencies_ms_.push_back(static_cast<float>(read_ns_ - event.due_ns) / 1e6F);
   }
 
-  const bool etcd_;
+  const Text system_;
   const double rate_;
   const std::size_t window_;
   const std::int64_t duration_ns_;
@@ -438,9 +506,8 @@ class Load final : Observer {
 }  // namespace
 
 int main(int count, char** arguments) {
-  if (count != 8 || (Text(arguments[1]) != "starling" && Text(arguments[1]) != "etcd")) {
-    fail("usage: order_load starling|etcd SIZE RATE WINDOW SECONDS PUBLISHER,... SUBSCRIBER,...");
-  }
+  if (count != 8)
+    fail("usage: order_load SYSTEM SIZE RATE WINDOW SECONDS PUBLISHER,... SUBSCRIBER,...");
   prctl(PR_SET_TIMERSLACK, 1);  // the default slack of 50 us would count as latency
   Load load(arguments);
   load.warm_up();

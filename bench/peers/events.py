@@ -100,7 +100,7 @@ class Cluster:
                 )
             time.sleep(0.02)
 
-    def load(self, size, rate, seconds, publishers=1):
+    def load(self, size, rate, seconds, publishers=1, first_subscriber=0):
         """Returns the client's result, with "intact" added. A rate of 0 saturates the cluster."""
         addresses = [f"{host}:{self.port}" for host in self.hosts]
         result = json.loads(
@@ -111,7 +111,7 @@ class Cluster:
                 rate,
                 seconds,
                 ",".join(addresses[:publishers]),
-                ",".join(addresses),
+                ",".join(addresses[first_subscriber:]),
             )
         )
         defects = result["lost"] + result["duplicates"] + result["corrupt"]
@@ -121,13 +121,13 @@ class Cluster:
         faulty = defects or result["refused"] or result["disconnects"]
         return result | {"intact": not faulty and result["accepted"] == result["offered"] > 0}
 
-    def shard_nanoseconds(self):
-        """Returns the CPU time of each shard thread, as one list per agent."""
+    def thread_nanoseconds(self, prefix=""):
+        """Returns the CPU time of each thread whose name has the prefix, as one list per server."""
         return [
             [
                 int((task / "schedstat").read_text().split()[0])
                 for task in sorted(pathlib.Path(f"/proc/{process.pid}/task").iterdir())
-                if (task / "comm").read_text().startswith("shard")
+                if (task / "comm").read_text().startswith(prefix)
             ]
             for process in self.processes
         ]
@@ -229,14 +229,29 @@ def measure_shards(members, seconds):
     cost, defects = {}, 0
     for shards in (1, 2):
         with Cluster("starling", members, f"-shards={shards}") as cluster:
-            before = cluster.shard_nanoseconds()
+            before = cluster.thread_nanoseconds("shard")
             events = cluster.load(64, 0, seconds, publishers=members)["accepted"]
             busiest = [
-                max(end - start for start, end in zip(*agent)) for agent in zip(before, cluster.shard_nanoseconds())
+                max(end - start for start, end in zip(*agent))
+                for agent in zip(before, cluster.thread_nanoseconds("shard"))
             ]
         cost[shards] = statistics.mean(busiest) / events
         defects += cluster.defects
     return {"shards": cost[1] / cost[2], "defects": defects}
+
+
+def cpu_per_delivery(system, members, seconds):
+    with Cluster(system, members) as cluster:
+        cluster.load(64, 0, seconds, first_subscriber=1)  # warm-up
+        before = sum(map(sum, cluster.thread_nanoseconds()))
+        result = cluster.load(64, 0, seconds, first_subscriber=1)
+        used = sum(map(sum, cluster.thread_nanoseconds())) - before
+    return {"cpu": used / (result["accepted"] * (members - 1) - result["lost"]), "defects": cluster.defects}
+
+
+def measure_cpu(recorder, rounds, seconds):
+    for _, members, system in itertools.product(range(rounds), MEMBERS, ("starling", "nats")):
+        recorder.take(system, f"{members}/", cpu_per_delivery, system, members, seconds)
 
 
 def measure(recorder, rounds, seconds):

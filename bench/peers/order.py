@@ -1,13 +1,15 @@
-"""Total order beside etcd. The client is bench/order_load.cc.
+"""Total order beside etcd and Corosync. The client is bench/order_load.cc.
 
 The systems are `etcd` itself, `shared` (three sequencers with their journal in etcd) and `file` (one sequencer with a file
-journal). Journals are in TMPDIR, which should be on a disk.
+journal). Journals are in TMPDIR, which should be on a disk. `corosync` stores nothing, so its counterpart `memory` has its
+file journal on tmpfs.
 """
 import base64
 import contextlib
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -19,6 +21,16 @@ MEMBERS = range(3)
 HOSTS = [f"10.28.0.{member + 1}" for member in MEMBERS]
 FAULT_SECONDS = 5
 EVENT_BYTES = 256
+WINDOW = 4096
+COROSYNC_SETTINGS = {
+    "totem": {"version": 2, "cluster_name": "order", "crypto_cipher": "aes256", "crypto_hash": "sha256"},
+    "system": {"sched_rr": "no", "move_to_root_cgroup": "no", "state_dir": "/run"},
+    "logging": {"to_syslog": "no"},
+}
+
+
+def corosync_section(name, values):
+    return name + " {\n" + "".join(f"{key}: {value}\n" for key, value in values.items()) + "}\n"
 
 
 class Cluster(contextlib.ExitStack):
@@ -32,11 +44,14 @@ class Cluster(contextlib.ExitStack):
     def __enter__(self):
         with contextlib.ExitStack() as on_failure:
             on_failure.push(self)
-            self.directory = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="order-")))
+            parent = "/dev/shm" if self.system == "memory" else None
+            self.directory = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="order-", dir=parent)))
             self.connect_namespaces()
-            if self.system != "file":
+            if self.system in ("shared", "etcd"):
                 self.start_etcd()
-            if self.system != "etcd":
+            if self.system == "corosync":
+                self.start_corosync()
+            elif self.system != "etcd":
                 self.start_agents()
             on_failure.pop_all()
         return self
@@ -114,6 +129,28 @@ class Cluster(contextlib.ExitStack):
             "etcd", lambda: all(accepts_connections(host, 2379) for host in HOSTS) and self.etcdctl("put", "ready", "1")
         )
 
+    def start_corosync(self):
+        settings = COROSYNC_SETTINGS | {"totem": COROSYNC_SETTINGS["totem"] | {"key": os.urandom(64).hex()}}
+        nodes = "".join(
+            corosync_section("node", {"nodeid": member + 1, "name": f"n{member}", "ring0_addr": HOSTS[member]})
+            for member in MEMBERS
+        )
+        config = self.directory / "corosync.conf"
+        config.write_text("".join(corosync_section(*each) for each in settings.items()) + f"nodelist {{\n{nodes}}}\n")
+        # The lock file has a fixed path in /run. A killed daemon leaves its buffers in /dev/shm.
+        private = "unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /run && exec "$0" -f -c "$1"'
+        for member in MEMBERS:
+            daemon = self.spawn(f"corosync{member}", *self.inside(member), *private, program("corosync"), config)
+            self.callback(daemon.wait, 10)
+            self.callback(daemon.terminate)
+
+        def is_ready(member):
+            log = (self.directory / f"corosync{member}.log").read_text()
+            joined = {node for line in re.findall("Members joined:(.*)", log) for node in line.split()}
+            return len(joined) == len(MEMBERS) and log.rfind("ready to provide service") > log.rfind("Members joined")
+
+        self.wait("Corosync", lambda: all(map(is_ready, MEMBERS)))
+
     def etcdctl(self, *arguments):
         return subprocess.run(
             ["etcdctl", "--endpoints=" + ",".join(f"{host}:2379" for host in HOSTS), *arguments],
@@ -161,6 +198,8 @@ class Cluster(contextlib.ExitStack):
         return int(groups[0]["leader"].split("-")[-1]) if groups and groups[0]["leader"] else None
 
     def addresses(self, members):
+        if self.system == "corosync":
+            return ",".join(f"/proc/{self.namespaces[member].pid}/ns/net" for member in members)
         return ",".join(f"{HOSTS[member]}:{2379 if self.system == 'etcd' else 7373}" for member in members)
 
     def load(self, seconds, rate=0, window=1, members=MEMBERS, publishers=None, fault=None):
@@ -168,7 +207,7 @@ class Cluster(contextlib.ExitStack):
         spread = [members[number % len(members)] for number in range(publishers or len(members))]
         command = [
             BUILD / "bench/order_load",
-            "etcd" if self.system == "etcd" else "starling",
+            self.system if self.system in ("etcd", "corosync") else "starling",
             EVENT_BYTES,
             rate,
             window,
@@ -195,6 +234,7 @@ class Cluster(contextlib.ExitStack):
 
 def measure_loads(system, seconds):
     with Cluster(system) as cluster:
+        cluster.load(seconds, rate=200)  # warm-up
         result = cluster.load(seconds, rate=200)
         values = {
             "p50": result["p50_ms"],
@@ -202,7 +242,7 @@ def measure_loads(system, seconds):
             "clients": cluster.load(seconds, publishers=64)["throughput"],
         }
         if system != "etcd":
-            values["pipelined"] = cluster.load(seconds, window=4096)["throughput"]
+            values["pipelined"] = cluster.load(seconds, window=WINDOW)["throughput"]
         if system == "file":
             everywhere = cluster.addresses(MEMBERS)
             unordered = json.loads(
@@ -210,6 +250,14 @@ def measure_loads(system, seconds):
             )
             values["share"] = values["pipelined"] / unordered["throughput"]
     return values | {"defects": cluster.defects}
+
+
+def measure_volatile(system, seconds):
+    with Cluster(system) as cluster:
+        cluster.load(seconds, window=WINDOW)  # warm-up
+        rate = cluster.load(seconds, window=WINDOW)["throughput"]
+        result = cluster.load(seconds, rate=1000)
+    return {"pipelined": rate, "p50": result["p50_ms"], "p99": result["p99_ms"], "defects": cluster.defects}
 
 
 def measure_failover(system, row):
@@ -234,6 +282,15 @@ def measure(recorder, rounds, scale):
     for _ in range(rounds):
         for system in ("shared", "etcd", "file"):
             recorder.take(system, "", measure_loads, system, 1.5 * scale)
+
+
+def measure_beside_corosync(recorder, rounds, scale):
+    for system in ("memory", "corosync") * rounds:
+        recorder.take(system, "", measure_volatile, system, scale)
+
+
+def measure_failovers(recorder, rounds, scale):
+    for _ in range(rounds):
         for row in ("kill", "isolate"):
             for system in ("shared", "etcd"):
                 recorder.take(system, "", measure_failover, system, row)

@@ -187,6 +187,19 @@ TABLES = {
     ),
     "events-3": broadcast(3, "ratio ≥ 1.2"),
     "events-8": broadcast(8, "ratio ≥ 2"),
+    "agents": Table(
+        "agents",
+        {"starling": "starling", "nats": "NATS"},
+        ("starling", "nats"),
+        [
+            Row(f"{members} members: {title}", f"{members}/{key}", goal)
+            for members in (3, 8)
+            for title, key, goal in (
+                ("CPU time per delivery, 64 B, ns", "cpu", "ratio ≤ 0.33"),
+                ("lost, duplicate or corrupt deliveries", "defects", "≤ 0"),
+            )
+        ],
+    ),
     "order": Table(
         "order",
         {"shared": "starling", "file": "starling, file journal", "etcd": "etcd"},
@@ -197,9 +210,28 @@ TABLES = {
             Row("64 publishers with one request each, events/s", "clients", "ratio ≥ 2"),
             Row("pipelined, events/s (ratio: to etcd's 64 publishers)", "pipelined", "ratio ≥ 10", peer_key="clients"),
             Row("pipelined ÷ unordered broadcast", "share", "≥ 0.25", systems=("file",)),
+            Row("failed, lost, duplicate, reordered or corrupt events", "defects", "≤ 0", systems=("shared", "file")),
+        ],
+    ),
+    "failover": Table(
+        "failover",
+        {"shared": "starling", "etcd": "etcd"},
+        ("shared", "etcd"),
+        [
             Row("failover, leader killed, s", "kill", "≤ 3"),
             Row("failover, leader isolated, s", "isolate", "≤ 3"),
-            Row("failed, lost, duplicate, reordered or corrupt events", "defects", "≤ 0", systems=("shared", "file")),
+            Row("lost, duplicate, reordered or corrupt events", "defects", "≤ 0"),
+        ],
+    ),
+    "corosync": Table(
+        "corosync",
+        {"memory": "starling", "corosync": "Corosync"},
+        ("memory", "corosync"),
+        [
+            Row("pipelined, events/s", "pipelined", "ratio ≥ 5"),
+            Row("p50 at 1,000 events/s, ms", "p50", "ratio ≤ 1"),
+            Row("p99 at 1,000 events/s, ms", "p99"),
+            Row("failed, lost, duplicate, reordered or corrupt events", "defects", "≤ 0"),
         ],
     ),
     "micro": Table(
