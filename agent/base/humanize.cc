@@ -100,8 +100,4 @@ std::string fit_to_width(std::string_view text, std::size_t width) {
   return out;
 }
 
-std::string align_right(std::string_view text, std::size_t width) {
-  return std::string(width - std::min(width, columns_of(text)), ' ') + std::string(text);
-}
-
 }  // namespace starling::agent

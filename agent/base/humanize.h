@@ -27,7 +27,5 @@ std::string bar(double share, std::size_t width);
 std::size_t columns_of(std::string_view text);
 // Truncates or pads with spaces to `width` columns. Escape sequences are preserved.
 std::string fit_to_width(std::string_view text, std::size_t width);
-// Right-aligns `text` in `width` columns. Never truncates.
-std::string align_right(std::string_view text, std::size_t width);
 
 }  // namespace starling::agent

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 
 #include <fmt/format.h>
 
@@ -50,6 +51,72 @@ std::string chart_svg(const BarChart& chart) {
   return svg + "</svg>\n";
 }
 
+// An axis whose ends are integers, or powers of ten.
+struct ChartAxis {
+  bool linear = false;
+  double from = 0, to = 0;  // pixels
+  double low = HUGE_VAL, high = -HUGE_VAL;
+
+  double scaled(double value) const { return linear ? value : std::log10(value); }
+  void cover(double value) {
+    low = std::min(low, std::floor(scaled(value)));
+    high = std::max({high, low + 1, std::ceil(scaled(value))});
+  }
+  double at(double value) const {
+    return from + (to - from) * (scaled(value) - low) / (high - low);
+  }
+  std::vector<double> ticks() const {
+    std::vector<double> values;
+    const double step = std::ceil((high - low) / 10);
+    for (int i = 0; low + i * step <= high; ++i)
+      values.push_back(linear ? low + i * step : std::pow(10, low + i * step));
+    return values;
+  }
+};
+
+// The result is also valid as a file of its own.
+std::string plot_svg(LineChart chart) {
+  ChartAxis x{chart.linear_x, 50, 410}, y{false, 270, 34};
+  for (LineChart::Line& line : chart.lines) {
+    std::erase_if(line.points, [&](LineChart::Point point) {
+      return !std::isfinite(x.scaled(point.x) + y.scaled(point.y));
+    });
+    for (const LineChart::Point point : line.points) {
+      x.cover(point.x);
+      y.cover(point.y);
+    }
+  }
+  if (x.low > x.high) return "";
+  std::string svg = fmt::format(R"(<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 530 {}"
+width="700" fill="#768390" font-family="sans-serif" font-size="12">
+<text y="16" font-weight="bold" font-size="14">{}</text>
+<text x="230" y="304" text-anchor="middle">{}</text>)",
+                                std::max<std::size_t>(320, 44 + 18 * chart.lines.size()),
+                                html_escaped(chart.title), html_escaped(chart.x_label));
+  for (const double tick : x.ticks())
+    svg += fmt::format(R"(<text x="{:.0f}" y="286" text-anchor="middle">{:.8g}</text>)", x.at(tick),
+                       tick);
+  for (const double tick : y.ticks()) {
+    svg += fmt::format(R"(
+<path d="M50 {0:.0f}H410" stroke="#888" opacity=".3"/>
+<text x="44" y="{0:.0f}" dy="4" text-anchor="end">{1:g}</text>)",
+                       y.at(tick), tick);
+  }
+  for (std::size_t i = 0; i < chart.lines.size(); ++i) {
+    const LineChart::Line& line = chart.lines[i];
+    if (line.points.empty()) continue;
+    std::string path;
+    for (const LineChart::Point point : line.points)
+      path += fmt::format(" {:.1f},{:.1f}", x.at(point.x), y.at(point.y));
+    svg += fmt::format(R"(
+<path d="M{0}h.01" fill="none" stroke="{1}" stroke-width="{2}" stroke-linecap="round"/>
+<text x="425" y="{3}" fill="{1}">{4}</text>)",
+                       path, bar_colors[i % bar_colors.size()], line.points.size() == 1 ? 9 : 2,
+                       44 + 18 * i, html_escaped(line.label));
+  }
+  return svg + "</svg>\n";
+}
+
 }  // namespace
 
 std::string to_html(const HtmlReport& report) {
@@ -58,6 +125,7 @@ std::string to_html(const HtmlReport& report) {
   for (const HtmlReport::Section& section : report.sections) {
     page += "<h2>" + html_escaped(section.title) + "</h2>\n";
     for (const BarChart& chart : section.charts) page += chart_svg(chart);
+    for (const LineChart& plot : section.plots) page += plot_svg(plot);
   }
   page += "<h2>All runs</h2><table>\n";
   for (const Row& row : report.table) {

@@ -19,10 +19,25 @@ struct BarChart {
   std::vector<Bar> bars;
 };
 
+// Lines over a logarithmic y axis. Points that an axis cannot show are omitted.
+struct LineChart {
+  struct Point {
+    double x = 0, y = 0;
+  };
+  struct Line {
+    std::string label;
+    std::vector<Point> points;
+  };
+  std::string title, x_label;
+  bool linear_x = false;  // otherwise logarithmic
+  std::vector<Line> lines;
+};
+
 struct HtmlReport {
   struct Section {
     std::string title;
     std::vector<BarChart> charts;
+    std::vector<LineChart> plots;
   };
   std::string title;
   std::vector<Section> sections;

@@ -9,7 +9,6 @@
 
 #include "agent/base/humanize.h"
 #include "node/member/base/durations.h"
-#include "sim/lab/cli/colorizer.h"
 #include "sim/lab/cli/table.h"
 #include "sim/lab/theory.h"
 
@@ -91,60 +90,42 @@ std::string measure_text(Measure measure, double value) {
   }
 }
 
-std::string status_icon(bool good, const Colorizer& colorizer) {
-  return good ? colorizer.green("✓") : colorizer.red("✗");
+cli::Cell status_icon(bool good) {
+  return good ? cli::Cell{"✓", cli::Color::green} : cli::Cell{"✗", cli::Color::red};
 }
 
-// Formats all comparisons of one experiment as one line.
-std::string engines_line(std::span<const Comparison> row, double allowed,
-                         const Colorizer& colorizer) {
-  std::string line = "  " + fit_to_width(to_text(row.front().rule), 11);
-  bool good = true;
-  for (const Comparison& each : row) {
-    const bool fits = each.p_value >= allowed;
-    good = good && fits;
-    std::string cell;
-    if (each.measure == Measure::arrivals) {
-      cell = align_right(fmt::format("{:.2g} %", 100 * each.p_value), 10);
-    } else {
-      cell = align_right(measure_text(each.measure, each.model), 9) +
-             align_right(measure_text(each.measure, each.expected), 8);
-    }
-    line += fits ? cell : colorizer.red(cell);
+std::string comparison_text(const Comparison& each) {
+  if (each.measure == Measure::arrivals) return fmt::format("{:.2g} %", 100 * each.p_value);
+  return measure_text(each.measure, each.model) + " / " + measure_text(each.measure, each.expected);
+}
+
+// Returns one row per experiment, whose last comparison is that of the arrivals.
+std::vector<cli::Row> engines_rows(std::span<const Comparison> all, double allowed) {
+  std::vector<cli::Row> rows(1);
+  for (const char* title :
+       {"members", "loss", "rule", "copies", "ids", "50 %", "99.9 %", "arrivals"})
+    rows[0].push_back({title, cli::Color::gray});
+  cli::Row row;
+  for (const Comparison& each : all) {
+    if (row.empty())
+      row = {
+          {grouped(each.members)}, {fmt::format("{:g} %", 100 * each.loss)}, {to_text(each.rule)}};
+    row.push_back(
+        {comparison_text(each), each.p_value >= allowed ? cli::Color::none : cli::Color::red});
+    if (each.measure != Measure::arrivals) continue;
+    row.push_back(status_icon(std::ranges::count(row, cli::Color::red, &cli::Cell::color) == 0));
+    rows.push_back(std::exchange(row, {}));
   }
-  return line + "  " + status_icon(good, colorizer) + "\n";
+  return rows;
 }
 
-std::string engines_part(std::span<const Comparison> all, double allowed,
-                         const Colorizer& colorizer) {
-  std::string text;
-  std::string cluster;
-  while (!all.empty()) {
-    const auto end = std::ranges::find(all, Measure::arrivals, &Comparison::measure);
-    const auto row = all.first(static_cast<std::size_t>(end - all.begin()) + 1);
-    const std::string own = fmt::format("{} members, loss {:g} %", grouped(row.front().members),
-                                        100 * row.front().loss);
-    if (std::exchange(cluster, own) != own) {
-      std::string head = "\n" + fit_to_width(own, 24) + "copies";
-      for (const std::string_view what : {"ids", "50 %", "99.9 %"}) head += align_right(what, 17);
-      text += colorizer.gray(head + align_right("arrivals", 10)) + "\n";
-    }
-    text += engines_line(row, allowed, colorizer);
-    all = all.subspan(row.size());
-  }
-  return text;
-}
-
-std::string theory_line(const Comparison& comparison, double allowed, const Colorizer& colorizer) {
+cli::Row theory_row(const Comparison& comparison, double allowed) {
   const std::string what = comparison.measure == Measure::missed
                                ? fmt::format("missed by {}, loss {:g} %", to_text(comparison.rule),
                                              100 * comparison.loss)
                                : fmt::format("last round of {}, {} members",
                                              to_text(comparison.rule), grouped(comparison.members));
-  return "  " + fit_to_width(what, 36) +
-         align_right(measure_text(comparison.measure, comparison.model), 9) +
-         align_right(measure_text(comparison.measure, comparison.expected), 9) + "  " +
-         status_icon(comparison.p_value >= allowed, colorizer) + "\n";
+  return {{what}, {comparison_text(comparison)}, status_icon(comparison.p_value >= allowed)};
 }
 
 }  // namespace
@@ -235,25 +216,25 @@ bool check_passed(std::span<const Comparison> all) {
 }
 
 std::string check_table(std::span<const Comparison> all, std::string_view title, bool colored) {
-  const Colorizer colorizer(colored);
   const double allowed = significance_level(all.size());
   const auto theory = std::ranges::find_if(all, is_theory);
   const auto with_engines = static_cast<std::size_t>(theory - all.begin());
-  std::string text = colorizer.bold("Model vs. production engines") + "; " + std::string(title) +
-                     "\n" + engines_part(all.first(with_engines), allowed, colorizer) + "\n" +
-                     colorizer.bold("Model vs. theory") + "\n\n";
-  for (const Comparison& each : all.subspan(with_engines)) {
-    text += theory_line(each, allowed, colorizer);
-  }
+  std::vector<cli::Row> theory_rows;
+  for (const Comparison& each : all.subspan(with_engines))
+    theory_rows.push_back(theory_row(each, allowed));
+  std::string text =
+      fmt::format("{}; {}\n\n{}\n{}\n\n{}", bold("Model vs. production engines", colored), title,
+                  aligned(engines_rows(all.first(with_engines), allowed), colored),
+                  bold("Model vs. theory", colored), aligned(theory_rows, colored));
   const auto differing =
       std::ranges::count_if(all, [&](const Comparison& each) { return each.p_value < allowed; });
   text += "\n";
   if (differing == 0) {
     text += fmt::format("{}: none of {} comparisons differs significantly.\n",
-                        colorizer.green("Check passed"), all.size());
+                        bold("Check passed", colored), all.size());
   } else {
     text += fmt::format("{}: {} of {} comparisons differ significantly.\n",
-                        colorizer.red("Check failed"), differing, all.size());
+                        bold("Check failed", colored), differing, all.size());
   }
   return text +
          fmt::format("About one check in {:.0f} fails by chance.\n", 1 / false_positive_rate);

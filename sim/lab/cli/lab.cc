@@ -80,6 +80,8 @@ bool run_check(const LabOptions& options, unsigned threads, const LabConsole& co
 std::expected<bool, std::string> run_lab(const LabOptions& options, const LabConsole& console) {
   auto json_file = open_results(options.json_path);
   if (!json_file) return std::unexpected(json_file.error());
+  auto html_file = open_results(options.html_path);
+  if (!html_file) return std::unexpected(html_file.error());
   auto csv_file = open_results(options.csv_path);
   if (!csv_file) return std::unexpected(csv_file.error());
   const std::vector<Experiment> all = experiments(options);
@@ -94,18 +96,16 @@ std::expected<bool, std::string> run_lab(const LabOptions& options, const LabCon
                         {.runs = options.runs,
                          .seed = options.seed,
                          .threads = *threads,
-                         .keep = needs_json ? Keep::curves : Keep::summary,
+                         .keep = needs_json || *html_file ? Keep::curves : Keep::summary,
                          .engines = options.engines},
                         console);
   const std::string json = needs_json ? report_json(results, options).dump(1) + "\n" : "";
   console.out << (console.json ? json : table(results, options, console.colored)) << std::flush;
-  if (*json_file) {
-    if (const auto done = (*json_file)->write(json); !done) return std::unexpected(done.error());
-  }
-  if (*csv_file) {
-    const auto done = (*csv_file)->write(report_csv(results, options));
-    if (!done) return std::unexpected(done.error());
-  }
+  std::expected<void, std::string> written;
+  if (*json_file) written = (*json_file)->write(json);
+  if (*html_file && written) written = (*html_file)->write(page(results, options));
+  if (*csv_file && written) written = (*csv_file)->write(report_csv(results, options));
+  if (!written) return std::unexpected(written.error());
   return true;
 }
 

@@ -206,6 +206,8 @@ FlagSet LabFlags::flags() {
   set.text(
       {"json", "file", "Write the results to this file as JSON.\nSee docs/reference/lab-json.md."},
       options_.json_path);
+  set.text({"html", "file", "Write the results to this file as a page with plots."},
+           options_.html_path);
   set.text({"csv", "file", "Write one CSV line per run to this file."}, options_.csv_path);
   return set;
 }
@@ -218,8 +220,8 @@ std::expected<LabOptions, std::string> LabFlags::finish() {
   }
   if (options_.losses.empty()) options_.losses = {check ? 0.01 : 0};
   if (options_.runs == 0) options_.runs = check ? 100 : 20;
-  if (check && !(options_.json_path + options_.csv_path).empty()) {
-    return std::unexpected("-check cannot be combined with -json or -csv; use -format json");
+  if (check && !(options_.json_path + options_.html_path + options_.csv_path).empty()) {
+    return std::unexpected("-check cannot be combined with -json, -html or -csv; use -format json");
   }
   if (options_.interval) {
     options_.timing.gossip_interval = *options_.interval;

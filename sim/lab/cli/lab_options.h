@@ -36,7 +36,7 @@ struct LabOptions {
   std::uint64_t seed = 1;
   unsigned threads = 0;  // 0: one per core
   std::optional<Duration> within;
-  std::string json_path, csv_path;  // empty: write no file
+  std::string json_path, html_path, csv_path;  // empty: write no file
 };
 
 // Every combination of members, loss and rule. The rule varies fastest, so the experiments to

@@ -2,11 +2,12 @@
 
 #include <algorithm>
 #include <cmath>
+#include <sstream>
 
 #include <fmt/format.h>
 
 #include "agent/base/humanize.h"
-#include "sim/lab/cli/colorizer.h"
+#include "agent/cli/html_report.h"
 
 namespace starling::agent::lab {
 namespace {
@@ -53,44 +54,39 @@ std::string sent_text(double each) {
   return fmt::format("{:.{}f}", each, each < 9.95 ? 2 : 1);
 }
 
-std::string line_of(const Series& series, double max_bytes, const LabOptions& options,
-                    const Colorizer& colorizer) {
-  const double bytes = series.mean(&RunStats::bytes);
-  const std::string rule = fit_to_width(to_text(series.experiment.rule), 13);
-  const bool good = in_time(series, options);
-  std::string line = good ? colorizer.green("✓ " + rule) : (options.within ? "  " : "") + rule;
-  line += align_right(reached_text(series.missed()), 9);
-  line += align_right(when(series.time(&RunStats::p50)), 9);
-  line += align_right(when(series.time(&RunStats::p999)), 9);
-  if (options.within) line += align_right(when(p95_time(series)), 12);
-  line += align_right(when(series.time(&RunStats::last)), 9);
-  line += align_right(sent_text(series.mean(&RunStats::copies)), 9);
-  line += align_right(sent_text(series.mean(&RunStats::ids)), 7);
-  line += align_right(grouped(static_cast<std::uint64_t>(std::llround(bytes))), 9);
-  std::string bar_text = bar(max_bytes > 0 ? bytes / max_bytes : 0, bar_columns);
-  bar_text.erase(bar_text.find_last_not_of(' ') + 1);
-  return line + "  " + colorizer.blue(bar_text) + "\n";
+cli::Row row_of(const Series& series, const LabOptions& options) {
+  const std::string rule = to_text(series.experiment.rule);
+  cli::Row row{
+      in_time(series, options) ? cli::Cell{"✓ " + rule, cli::Color::green} : cli::Cell{rule},
+      {reached_text(series.missed())},
+      {when(series.time(&RunStats::p50))},
+      {when(series.time(&RunStats::p999))},
+      {when(series.time(&RunStats::last))},
+      {sent_text(series.mean(&RunStats::copies))},
+      {sent_text(series.mean(&RunStats::ids))},
+      {grouped(static_cast<std::uint64_t>(std::llround(series.mean(&RunStats::bytes))))}};
+  if (options.within) row.insert(row.begin() + 4, cli::Cell{when(p95_time(series))});
+  return row;
 }
 
-std::string head_of(const LabOptions& options, const Colorizer& colorizer) {
-  std::string head = options.within ? "  " : "";
-  head += fit_to_width("rule", 13) + align_right("reached", 9) + align_right("50 %", 9) +
-          align_right("99.9 %", 9);
-  if (options.within) head += align_right("p95 of runs", 12);
-  head += align_right("last", 9) + align_right("copies", 9) + align_right("ids", 7) +
-          align_right("bytes", 9);
-  return colorizer.gray(head + "  sent by each member") + "\n";
+cli::Row head_of(const LabOptions& options) {
+  cli::Row head;
+  for (const std::string_view title :
+       {"rule", "reached", "50 %", "99.9 %", "p95 of runs", "last", "copies", "ids", "bytes"}) {
+    if (options.within || title != "p95 of runs")
+      head.push_back({std::string(title), cli::Color::gray});
+  }
+  return head;
 }
 
-std::string advice(std::span<const Series* const> rows, const LabOptions& options,
-                   const Colorizer& colorizer) {
+std::string advice(std::span<const Series* const> rows, const LabOptions& options, bool colored) {
   const Series& first = *rows.front();
   const std::string limit = time_text(*options.within);
   if (in_time(first, options)) {
     return fmt::format("{} is the cheapest rule that finishes within {}.\n",
-                       colorizer.bold(to_text(first.experiment.rule)), limit);
+                       bold(to_text(first.experiment.rule), colored), limit);
   }
-  const std::string rule = colorizer.bold(to_text(first.experiment.rule));
+  const std::string rule = bold(to_text(first.experiment.rule), colored);
   if (p95_time(first)) {
     return fmt::format("No rule finishes within {}; {} is the fastest.\n", limit, rule);
   }
@@ -98,8 +94,7 @@ std::string advice(std::span<const Series* const> rows, const LabOptions& option
                      rule);
 }
 
-std::string block(std::span<const Series> cluster, const LabOptions& options,
-                  const Colorizer& colorizer) {
+std::string block(std::span<const Series> cluster, const LabOptions& options, bool colored) {
   std::vector<const Series*> rows;
   double max_bytes = 0;
   for (const Series& series : cluster) {
@@ -116,21 +111,101 @@ std::string block(std::span<const Series> cluster, const LabOptions& options,
       return a_time != b_time ? a_time < b_time : a->missed() < b->missed();
     });
   }
-  std::string text = colorizer.bold(title_of(cluster.front().experiment, options)) + "\n\n";
-  text += head_of(options, colorizer);
-  for (const Series* series : rows) text += line_of(*series, max_bytes, options, colorizer);
-  if (options.within) text += "\n" + advice(rows, options, colorizer);
+  std::string text = bold(title_of(cluster.front().experiment, options), colored) + "\n\n";
+  std::vector<cli::Row> lines{head_of(options)};
+  lines[0].push_back({"sent by each member", cli::Color::gray});
+  for (const Series* series : rows) {
+    const double share = max_bytes > 0 ? series->mean(&RunStats::bytes) / max_bytes : 0;
+    lines.emplace_back(row_of(*series, options)).push_back({bar(share, bar_columns)});
+  }
+  text += aligned(lines, colored);
+  if (options.within) text += "\n" + advice(rows, options, colored);
   return text;
+}
+
+// A plot omits the 0 of a missing time.
+double plotted_ms(std::optional<Duration> time) {
+  return std::chrono::duration<double, std::milli>(time.value_or(Duration())).count();
+}
+
+cli::LineChart spread_plot(std::span<const Series> cluster) {
+  cli::LineChart plot{"Members without the event, %", "median time, ms"};
+  for (const Series& series : cluster) {
+    plot.lines.push_back({to_text(series.experiment.rule)});
+    for (std::size_t point = 0; point < curve_points; ++point) {
+      plot.lines.back().points.push_back({plotted_ms(series.time_at(point, 0.5)),
+                                          100 * missing_at(point, series.experiment.members)});
+    }
+  }
+  return plot;
+}
+
+cli::LineChart misses_plot(std::span<const Series> cluster) {
+  cli::LineChart plot{"Members that gossip never reaches, %",
+                      "m: messages pushed per member, without lost ones", true};
+  double most = 0;
+  for (const Series& series : cluster) {
+    const double arrived = series.mean(&RunStats::pushed) * (1 - series.experiment.loss);
+    plot.lines.push_back({to_text(series.experiment.rule), {{arrived, 100 * series.missed()}}});
+    if (series.missed() > 0) most = std::max(most, arrived);
+  }
+  plot.lines.push_back({"theory: e^(−m)", {{0, 100}, {most, 100 * std::exp(-most)}}});
+  return plot;
+}
+
+cli::LineChart growth_plot(std::span<const Series> all, const LabOptions& options, double loss) {
+  cli::LineChart plot{"Median time until 99.9 % have the event, ms",
+                      "members, loss " + percent(loss)};
+  for (const StopRule& rule : options.rules) plot.lines.push_back({to_text(rule)});
+  for (std::size_t at = 0; at < all.size(); ++at) {
+    if (all[at].experiment.loss != loss) continue;
+    plot.lines[at % plot.lines.size()].points.push_back(
+        {static_cast<double>(all[at].experiment.members),
+         plotted_ms(all[at].time(&RunStats::p999))});
+  }
+  for (auto& line : plot.lines) std::ranges::sort(line.points, {}, &cli::LineChart::Point::x);
+  return plot;
 }
 
 }  // namespace
 
+std::string aligned(std::span<const cli::Row> rows, bool colored) {
+  cli::Columns columns;
+  for (const cli::Row& row : rows) columns.add(row);
+  std::ostringstream out;
+  columns.print(out, colored);
+  return out.str() + "\n";
+}
+
+std::string page(std::span<const Series> all, const LabOptions& options) {
+  cli::HtmlReport report{.title = "starling lab",
+                         .notes = "Simulated. Copies, ids and bytes are sent by each member."};
+  const auto add_row = [&](cli::Row row, const cli::Row& rest) {
+    row.insert(row.end(), rest.begin(), rest.end());
+    report.table.push_back(std::move(row));
+  };
+  add_row({{"members"}, {"loss"}}, head_of(options));
+  for (const Series& series : all)
+    add_row({{grouped(series.experiment.members)}, {percent(series.experiment.loss)}},
+            row_of(series, options));
+  for (std::size_t at = 0; at < all.size(); at += options.rules.size()) {
+    const auto cluster = all.subspan(at, options.rules.size());
+    report.sections.push_back({title_of(all[at].experiment, options), {}, {spread_plot(cluster)}});
+    if (!options.repair) report.sections.back().plots.push_back(misses_plot(cluster));
+  }
+  if (options.members.size() > 1) {
+    report.sections.push_back({"Scaling"});
+    for (const double loss : options.losses)
+      report.sections.back().plots.push_back(growth_plot(all, options, loss));
+  }
+  return cli::to_html(report);
+}
+
 std::string table(std::span<const Series> all, const LabOptions& options, bool colored) {
-  const Colorizer colorizer(colored);
   std::string text;
   for (std::size_t at = 0; at < all.size(); at += options.rules.size()) {
     if (at > 0) text += "\n";
-    text += block(all.subspan(at, options.rules.size()), options, colorizer);
+    text += block(all.subspan(at, options.rules.size()), options, colored);
   }
   return text;
 }

@@ -50,8 +50,6 @@ TEST(Humanize, TruncationPreservesEscapeSequences) {
   EXPECT_EQ(fit_to_width("▁▂▃", 2), "▁▂");
   EXPECT_EQ(fit_to_width("\x1b[31mabcdef\x1b[0m", 3), "\x1b[31mabc\x1b[0m");
   EXPECT_EQ(columns_of("\x1b[31mab\x1b[0m"), 2u);
-  EXPECT_EQ(align_right("▁▂", 4), "  ▁▂");
-  EXPECT_EQ(align_right("abc", 2), "abc");
 }
 
 }  // namespace

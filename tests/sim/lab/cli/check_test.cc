@@ -63,21 +63,20 @@ const std::vector<Comparison> some{
      .p_value = 0}};
 
 TEST(LabCheck, TableShowsModelAndReferenceSideBySide) {
-  EXPECT_EQ(check_table(some, "100 events each", false),
-            "Model vs. production engines; 100 events each\n"
-            "\n"
-            "64 members, loss 0 %    copies              ids             50 %           99.9 %  a"
-            "rrivals\n"
-            "  auto            1.00    1.00     7.88    7.88   1.2 ms  1.2 ms    41 ms   39 ms   "
-            "   62 %  ✓\n"
-            "\n"
-            "Model vs. theory\n"
-            "\n"
-            "  missed by hops:64,3, loss 0 %          5.90 %   5.95 %  ✓\n"
-            "  last round of count, 1 000 members       8.20    12.00  ✗\n"
-            "\n"
-            "Check failed: 1 of 7 comparisons differ significantly.\n"
-            "About one check in 100 fails by chance.\n");
+  EXPECT_EQ(
+      check_table(some, "100 events each", false),
+      "Model vs. production engines; 100 events each\n"
+      "\n"
+      "members  loss  rule  copies       ids          50 %             99.9 %         arrivals\n"
+      "64       0 %   auto  1.00 / 1.00  7.88 / 7.88  1.2 ms / 1.2 ms  41 ms / 39 ms  62 %      ✓\n"
+      "\n"
+      "Model vs. theory\n"
+      "\n"
+      "missed by hops:64,3, loss 0 %       5.90 % / 5.95 %  ✓\n"
+      "last round of count, 1 000 members  8.20 / 12.00     ✗\n"
+      "\n"
+      "Check failed: 1 of 7 comparisons differ significantly.\n"
+      "About one check in 100 fails by chance.\n");
 }
 
 TEST(LabCheck, JsonListsEveryComparison) {

@@ -72,7 +72,7 @@ TEST(LabOptions, CheckDefaultsToSmallClustersWithLoss) {
   EXPECT_EQ(options->runs, 100u);
   EXPECT_EQ(read({"-check", "-members=32", "-runs=5"})->members, std::vector{32u});
   EXPECT_EQ(error_of({"-check", "-json=x"}),
-            "-check cannot be combined with -json or -csv; use -format json");
+            "-check cannot be combined with -json, -html or -csv; use -format json");
   EXPECT_EQ(error_of({"-engines", "-members=5k"}), "engines support at most 4096 members");
   EXPECT_EQ(error_of({"-engines", "-no-repair"}),
             "engines support -no-repair only with the rule count");

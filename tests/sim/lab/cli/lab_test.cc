@@ -31,6 +31,22 @@ TEST(Lab, WritesTableJsonAndCsv) {
   EXPECT_EQ(out.str(), before) << "the output must equal the JSON file";
 }
 
+TEST(Lab, PageHasAllPlotsAndOnlyFinitePoints) {
+  const test::TemporaryDirectory directory;
+  LabOptions options;
+  options.members = {100, 200};
+  options.rules = all_rules();
+  options.runs = 2;
+  options.repair = false;
+  options.html_path = directory.path("lab.html");
+  std::ostringstream out;
+  EXPECT_EQ(run_lab(options, {.out = out, .progress = out}), true);
+  const std::string html = directory.read("lab.html");
+  for (const char* text : {"without the event", "never reaches", "until 99.9 %", "<td>200</td>"})
+    EXPECT_TRUE(html.contains(text)) << text;
+  EXPECT_FALSE(html.contains("nan") || html.contains("inf"));
+}
+
 // A short version of `starling lab -check`.
 TEST(Lab, CheckPassesWithAllRules) {
   LabOptions options;
@@ -51,7 +67,7 @@ TEST(Lab, UnwritableFileFailsBeforeAnyRun) {
   options.runs = 1'000'000;  // would take hours
   std::ostringstream out;
   const auto error = [&] { return run_lab(options, {.out = out, .progress = out}).error(); };
-  for (std::string* const path : {&options.csv_path, &options.json_path}) {
+  for (std::string* const path : {&options.csv_path, &options.html_path, &options.json_path}) {
     *path = directory.path("none/file");
     EXPECT_EQ(error(), "open " + *path + ": no such file or directory");
     *path = "";

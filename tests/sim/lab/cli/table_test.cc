@@ -40,9 +40,8 @@ TEST(LabTable, ShowsOneLinePerRule) {
   const std::string text = table(three, options(), false);
   EXPECT_TRUE(text.starts_with(
       "1 000 members, loss 1 %, lan, an event of 100 bytes; 20 runs, seed 1\n\n"
-      "rule           reached     50 %   99.9 %     last   copies    ids    bytes  sent by each "
-      "member\n"
-      "count            100 %   462 ms   925 ms   1.85 s     1.01      –    2 704  ██████"))
+      "rule   reached  50 %    99.9 %  last    copies  ids  bytes  sent by each member\n"
+      "count  100 %    462 ms  925 ms  1.85 s  1.01    –    2 704  ██████"))
       << text;
   EXPECT_EQ(text.find('\x1b'), std::string::npos);
 }
@@ -53,7 +52,7 @@ TEST(LabTable, CheapestRuleWithinDeadlineComesFirst) {
   const std::string text = table(three, custom, false);
   const std::size_t automatic = text.find("✓ auto");
   const std::size_t hops = text.find("✓ hops");
-  const std::size_t count = text.find("  count");
+  const std::size_t count = text.find("\ncount");
   EXPECT_LT(automatic, hops);
   EXPECT_LT(hops, count);
   EXPECT_TRUE(text.ends_with("\nauto is the cheapest rule that finishes within 500 ms.\n")) << text;
