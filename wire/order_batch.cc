@@ -33,18 +33,22 @@ void put_entry(const BatchEntry& entry, Writer& out) {
 
 [[gnu::flatten]] BatchEntry read_entry(Reader& in) {
   const std::uint8_t flags = in.u8();
-  BatchEntry entry;
-  entry.run = in.u64();
-  entry.number = read_varint(in);
-  entry.sender = as_text(read_sized(in, sender_bytes_max));
-  entry.topic = as_text(read_sized(in, topic_bytes_max));
-  entry.name = as_text(read_sized(in, event_name_bytes_max));
-  if ((flags & entry_flag_client_id) != 0) {
-    entry.client_id = as_text(read_sized(in, client_id_bytes_max));
-  }
-  if ((flags & entry_flag_copy) != 0) entry.copy_timestamp = in.u64();
-  entry.payload = read_sized(in, sequenced_bytes_max);
-  return entry;
+  const std::uint64_t run = in.u64(), number = read_varint(in);
+  const Bytes sender = read_sized(in, sender_bytes_max), topic = read_sized(in, topic_bytes_max);
+  const Bytes name = read_sized(in, event_name_bytes_max);
+  const Bytes client_id =
+      (flags & entry_flag_client_id) != 0 ? read_sized(in, client_id_bytes_max) : Bytes();
+  const std::uint64_t copy_timestamp = (flags & entry_flag_copy) != 0 ? in.u64() : 0;
+  const Bytes payload = read_sized(in, sequenced_bytes_max);
+  // Building the entry last saves clearing it first.
+  return {run,
+          number,
+          as_text(sender),
+          as_text(topic),
+          as_text(name),
+          as_text(client_id),
+          copy_timestamp,
+          payload};
 }
 
 void put_batch_header(const Batch& batch, Writer& out) {

@@ -83,6 +83,11 @@ HandlerEvent::Kind handler_kind_of(order::Delivery::Kind kind) {
   std::unreachable();
 }
 
+// Consecutive events share most texts, and comparing is cheaper than assigning.
+[[gnu::flatten]] void update_text(std::string& text, std::string_view value) {
+  if (text != value) text = value;
+}
+
 }  // namespace
 
 order::Now order_now() {
@@ -93,15 +98,15 @@ order::Now order_now() {
 
 void assign(const order::Delivery& delivery, const order::Consumer* consumer, HandlerEvent& out) {
   out.kind = handler_kind_of(delivery.kind);
-  out.name = delivery.name;
+  update_text(out.name, delivery.name);
   out.time = delivery.time;
   out.payload = as_text(delivery.payload);
-  out.signer = delivery.signer;
+  update_text(out.signer, delivery.signer);
   out.missed = 0;
   EventPosition& position = out.position ? *out.position : out.position.emplace();
-  position.topic = delivery.topic;
-  position.order = to_text(delivery.order);
-  position.sender = delivery.sender;
+  update_text(position.topic, delivery.topic);
+  update_text(position.order, to_text(delivery.order));
+  update_text(position.sender, delivery.sender);
   for (std::string* text : {&position.id, &position.after, &position.cursor}) text->clear();
   const bool gap = out.kind == HandlerEvent::Kind::gap;
   if (gap ? delivery.sequenced() : out.kind != HandlerEvent::Kind::progress) {

@@ -4,6 +4,15 @@
 
 namespace starling::agent {
 
+namespace {
+
+// Inlining turns the copies of the keys into stores of constants.
+[[gnu::flatten]] void append_inlined(std::string& out, const OrderedEventRecord& record) {
+  append(out, record);
+}
+
+}  // namespace
+
 void TimestampId::read(Reader& in, std::uint64_t& value) {
   const std::string_view text = msgpack::read_text(in);
   const char* const end = text.data() + text.size();
@@ -35,18 +44,18 @@ void append_order_record(std::string& out, std::uint64_t stream, const HandlerEv
                                              .name = event.name,
                                              .payload = event.payload});
   }
-  append(out, OrderedEventRecord{.topic = position.topic,
-                                 .order = position.order,
-                                 .sender = position.sender,
-                                 .id = position.id,
-                                 .cursor = position.cursor,
-                                 .timestamp = position.timestamp,
-                                 .tentative_id = position.tentative_id,
-                                 .time = to_number(event.time),
-                                 .name = event.name,
-                                 .payload = event.payload,
-                                 .verified = position.verified,
-                                 .late = position.late});
+  append_inlined(out, OrderedEventRecord{.topic = position.topic,
+                                         .order = position.order,
+                                         .sender = position.sender,
+                                         .id = position.id,
+                                         .cursor = position.cursor,
+                                         .timestamp = position.timestamp,
+                                         .tentative_id = position.tentative_id,
+                                         .time = to_number(event.time),
+                                         .name = event.name,
+                                         .payload = event.payload,
+                                         .verified = position.verified,
+                                         .late = position.late});
 }
 
 }  // namespace starling::agent
