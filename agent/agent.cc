@@ -342,7 +342,11 @@ bool Agent::start_rpc() {
   }
   rpc_ = std::move(*server);
   router_->listen(
-      [this](const HandlerEvent& event, bool coalesce) { rpc_->publish(event, coalesce); });
+      [this](const HandlerEvent& event, bool coalesce) { rpc_->publish(event, coalesce); },
+      [this](const UserEventView& event) {
+        rpc_->publish(event);
+        return true;
+      });
   return true;
 }
 
@@ -378,9 +382,11 @@ bool Agent::start_servers() {
     return false;
   }
   servers_ = std::move(*servers);
-  router_->listen([this](const HandlerEvent& event, bool) {
-    if (servers_) servers_->publish(event);
-  });
+  router_->listen(
+      [this](const HandlerEvent& event, bool) {
+        if (servers_) servers_->publish(event);
+      },
+      [this](const UserEventView&) { return !servers_ || !servers_->streams_events(); });
   return true;
 }
 

@@ -208,6 +208,8 @@ void EventRouter::save_handlers(Duration limit) {
 
 void EventRouter::set_handlers(const std::vector<std::string>& handlers) {
   std::vector<EventScript> scripts = scripts_of(handlers);
+  has_user_handlers_ =
+      std::ranges::any_of(scripts, &EventFilter::selects_user_events, &EventScript::filter);
   delayed_.set_scripts(scripts);
   ordered_handlers_.set_scripts(scripts);
   handlers_.set_scripts(std::move(scripts));
@@ -228,7 +230,9 @@ EventHandlers::Options EventRouter::handler_options() {
 }
 
 void EventRouter::on_event(const Event& event, MemberStatus before, std::string_view signer) {
-  if (user_event_.signer != signer) user_event_.signer = signer;
+  if (const auto* user = event.as<events::User>()) {
+    return user->benchmark ? parts_.bench_tally.take(event.at, *user) : on_user(*user, signer);
+  }
   parts_.history.apply(event);
   if (const auto* row = event.as<events::Member>()) {
     return on_member(*row, before == MemberStatus::failed);
@@ -248,16 +252,30 @@ void EventRouter::start_queued_handlers(Duration limit) {
   }
 }
 
-void EventRouter::take(Instant at, const events::User& event) {
-  if (event.benchmark) return parts_.bench_tally.take(at, event);
-  record_user_event(event.name);
+const HandlerEvent& EventRouter::copy_of(const events::User& event, std::string_view signer) {
   user_event_.kind = HandlerEvent::Kind::user;
-  if (user_event_.name != event.name) user_event_.name = event.name;
+  user_event_.name = event.name;
+  user_event_.signer = signer;
   user_event_.time = event.time;
   user_event_.past = event.past;
   user_event_.place = event.place;
   user_event_.payload = as_text(event.payload);
-  pipeline_.user(user_event_, event.coalesce, event.sender);
+  return user_event_;
+}
+
+void EventRouter::on_user(const events::User& event, std::string_view signer) {
+  record_user_event(event.name);
+  if (event.coalesce) {
+    pipeline_.user(copy_of(event, signer), event.sender);
+  } else {
+    if (user_lines_.add())
+      log_received({.kind = HandlerEvent::Kind::user, .name = std::string(event.name)});
+    const UserEventView view{to_number(event.time), event.name, as_text(event.payload)};
+    for (const auto& [listener, takes_view] : listeners_) {
+      if (!takes_view || !takes_view(view)) listener(copy_of(event, signer), false);
+    }
+    if (has_user_handlers_) handlers_.submit(copy_of(event, signer));
+  }
   if (event.payload.size() > reused_payload_bytes_max) std::string().swap(user_event_.payload);
 }
 
@@ -290,7 +308,7 @@ void EventRouter::take(Instant, const events::Gap& gap) {
 }
 
 void EventRouter::publish_gap(const HandlerEvent& event) {
-  for (const Listener& listener : listeners_) listener(event, false);
+  for (const auto& [listener, takes_view] : listeners_) listener(event, false);
   handlers_.submit(event);
 }
 
@@ -378,12 +396,14 @@ void EventRouter::on_query(SeenQuery query) {
   publish(event, false);  // queries are not coalesced
 }
 
+void EventRouter::log_received(const HandlerEvent& event) {
+  parts_.log.routine("event-received").info("agent: Received event: {}", event_text(event));
+}
+
 void EventRouter::publish(const HandlerEvent& event, bool coalesce) {
   const bool is_user = event.kind == HandlerEvent::Kind::user;
-  if (!is_user || user_lines_.add()) {
-    parts_.log.routine("event-received").info("agent: Received event: {}", event_text(event));
-  }
-  for (const Listener& listener : listeners_) listener(event, coalesce);
+  if (!is_user || user_lines_.add()) log_received(event);
+  for (const auto& [listener, takes_view] : listeners_) listener(event, coalesce);
   if (is_user) return handlers_.submit(event);
   if (const std::size_t overflow = delayed_.on_delivered(event); overflow > 0) {
     parts_.log.count_limit("delayed_handlers", {}, overflow);

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "agent/api/rpc/messages.h"
 #include "agent/base/log/log.h"
 #include "agent/bench/tally.h"
 #include "agent/config/config.h"
@@ -35,6 +36,9 @@ class EventRouter {
  public:
   // A callback through which a server streams events to its clients.
   using Listener = std::function<void(const HandlerEvent& event, bool coalesce)>;
+  // Is offered each user event that needs neither ordering nor coalescing, in the engine's memory.
+  // The view is valid during the call. If it returns false, the Listener receives a copy.
+  using ViewListener = std::function<bool(const UserEventView& event)>;
   // All references must outlive the router.
   struct Parts {
     const Config& config;
@@ -54,7 +58,9 @@ class EventRouter {
   EventRouter(const EventRouter&) = delete;
   EventRouter& operator=(const EventRouter&) = delete;
 
-  void listen(Listener listener) { listeners_.push_back(std::move(listener)); }
+  void listen(Listener listener, ViewListener takes_view = {}) {
+    listeners_.emplace_back(std::move(listener), std::move(takes_view));
+  }
 
   // Handles an event from the member. See member::Host::on_member() for `before`.
   void on_event(const Event& event, MemberStatus before, std::string_view signer = {});
@@ -86,7 +92,9 @@ class EventRouter {
 
  private:
   void on_member(const events::Member& event, bool was_failed);
-  void take(Instant at, const events::User& event);
+  void on_user(const events::User& event, std::string_view signer);
+  const HandlerEvent& copy_of(const events::User& event, std::string_view signer);
+  void log_received(const HandlerEvent& event);
   void take(Instant at, const events::Gap& gap);
   void take(Instant at, const events::Query& event);
   void take(Instant at, const events::Trace& event);
@@ -110,7 +118,8 @@ class EventRouter {
 
   const Parts parts_;
   const DetectTime detect_others_;  // the detection time of members without a `detect` tag
-  std::vector<Listener> listeners_;
+  std::vector<std::pair<Listener, ViewListener>> listeners_;
+  bool has_user_handlers_ = false;
   EventHandlers handlers_;
   OrderedHandlers ordered_handlers_;
   DelayedEvents delayed_;

@@ -65,7 +65,7 @@ class Servers {
   const DnsServer* dns() const { return discovery_->dns(); }
   // The HTTP routes. They must match the table in docs/reference/http-api.md.
   const HttpRoutes& routes() const { return routes_; }
-  // The agent calls these three whether or not clients are connected. on_event() receives each
+  // on_event() receives each
   // engine event after the other components have processed it. on_stats() receives the statistics
   // once per second. publish() receives each event as it is delivered to handlers.
   void on_event(const Event& event) {
@@ -74,6 +74,8 @@ class Servers {
   }
   void on_stats(const starling::Stats& stats);
   void publish(const HandlerEvent& event) { events_.notify(event); }
+  // Returns false while publish() has no receiver.
+  bool streams_events() const { return !events_.empty(); }
   // Adds the HTTP clients, readiness and the state of discovery to the output of `info`.
   void add_stats(Tags& stats) const;
   Discovery& discovery() { return *discovery_; }

@@ -22,8 +22,7 @@ void EventPipeline::member(MemberEventKind change, MemberInfo member, Duration w
   schedule();
 }
 
-void EventPipeline::user(const HandlerEvent& event, bool coalesce, std::uint64_t sender) {
-  if (!coalesce) return sink_(event, false);
+void EventPipeline::user(const HandlerEvent& event, std::uint64_t sender) {
   const Instant now = EventLoop::now();
   if (!users_.add(event.time, event.name, event, now, sender)) {
     flush_users();

@@ -1,7 +1,7 @@
 // Coalesces the engine's events and passes them to one sink, which feeds handlers and streams.
 //
 // See protocol/serf section 13. Member events and coalescable user events wait for the coalescing
-// period. Other user events pass immediately, so they may overtake waiting events. The failure or
+// period. Other user events bypass it, so they may overtake waiting events. The failure or
 // recovery of a member that has a detection time waits for a shorter period. Owned by the agent;
 // control thread only.
 #pragma once
@@ -34,8 +34,8 @@ class EventPipeline {
 
   // `wait` is the maximum delay of a failure or recovery; zero uses the coalescing periods.
   void member(MemberEventKind change, MemberInfo member, Duration wait = {});
-  // `sender` is events::User::sender.
-  void user(const HandlerEvent& event, bool coalesce, std::uint64_t sender = 0);
+  // Buffers a user event that asks for coalescing. `sender` is events::User::sender.
+  void user(const HandlerEvent& event, std::uint64_t sender = 0);
   // Delivers all pending events now.
   void flush();
   // Counts the user events that were taken for coalescing, and those of them that are settled.

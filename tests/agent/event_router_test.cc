@@ -58,9 +58,9 @@ Event user_event_named(std::string_view name, bool coalesce) {
 
 TEST(EventRouter, DeliversEventsToListenersAndLog) {
   EventRouterFixture f;
+  f.route(user_event_named("later", true));
   f.route(user_event_named("now", false));
   EXPECT_EQ(f.delivered, std::vector<std::string>{"user now"});
-  f.route(user_event_named("later", true));
   f.route({.what = joined("b")});
   EXPECT_EQ(f.delivered.size(), 1U) << "coalescable events must be buffered";
   EXPECT_TRUE(f.members.find("b")) << "the mirror must be updated immediately";
@@ -70,6 +70,19 @@ TEST(EventRouter, DeliversEventsToListenersAndLog) {
             (std::vector<std::string>{"member-join b", "user later coalesced", "user now"}));
   EXPECT_TRUE(f.logged("[INFO] serf: EventMemberJoin: b 127.0.0.1"));
   EXPECT_TRUE(f.logged("[INFO] agent: Received event: user-event: later"));
+}
+
+TEST(EventRouter, ListenerReadsInPlaceAndGetsCopyOnlyIfItDeclines) {
+  EventRouterFixture f;
+  const std::string_view payload = "payload";
+  std::string copies;
+  f.router.listen([&](const HandlerEvent& event, bool) { copies += event.name + event.payload; },
+                  [&](const UserEventView& view) {
+                    return view.payload.data() == payload.data() && view.name == "taken";
+                  });
+  for (const char* name : {"taken", "declined "})
+    f.route({.what = events::User{.name = name, .payload = as_bytes(payload)}});
+  EXPECT_EQ(copies, "declined payload");
 }
 
 TEST(EventRouter, StampedEventsPassThroughOrderingFirst) {

@@ -8,7 +8,7 @@ namespace {
 
 // Appends at most `bytes_max` bytes with one capacity check and without clearing them first.
 template <class Write>
-void append_bounded(std::string& out, std::size_t bytes_max, Write&& write) {
+[[gnu::flatten]] void append_bounded(std::string& out, std::size_t bytes_max, Write&& write) {
   const std::size_t before = out.size();
   out.resize_and_overwrite(before + bytes_max, [&](char* data, std::size_t) {
     Writer writer{std::as_writable_bytes(std::span(data + before, bytes_max))};
@@ -43,7 +43,8 @@ void append_response(std::string& out, std::uint64_t sequence, std::string_view 
                              .code = code > ErrorCode::failed ? std::to_underlying(code) : 0});
 }
 
-void UserEventEncoder::append(std::string& out, std::uint64_t stream, const UserEventView& event) {
+[[gnu::flatten]] void UserEventEncoder::append(std::string& out, std::uint64_t stream,
+                                               const UserEventView& event) {
   if (prefix_.empty() || stream != stream_ || event.time != time_ || event.coalesce != coalesce_ ||
       event.name != name_) {
     encode_prefix(stream, event);
@@ -56,7 +57,8 @@ void UserEventEncoder::append(std::string& out, std::uint64_t stream, const User
   });
 }
 
-void UserEventEncoder::encode_prefix(std::uint64_t stream, const UserEventView& event) {
+[[gnu::noinline]] void UserEventEncoder::encode_prefix(std::uint64_t stream,
+                                                       const UserEventView& event) {
   stream_ = stream;
   time_ = event.time;
   coalesce_ = event.coalesce;

@@ -26,6 +26,12 @@ Request request_of(void (Session::*)(const Request&));
 // Time budget per loop iteration for selecting members.
 constexpr Duration selection_time_max = std::chrono::milliseconds(5);
 
+// For the requests that carry events. In a large translation unit, the compiler would otherwise
+// call a function for each byte.
+[[gnu::flatten]] void read_inlined(Reader& in, auto& message) {
+  read_value(in, message);
+}
+
 }  // namespace
 
 // Marks a request as pending and returns its completion callback. The callback calls
@@ -498,6 +504,10 @@ void RpcSession::publish(const HandlerEvent& event, bool coalesce) {
   streams_.publish(event, coalesce);
   report_missed();
 }
+void RpcSession::publish(const UserEventView& event) {
+  streams_.publish(event);
+  report_missed();
+}
 void RpcSession::publish(const KvChange& change) {
   streams_.publish(change);
 }
@@ -565,9 +575,9 @@ bool RpcSession::take_whole_event() {
   const std::string_view front = input().substr(0, access_.request_bytes_max);
   Reader in(as_bytes(front), "event");
   RequestHeaderView header{.command = header_.command, .sequence = header_.sequence};
-  read_value(in, header);
+  read_inlined(in, header);
   const auto take = [&](auto request) {
-    read_value(in, request);
+    read_inlined(in, request);
     return in.ok() && submit(request, header.sequence);
   };
   const bool taken = header.command == "event" ? take(EventView{})
@@ -624,13 +634,9 @@ bool RpcSession::within_size_limit() {
   return !blocked_;
 }
 
-void RpcSession::add_user_event(std::uint64_t stream, const HandlerEvent& event, bool coalesce) {
+void RpcSession::add_user_event(std::uint64_t stream, const UserEventView& event) {
   const std::size_t before = buffered();
-  user_event_encoder_.append(record_output(), stream,
-                             {.time = to_number(event.time),
-                              .name = event.name,
-                              .payload = event.payload,
-                              .coalesce = coalesce});
+  user_event_encoder_.append(record_output(), stream, event);
   on_event_added(before, true);
 }
 

@@ -86,6 +86,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   void receive(std::string_view bytes);
   // Sends an event to every matching stream. `coalesce` is the flag reported with user events.
   void publish(const HandlerEvent& event, bool coalesce);
+  void publish(const UserEventView& event);
   void publish(const KvChange& change);
 
   // The client has shut down its sending side. Requests already received are executed, then the
@@ -201,7 +202,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   bool admits_essential(std::size_t bytes) override;
   void add_record(std::uint64_t sequence,
                   const std::function<void(std::string&)>& append_body) override;
-  void add_user_event(std::uint64_t stream, const HandlerEvent& event, bool coalesce) override;
+  void add_user_event(std::uint64_t stream, const UserEventView& event) override;
   void on_event_added(std::size_t buffered_before, bool live);
   bool has_room() const override { return buffered() < Backlog::lag_bytes; }
   void add_ordered(std::uint64_t stream, const HandlerEvent& event, bool live) override;

@@ -103,20 +103,31 @@ std::optional<std::uint64_t> RpcStreams::query(std::uint64_t shown) const {
 }
 
 void RpcStreams::publish(const HandlerEvent& event, bool coalesce) {
-  const bool plain_user_event = event.kind == HandlerEvent::Kind::user && !event.position;
   const auto selects = [&](const EventFilter& filter) {
     return filter.matches(event) || (event.missed > 0 && filter.selects_user_events());
   };
   for (Stream& stream : streams_) {
     // The stream's consumer delivers this event, with its ordering metadata.
     if (event.position && selects_delivery(stream.filters, event)) continue;
-    if (!(plain_user_event && stream.all_user_events) &&
-        std::ranges::none_of(stream.filters, selects))
-      continue;
+    if (std::ranges::none_of(stream.filters, selects)) continue;
     if (output_.admits(event.payload.size())) {
       show(stream, event, coalesce);
     } else {
       stream.missed.add(event);
+    }
+  }
+}
+
+void RpcStreams::publish(const UserEventView& event) {
+  const auto selects = [&](const EventFilter& filter) {
+    return filter.name == event.name && filter.selects_user_events();
+  };
+  for (Stream& stream : streams_) {
+    if (!stream.all_user_events && std::ranges::none_of(stream.filters, selects)) continue;
+    if (output_.admits(event.payload.size())) {
+      output_.add_user_event(stream.number, event);
+    } else {
+      stream.missed.add({.kind = HandlerEvent::Kind::user});
     }
   }
 }
@@ -140,7 +151,8 @@ void RpcStreams::publish(const KvChange& change, std::optional<std::uint64_t> on
 
 void RpcStreams::show(Stream& stream, const HandlerEvent& event, bool coalesce) {
   if (event.kind == HandlerEvent::Kind::user)
-    return output_.add_user_event(stream.number, event, coalesce);
+    return output_.add_user_event(stream.number,
+                                  {to_number(event.time), event.name, event.payload, coalesce});
   output_.add_record(stream.number, [&](std::string& out) {
     switch (event.kind) {
       case HandlerEvent::Kind::member:

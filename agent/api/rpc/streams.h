@@ -40,7 +40,7 @@ class RpcStreams {
     // Sends a record on `stream`, with the body that `append_body` appends.
     virtual void add_record(std::uint64_t stream,
                             const std::function<void(std::string&)>& append_body) = 0;
-    virtual void add_user_event(std::uint64_t stream, const HandlerEvent& event, bool coalesce) = 0;
+    virtual void add_user_event(std::uint64_t stream, const UserEventView& event) = 0;
     // Returns true if add_ordered() may be called. Once it is true again, the owner calls pull().
     virtual bool has_room() const = 0;
     // `live` is false while the stream replays earlier events.
@@ -59,6 +59,8 @@ class RpcStreams {
   void close_all() { streams_.clear(); }
   // For `coalesce`, see EventPipeline::Sink.
   void publish(const HandlerEvent& event, bool coalesce);
+  // The same for an unordered user event, which is read in place.
+  void publish(const UserEventView& event);
   // Sends a change to all matching streams, or only to the stream `only`.
   void publish(const KvChange& change, std::optional<std::uint64_t> only = {});
   // Sends gap records for the events that the output has refused.

@@ -65,14 +65,13 @@ TEST(EventPipeline, UrgentFailuresOvertake) {
   EXPECT_EQ(f.seen.back(), "member-update other");
 }
 
-TEST(EventPipeline, UserEventsOvertakeUnlessTheyCoalesce) {
+TEST(EventPipeline, UserEventsWaitAndCoalesce) {
   EventPipelineFixture f;
-  f.pipeline.user(EventPipelineFixture::user("deploy", 5), true);
-  f.pipeline.user(EventPipelineFixture::user("now", 6), false);
-  f.pipeline.user(EventPipelineFixture::user("deploy", 7), true);
-  EXPECT_EQ(f.seen, std::vector<std::string>{"user now"});
+  f.pipeline.user(EventPipelineFixture::user("deploy", 5));
+  f.pipeline.user(EventPipelineFixture::user("deploy", 7));
+  EXPECT_TRUE(f.seen.empty());
   f.wait();
-  EXPECT_EQ(f.seen, (std::vector<std::string>{"user now", "user deploy (coalesced)"}));
+  EXPECT_EQ(f.seen, (std::vector<std::string>{"user deploy (coalesced)"}));
 }
 
 TEST(EventPipeline, FlushesWhenFull) {
@@ -89,7 +88,7 @@ TEST(EventPipeline, CoalescedEventsAreDeliveredAtTheByteBound) {
   EventPipelineFixture f;
   HandlerEvent event = EventPipelineFixture::user("large", 5);
   event.payload.resize(EventPipeline::Limits().user_bytes_max);
-  f.pipeline.user(event, true);
+  f.pipeline.user(event);
   EXPECT_EQ(f.seen, std::vector<std::string>{"user large (coalesced)"});
 }
 

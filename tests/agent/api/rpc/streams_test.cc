@@ -25,9 +25,7 @@ struct StreamsFixture : RpcStreams::Output {
     show(stream,
          kind != "gap" ? kind : "gap " + record.value("Sender", "") + " " + record["Count"].dump());
   }
-  void add_user_event(std::uint64_t stream, const HandlerEvent&, bool) override {
-    show(stream, "user");
-  }
+  void add_user_event(std::uint64_t stream, const UserEventView&) override { show(stream, "user"); }
   bool has_room() const override { return has_space; }
   void add_ordered(std::uint64_t stream, const HandlerEvent& event, bool) override {
     EXPECT_TRUE(show(stream, "ordered " + event.position->topic));
@@ -113,6 +111,21 @@ TEST(RpcStreams, MapStreamedQueryIds) {
   f.streams.publish(query, false);
   EXPECT_EQ(f.streams.query(1), 77u);
   EXPECT_EQ(f.streams.query(2), std::nullopt);
+}
+
+TEST(RpcStreams, ViewIsFilteredByNameAndCountedIfRefused) {
+  StreamsFixture f;
+  std::uint64_t number = 0;
+  for (const char* filter : {"*", "user", "user:a", "user:b", "query:a", "ordered:a", "gap"}) {
+    EXPECT_EQ(f.streams.open(++number, parse_event_filters(filter)), "");
+  }
+  f.streams.publish(UserEventView{.name = "a"});
+  f.has_space = false;
+  f.streams.publish(UserEventView{.name = ""});
+  f.has_space = true;
+  f.streams.report_missed();
+  EXPECT_EQ(f.shown,
+            (std::vector<std::string>{"1 user", "2 user", "3 user", "1 gap  1", "2 gap  1"}));
 }
 
 TEST(RpcStreams, GapsReachEveryStreamThatSelectsUserEvents) {
