@@ -431,7 +431,8 @@ int ManagedNode::next_events(std::span<starling_event> events, int timeout_ms) {
       unread_since_ = at;
       if (restored_ > 0 && pending.progress().passed >= restored_) {
         restored_ = 0;
-        inner().handlers_file.save("");
+        PendingEvents none(0);
+        inner().handlers_file.save(save_unread(none));
       }
       if (was_behind && !reader_is_behind()) work_.ring();
       return static_cast<int>(count);

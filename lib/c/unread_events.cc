@@ -1,9 +1,12 @@
 #include "lib/c/unread_events.h"
 
+#include "core/base/hash.h"
 #include "wire/fields.h"
 
 namespace starling::capi {
 namespace {
+
+constexpr std::uint8_t unread_version = 1;
 
 struct UnreadEvent {
   std::uint8_t kind = 0, order = 0;
@@ -55,7 +58,7 @@ void queue_unread(const UnreadEvent& saved, PendingEvents& pending) {
 }  // namespace
 
 std::string save_unread(PendingEvents& pending) {
-  std::string content;
+  std::string content(1, char{unread_version});
   pending.cancel_callbacks();
   for (starling_event event{}; pending.pop({&event, 1}) == 1;) {
     if (!is_resumed(event.kind)) continue;
@@ -74,11 +77,15 @@ std::string save_unread(PendingEvents& pending) {
                               .signer = event.pair_count > 0 ? event.pairs->value : ""},
                   content);
   }
+  append_fields(hash_bytes(as_bytes(content), 0), content);
   return content;
 }
 
 bool restore_unread(std::string_view content, PendingEvents& pending) {
-  Reader in(as_bytes(content));
+  if (content.size() < sizeof(std::uint64_t)) return false;
+  const Bytes hashed = as_bytes(content).first(content.size() - sizeof(std::uint64_t));
+  Reader in(hashed), hash(as_bytes(content).subspan(hashed.size()));
+  if (hash.u64() != hash_bytes(hashed, 0) || in.u8() != unread_version) return false;
   Packed<UnreadEvent> events;
   field::Records{}.read(in, events);
   if (in.ok()) events.for_each([&](const UnreadEvent& saved) { queue_unread(saved, pending); });

@@ -16,7 +16,12 @@ TEST(UnreadEvents, UserEventsAndLossesAreRestoredUnlessTheFileIsDamaged) {
   before.enforce_limit();
   before.push_plain({});
   const std::string content = capi::save_unread(before);
-  EXPECT_FALSE(capi::restore_unread(content.substr(0, content.size() - 1), after));
+  for (std::size_t at = 0; at < content.size(); ++at) {
+    std::string flipped = content;
+    flipped[at] ^= 1;
+    EXPECT_FALSE(capi::restore_unread(flipped, after)) << at;
+    EXPECT_FALSE(capi::restore_unread(content.substr(0, at), after)) << at;
+  }
   ASSERT_TRUE(capi::restore_unread(content, after));
   std::array<starling_event, 5> events;
   ASSERT_EQ(after.pop(events), 4u);
