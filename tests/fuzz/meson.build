@@ -48,13 +48,14 @@ fuzz_targets = [
   'sync',
   'tag_expression',
   'timed_envelope',
+  'unread_events',
 ]
 fuzz_sources = ['fuzz.cc', get_option('fuzzers') ? [] : 'driver_main.cc']
 foreach name : fuzz_targets
   fuzz_sources += name + '_fuzz.cc'
 endforeach
 fuzz_program = executable('fuzz', fuzz_sources, dependencies: [cli, test_support], link_with: [capi_lib, subset_lib, rtnetlink_lib],
-  link_args: get_option('fuzzers') ? '-fsanitize=fuzzer' : [])
+  include_directories: public_include, link_args: get_option('fuzzers') ? '-fsanitize=fuzzer' : [])
 
 foreach name : fuzz_targets
   corpus = meson.current_source_dir() / 'corpus' / name
