@@ -53,4 +53,5 @@ struct starling_config {
   std::optional<std::string> meta;
   starling::capi::Callbacks callbacks;
   starling::capi::ServiceFactory kv = nullptr, ordering = nullptr;
+  bool separates_replies = false;
 };

@@ -7,6 +7,7 @@
 
 #include <poll.h>
 #include <condition_variable>
+#include <cstring>
 #include <mutex>
 
 #include "io/address_watch.h"
@@ -71,6 +72,8 @@ class ManagedNode final : public starling_node {
     work_.ring();
   }
   int event_descriptor() const { return readable_.descriptor(); }
+  int reply_descriptor() const { return replied_.descriptor(); }
+  int next_reply(starling_event& event);
 
  private:
   // Shared with the threads of name lookups, which cannot be canceled and may outlive the node.
@@ -89,7 +92,7 @@ class ManagedNode final : public starling_node {
   void on_event(const Event& event) override;
   void on_shard_events();
   bool wait_for_events(Duration at_most);
-  bool reader_is_behind() const { return pending.bytes() >= settings().event_queue_bytes / 32; }
+  bool reader_is_behind() const;
   void limit_queue();
   Instant senders_wait_until();
   void wake_shards();
@@ -116,6 +119,7 @@ class ManagedNode final : public starling_node {
   const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
   io::Doorbell work_;      // wakes the control thread
   io::Doorbell readable_;  // rung while events are pending
+  io::Doorbell replied_;   // rung while replies are pending
   io::Doorbell reader_wakeup_;
   // The shard that clears the first flag wakes the reader instead of the control thread.
   std::atomic<bool> reader_waits_ = false, interrupted_ = false;
@@ -125,7 +129,8 @@ class ManagedNode final : public starling_node {
   std::optional<io::AddressWatch> address_watch_;
   std::vector<io::Thread> threads_;
 
-  bool polling_ = false, was_readable_ = false, out_of_memory_ = false;
+  bool polling_ = false, was_readable_ = false, had_replies_ = false, was_behind_ = false,
+       out_of_memory_ = false;
   Instant unread_since_{};  // the last read, or the arrival of an event in an empty queue
   Instant held_until_{};    // see starling_hold_senders()
   std::optional<std::string> join_error_;  // empty after a successful "start_join"
@@ -230,7 +235,8 @@ Pairs ManagedNode::transport_counters() const {
 }
 
 Result<void> ManagedNode::start_threads() {
-  if (!work_.open() || !readable_.open() || !reader_wakeup_.open())
+  if (!work_.open() || !readable_.open() || !reader_wakeup_.open() ||
+      (pending.replies() != nullptr && !replied_.open()))
     return system_failure("failed to create an eventfd");
   std::vector<std::function<void()>> bodies{[this] { run_control(); }};
   for (std::size_t i = 0; i < transports_.size(); ++i) {
@@ -297,6 +303,12 @@ void ManagedNode::run_control() {
     polled_.notify_all();
     if (const Instant at = now(); due > at) work_.wait(due - at);
   }
+}
+
+// An application that waits for a reply reads no events, and its own broadcast may need the logs.
+bool ManagedNode::reader_is_behind() const {
+  const bool awaits_reply = pending.replies() != nullptr && requests.size() > subscriptions;
+  return pending.bytes() >= settings().event_queue_bytes / (awaits_reply ? 4 : 32);
 }
 
 // Returns the end of the backpressure on user events, or Instant::max() if there is none.
@@ -381,6 +393,11 @@ void ManagedNode::unlock() {
     readable ? readable_.ring() : readable_.acknowledge();
     unread_since_ = now();
   }
+  const bool replied =
+      pending.replies() != nullptr && (!pending.replies()->empty() || out_of_memory_);
+  if (std::exchange(had_replies_, replied) != replied)
+    replied ? replied_.ring() : replied_.acknowledge();
+  if (std::exchange(was_behind_, reader_is_behind()) && !was_behind_) work_.ring();
   // Read by MessageInbox. A message that the engine has acked must not be dropped later.
   const bool full = pending.bytes() >= settings().event_queue_bytes / 2 ||
                     (held_until_ != Instant{} && now() < held_until_);
@@ -426,7 +443,7 @@ int ManagedNode::next_events(std::span<starling_event> events, int timeout_ms) {
         const bool ended = stopped_ || (has_left && drained && requests.size() == subscriptions);
         return ended && timeout_ms < 0 ? fail(STARLING_ESTOPPED) : 0;
       }
-      const bool was_behind = reader_is_behind();
+      was_behind_ |= reader_is_behind();  // after a drain in this call
       const std::size_t count = pending.pop(events);
       unread_since_ = at;
       if (restored_ > 0 && pending.progress().passed >= restored_) {
@@ -434,11 +451,20 @@ int ManagedNode::next_events(std::span<starling_event> events, int timeout_ms) {
         PendingEvents none(0);
         inner().handlers_file.save(save_unread(none));
       }
-      if (was_behind && !reader_is_behind()) work_.ring();
       return static_cast<int>(count);
     });
     if (result != 0 || at >= until) return result;
   }
+}
+
+int ManagedNode::next_reply(starling_event& event) {
+  if (event.size < offsetof(starling_event, result))
+    return fail(STARLING_EINVAL, "the event's `size` is not set to sizeof(starling_event)");
+  starling_event own{};
+  if (pending.replies()->pop({&own, 1}) == 0) return out_of_memory_ ? fail(STARLING_ENOMEM) : 0;
+  own.size = event.size;
+  std::memcpy(&event, &own, std::min(own.size, sizeof own));
+  return 1;
 }
 
 // ---- starting -----------------------------------------------------------------------------------
@@ -494,6 +520,7 @@ int start_node(starling_config& config, starling_node*& node) {
   engine.bind_port_or_zero = settings->bind.ends_with(":0") ? default_port : bound.port;
 
   auto managed = std::make_unique<ManagedNode>(std::move(*settings), std::move(*transports));
+  if (config.separates_replies) managed->pending.separate_replies();
   if (const auto made = managed->create(config, {}); !made) return fail(made.error());
   if (!advertised->warning.empty()) managed->member().context().log.warn("{}", advertised->warning);
   if (const auto started = managed->start_threads(); !started) return fail(started.error());
@@ -508,6 +535,12 @@ int check_managed(const starling_node* node) {
   return node->forked() ? fail(STARLING_EFORK) : STARLING_OK;
 }
 
+int check_replies(starling_node* node) {
+  if (const int code = check_managed(node)) return code;
+  if (node->pending.replies() != nullptr) return STARLING_OK;
+  return fail(STARLING_EUNSUPPORTED, "call starling_config_separate_replies() before the start");
+}
+
 }  // namespace
 
 int starling_start(starling_config* config, starling_node** node) {
@@ -519,6 +552,23 @@ int starling_start(starling_config* config, starling_node** node) {
 int starling_event_fd(starling_node* node) {
   if (const int code = check_managed(node)) return code;
   return static_cast<ManagedNode*>(node)->event_descriptor();
+}
+
+int starling_config_separate_replies(starling_config* config) {
+  if (config == nullptr) return fail_null();
+  config->separates_replies = true;
+  return STARLING_OK;
+}
+
+int starling_reply_fd(starling_node* node) {
+  if (const int code = check_replies(node)) return code;
+  return static_cast<ManagedNode*>(node)->reply_descriptor();
+}
+
+int starling_next_reply(starling_node* node, starling_event* event) {
+  if (const int code = check_replies(node)) return code;
+  if (event == nullptr) return fail_null();
+  return call_node(node, [&] { return static_cast<ManagedNode*>(node)->next_reply(*event); });
 }
 
 void starling_interrupt(starling_node* node) {

@@ -164,8 +164,8 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
                                   .seed = random()});
   if (!options.plain_memberlist())
     node_->tags.restore(settings_.saved_tags.applied_to(settings_.tags), settings_.saved_tags, {});
-  // A saved state needs no such wait, because its completion follows the queued events.
-  if (node_->snapshot() != nullptr) {
+  // A saved state needs no such wait if its completion follows the queued events.
+  if (node_->snapshot() != nullptr || pending.replies() != nullptr) {
     node_->checkpoints()->watch(node::Checkpoints::Stage::consumers,
                                 {[this] { return pending.progress(); }});
   }

@@ -91,6 +91,8 @@ void PendingEvents::drop() {
 
 void PendingEvents::push(OwnedEvent event) {
   const starling_event_kind kind = event.fields.kind;
+  if (replies_ && event.fields.request_id != 0) return replies_->push(std::move(event));
+  if (replies_ && kind == STARLING_READY) replies_->push(event);
   if (is_exempt(kind)) return void(append_owned(std::move(event)));
   const bool full = is_full();
   if (full && kind != STARLING_KEYS_CHANGED && kind != STARLING_MESSAGE) return drop();
@@ -122,6 +124,7 @@ void PendingEvents::push_plain(const PlainEvent& event) {
 }
 
 void PendingEvents::push_success(starling_request id) {
+  if (replies_) return replies_->push_success(id);
   append({.number = static_cast<std::uint64_t>(id), .kind = Record::Kind::success});
   ++completions_;
 }

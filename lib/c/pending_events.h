@@ -46,6 +46,11 @@ class PendingEvents {
   // Spreads the release of a large OwnedEvent::buffer over the following calls of pop().
   void release_in_steps() { releases_in_steps_ = true; }
 
+  // From now on, the events of requests and a copy of STARLING_READY go to replies(). The open
+  // requests bound that queue.
+  void separate_replies() { replies_ = std::make_unique<PendingEvents>(SIZE_MAX); }
+  PendingEvents* replies() const { return replies_.get(); }  // may be null
+
   // Queue the event. If bytes() is at an enforced limit, they count the event in a
   // STARLING_OVERFLOW event instead. The kinds that lib/include/starling/events.h guarantees are
   // never dropped; their sources bound them.
@@ -68,7 +73,7 @@ class PendingEvents {
   bool empty() const { return read_ == reading_.used && filling_.used == 0; }
   // Returns the size of the queued events that count towards the limit.
   std::size_t bytes() const { return bytes_; }
-  std::size_t completions() const { return completions_; }
+  std::size_t completions() const { return replies_ ? replies_->completions_ : completions_; }
   std::uint64_t dropped() const { return dropped_; }
   // Counts the user events and their gaps that were queued, and those that were removed.
   node::Checkpoints::Progress progress() const { return progress_; }
@@ -93,6 +98,7 @@ class PendingEvents {
   starling_event take_owned();
 
   const std::size_t bytes_max_;
+  std::unique_ptr<PendingEvents> replies_;
   Buffer filling_, reading_;
   std::size_t read_ = 0;  // bytes of `reading_`
   std::deque<Stored> owned_;

@@ -3,7 +3,7 @@
 #ifndef STARLING_MANAGED_H
 #define STARLING_MANAGED_H
 
-#include <starling/base.h>
+#include <starling/events.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -20,6 +20,18 @@ STARLING_API int starling_start(starling_config* config, starling_node** node);
 /* Returns a descriptor that is readable while events are pending, for poll() or epoll. The node
    owns it: do not read or close it. Returns STARLING_EUNSUPPORTED for a polled node. */
 STARLING_API int starling_event_fd(starling_node* node);
+
+/* Gives a managed node a second queue for its replies: the events with a `request_id`, and a copy
+   of STARLING_READY. The application can then wait for a request while other events stay unread,
+   so that they do not count as delivered. The state of starling_save_state() precedes them too.
+   No reply is dropped. Returns STARLING_OK or STARLING_EINVAL. */
+STARLING_API int starling_config_separate_replies(starling_config* config);
+
+/* Like starling_event_fd() and starling_next_event() with a timeout of 0, for that queue. A reply
+   stays valid until the next starling_next_reply(). Another thread may read events meanwhile.
+   Return STARLING_EUNSUPPORTED if the node has no such queue. */
+STARLING_API int starling_reply_fd(starling_node* node);
+STARLING_API int starling_next_reply(starling_node* node, starling_event* event);
 
 /* Makes the present or next read of events with a timeout other than 0 return STARLING_EINTR. Any
    thread and any signal handler may call it. A handler should, because its signal alone ends only a

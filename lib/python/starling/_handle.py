@@ -1,25 +1,24 @@
-"""Owns a managed node, and routes its single event queue to the callers that wait.
+"""Owns a managed node, and routes its replies to the callers that wait.
 
-The package has no thread. A caller that waits reads the library's queue until its own result arrives. While no caller
-waits, events stay in the library, whose backpressure slows their senders.
+The package has no thread. A caller that waits reads the library's replies until its own result arrives. Other events stay
+in the library until the program takes them, so its backpressure and its checkpoints cover them.
 """
 import contextlib
 import ctypes
 import io
 import os
+import select
 import threading
-import time
 import weakref
 from collections.abc import Callable, Mapping, Sequence
 
 from . import _decode as decode
 from . import _native as native
-from ._backlog import EventBacklog
 from .errors import ClosedError, ForkError, InvalidError
 from .events import Event, Ready
 
 Option = str | int | bool | Sequence[str] | Mapping[str, str] | None
-# The events that a caller reads before it lets other threads or tasks run.
+# The replies that a caller reads before it lets other threads or tasks run.
 _BATCH = 256
 
 
@@ -44,6 +43,7 @@ def _start(
         for key, option in options.items():
             for value in _values(option):
                 native.call("config_set", config, key, value)
+        native.call("config_separate_replies", config)
         if kv:
             native.call("config_enable_kv", config)
         if ordering:
@@ -88,7 +88,7 @@ class _Owner:
         return bool(self.lock._is_owned())  # type: ignore[attr-defined]
 
     def wake(self, subject: object = None) -> None:
-        """Wakes the callers that wait for `subject`: a receiver, the backlog or Ready. None wakes all callers."""
+        """Wakes the callers that wait for `subject`: a receiver or Ready. None wakes all callers."""
         for wake in list(self.wakers):
             wake(subject)
 
@@ -107,7 +107,7 @@ class _Owner:
 
 
 class Handle:
-    """A running node. Access `backlog` and `receivers` only within use(), which locks the node or raises ClosedError."""
+    """A running node. Access `receivers` only within use(), which locks the node or raises ClosedError."""
 
     def __init__(
         self,
@@ -123,16 +123,15 @@ class Handle:
             raise InvalidError("backlog_bytes must be positive")
         self.memberlist = options.get("protocol") == "memberlist"
         self.backlog_bytes = backlog_bytes
-        self.backlog = EventBacklog(backlog_bytes)
         self.receivers: dict[int, Callable[[native.Event], None]] = {}  # by request id, until the completion
         self._owner = _Owner(_start(options, kv, ordering, state, meta))
         self.use, self.wake, self.stop = self._owner.use, self._owner.wake, self._owner.stop
         self.node = self._owner.node
-        self.wakers = self._owner.wakers  # called by the reader of events, or with None on any thread
+        self.wakers = self._owner.wakers  # called by the reader of replies, or with None on any thread
         self.was_ready = False
-        self._taken_at = time.monotonic()
-        self._holding = False
         weakref.finalize(self, self._owner.stop, 0)
+        self._events = select.poll()
+        self._events.register(self.call("event_fd"), select.POLLIN)
 
     def call(self, name: str, *arguments: object) -> int:
         with self.use():
@@ -145,12 +144,13 @@ class Handle:
             node = self.node()
             self.receivers[native.call(name, node, *arguments)] = receiver
 
-    def descriptor(self) -> io.FileIO:
-        """Returns a duplicate of the event descriptor, which stays valid if another thread closes the node."""
+    def descriptor(self, subject: object = None) -> io.FileIO:
+        """Returns a duplicate of the descriptor that signals `subject`. It stays valid if another thread closes the node."""
         with self.use():
             node = self.node()
+            original = native.call("event_fd" if subject is Event else "reply_fd", node)
             # map() runs no bytecode between the two calls, so a KeyboardInterrupt cannot leak the descriptor.
-            return next(map(io.FileIO, map(os.dup, [native.call("event_fd", node)])))
+            return next(map(io.FileIO, map(os.dup, [original])))
 
     def remove_waker(self, wake: Callable[[object], None]) -> None:
         """Removes `wake` from `wakers`, and waits for a call of it that is in progress."""
@@ -158,12 +158,12 @@ class Handle:
             self.wakers.discard(wake)
 
     def read_until(self, ready: Callable[[], bool]) -> bool:
-        """Routes pending events until `ready`, which runs within use(), returns True. Returns its result. Does not block."""
+        """Routes pending replies until `ready`, which runs within use(), returns True. Returns its result. Does not block."""
         raw = native.Event(size=ctypes.sizeof(native.Event))
         with self.use():
             node = self.node()
             count = 0
-            while not (done := ready()) and count < _BATCH and native.call("next_event", node, raw, 0):
+            while not (done := ready()) and count < _BATCH and native.call("next_reply", node, raw):
                 count += 1
                 self._route(raw)
             return done
@@ -174,25 +174,16 @@ class Handle:
             if raw.kind == native.Kind.COMPLETE:
                 del self.receivers[raw.request_id]
             receiver(raw)
-        elif (event := decode.event(raw, self.memberlist)) is not None:
-            if isinstance(event, Ready):
-                self.wake(Ready)
-                self.was_ready = True
-            if not self.backlog:
-                self.wake(self.backlog)
-            self.backlog.push(event, decode.size(raw))
-            self._hold_senders()
+        elif raw.kind == native.Kind.READY:
+            self.wake(Ready)
+            self.was_ready = True
 
-    def take_event(self) -> Event:
-        """Removes the oldest event from the backlog. Call it within use()."""
-        self._taken_at = time.monotonic()
-        self._hold_senders()
-        return self.backlog.pop()
+    def has_event(self) -> bool:
+        """Returns True if an event is pending. Call it within use()."""
+        return bool(self._events.poll(0))
 
-    def _hold_senders(self) -> None:
-        """Slows down the senders while the backlog fills, unless the program has taken no event for a second."""
-        left_ms = int(1000 * (self._taken_at + 1 - time.monotonic()))
-        hold = self.backlog.half_full() and left_ms > 0
-        if hold or self._holding:
-            native.call("hold_senders", self.node(), left_ms if hold else 0)
-        self._holding = hold
+    def take_event(self) -> Event | None:
+        """Removes the oldest event from the library, which then counts it as delivered. Does not block."""
+        raw = native.Event(size=ctypes.sizeof(native.Event))
+        with self.use():
+            return decode.event(raw, self.memberlist) if native.call("next_event", self.node(), raw, 0) else None

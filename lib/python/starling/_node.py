@@ -92,7 +92,7 @@ class Node(Reads):
         kv, ordering: enable the KV store and ordered events
         state: the result of save_state() in an earlier run
         meta: the initial metadata in memberlist mode
-        backlog_bytes: the memory for unread events, and again for each subscription
+        backlog_bytes: the memory for the unread deliveries of each subscription
         busy_timeout: the seconds for which a request retries under backpressure; None means no limit
         """
         handle = Handle(options, kv=kv, ordering=ordering, state=state, meta=meta, backlog_bytes=backlog_bytes)

@@ -112,11 +112,10 @@ class Requests(Reads):
 
     async def next_event(self, timeout: float | None = None) -> Event | None:
         """Returns the next event, or None after `timeout`. With several readers, each event goes to one of them."""
-        deadline, backlog = deadline_after(timeout), self._handle.backlog
-        while await self._waiter.until(backlog, lambda: bool(backlog), deadline):
-            with self._handle.use():
-                if backlog:
-                    return self._handle.take_event()
+        deadline = deadline_after(timeout)
+        while await self._waiter.until(Event, self._handle.has_event, deadline):
+            if event := self._handle.take_event():
+                return event
         return None
 
     async def wait_ready(self, timeout: float | None = None) -> None:

@@ -1,4 +1,4 @@
-"""The two ways to wait for the event descriptor. All other code is common to Node and AsyncNode."""
+"""The two ways to wait for the node's descriptors. All other code is common to Node and AsyncNode."""
 import abc
 import asyncio
 import contextlib
@@ -13,6 +13,7 @@ from typing import TypeVar
 
 from ._handle import Handle
 from .errors import BusyError, Error
+from .events import Event
 
 T = TypeVar("T")
 # Keeps a timeout within the range of poll(2).
@@ -30,9 +31,10 @@ class Waiter(abc.ABC):
 
     @abc.abstractmethod
     async def until(self, subject: object, ready: Callable[[], bool], deadline: float = math.inf) -> bool:
-        """Reads events until `ready` returns True, or returns False at the deadline. Never suspends after a True.
+        """Reads replies until `ready` returns True, or returns False at the deadline. Never suspends after a True.
 
-        `subject` is the argument of Handle.wake() when `ready` may change. Callers that share it have the same condition.
+        `subject` is the argument of Handle.wake() when `ready` may change, or Event to wait for the event queue.
+        Callers that share it have the same condition.
         """
 
     async def retry(self, attempt: Callable[[], Awaitable[T]]) -> T:
@@ -63,7 +65,7 @@ class ThreadWaiter(Waiter):
                 with contextlib.suppress(OSError, ValueError):  # the wait has ended
                     waker.write(b"!")
 
-        with wakeup, waker, self.handle.descriptor() as events:
+        with wakeup, waker, self.handle.descriptor(subject) as events:
             poller = select.poll()
             poller.register(events, select.POLLIN)
             poller.register(wakeup, select.POLLIN)
@@ -80,12 +82,13 @@ class ThreadWaiter(Waiter):
 
 
 class LoopWaiter(Waiter):
-    """Suspends the calling task. All waiting tasks share one registration with the event loop."""
+    """Suspends the calling task. All waiting tasks share one registration per descriptor with the event loop."""
 
     def __init__(self, handle: Handle, busy_timeout: float | None) -> None:
         super().__init__(handle, busy_timeout)
         self._loop = asyncio.get_running_loop()
         self._registration = contextlib.ExitStack()
+        self._event_registration = contextlib.ExitStack()  # only while a task waits for an event
         self._waiting: dict[object, list[asyncio.Event]] = {}  # by subject
         self._has_woken = False
 
@@ -107,10 +110,12 @@ class LoopWaiter(Waiter):
         except Error:
             self._wake_all()  # each task gets the error from its own read
 
+    def _watch(self, registration: contextlib.ExitStack, descriptor: io.FileIO, callback: Callable[[], None]) -> None:
+        self._loop.add_reader(registration.enter_context(descriptor), callback)
+        registration.callback(self._loop.remove_reader, descriptor)
+
     def _register(self) -> None:
-        events = self._registration.enter_context(self.handle.descriptor())
-        self._loop.add_reader(events, self._read)
-        self._registration.callback(self._loop.remove_reader, events)
+        self._watch(self._registration, self.handle.descriptor(), self._read)
         self.handle.wakers.add(self._wake)
         self._registration.callback(self.handle.remove_waker, self._wake)
 
@@ -123,6 +128,8 @@ class LoopWaiter(Waiter):
         tasks = self._waiting.setdefault(subject, [])
         tasks.append(changed := asyncio.Event())
         try:
+            if subject is Event and len(tasks) == 1:
+                self._watch(self._event_registration, self.handle.descriptor(Event), lambda: self._wake(Event))
             while not self.handle.read_until(ready):
                 if (seconds := deadline - time.monotonic()) <= 0:
                     return False
@@ -137,6 +144,8 @@ class LoopWaiter(Waiter):
             tasks.remove(changed)
             if not tasks:
                 del self._waiting[subject]
+                if subject is Event:
+                    self._event_registration.close()
             self._wake(subject)
             if not self._waiting:
                 self._registration.close()

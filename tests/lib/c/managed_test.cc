@@ -72,6 +72,29 @@ TEST(ManagedNode, DescriptorIsReadableOnlyWhileEventsArePending) {
   EXPECT_EQ(poll(&events, 1, 0), 0);
 }
 
+TEST(ManagedNode, SeparateRepliesPassTheUnreadEvents) {
+  Managed a("a", {});
+  starling_event event{};
+  EXPECT_EQ(starling_reply_fd(a.node), STARLING_EUNSUPPORTED);
+  EXPECT_EQ(starling_next_reply(a.node, &event), STARLING_EUNSUPPORTED);
+  starling_stop(a.node, 0);
+  const Config config = config_of({{"node_name", "a"}, {"bind", "127.0.0.1:0"}}, {});
+  starling_config_separate_replies(config.get());
+  ASSERT_EQ(starling_start(config.get(), &a.node), STARLING_OK);
+  EXPECT_EQ(starling_next_reply(a.node, &event), STARLING_EINVAL);
+  event.size = sizeof event;
+  pollfd replies{.fd = starling_reply_fd(a.node), .events = POLLIN};
+  for (const starling_event_kind kind : {STARLING_READY, STARLING_COMPLETE}) {
+    if (kind == STARLING_COMPLETE) starling_broadcast(a.node, "e", nullptr, 0, nullptr);
+    ASSERT_EQ(poll(&replies, 1, wait_ms), 1);
+    ASSERT_EQ(starling_next_reply(a.node, &event), 1);
+    EXPECT_EQ(event.kind, kind);
+  }
+  EXPECT_EQ(poll(&replies, 1, 0), 0);
+  a.next(STARLING_READY);
+  EXPECT_EQ(a.next(STARLING_USER_EVENT).name, "e");
+}
+
 TEST(ManagedNode, EventsOfConcurrentThreadsAllArrive) {
   const Managed a("a", {}), b("b", {{"start_join", a.address()}});
   a.wait_for_peer();

@@ -61,5 +61,19 @@ TEST(PendingEvents, BurstKeepsItsOrderAndItsDataWhileFurtherEventsArrive) {
   EXPECT_EQ(burst[2].request_id, 7);
 }
 
+TEST(PendingEvents, FullQueueKeepsReadyAndSeparateReplies) {
+  capi::PendingEvents pending(0);
+  pending.separate_replies();
+  pending.enforce_limit();
+  pending.push({.fields = {.kind = STARLING_READY}});
+  pending.push({.fields = {.kind = STARLING_QUERY_RESPONSE, .request_id = 1}});
+  pending.push_success(1);
+  EXPECT_EQ(pending.completions(), 1u);
+  std::array<starling_event, 4> events;
+  EXPECT_EQ(pending.replies()->pop(events), 3u);
+  EXPECT_EQ(pending.pop(events), 1u);
+  EXPECT_EQ(events[0].kind, STARLING_READY);
+}
+
 }  // namespace
 }  // namespace starling::test

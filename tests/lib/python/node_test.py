@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import gc
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -123,8 +124,8 @@ class NodeTest(unittest.TestCase):
             event = next_of(two, starling.UserEvent)
             self.assertEqual((event.name, event.payload, event.flags), ("deploy", payload, starling.Flags.COALESCE))
 
-    def test_wait_ready_ends_after_the_join_and_a_full_backlog_keeps_the_event(self):
-        one, two = self.node(kv=True), self.node("two", kv=True, retry_join="127.0.0.1:1", backlog_bytes=1)
+    def test_wait_ready_ends_after_the_join_and_keeps_the_event(self):
+        one, two = self.node(kv=True), self.node("two", kv=True, retry_join="127.0.0.1:1")
         one.wait_ready(SECONDS)
         one.kv_set("k", "v")
         self.assertRaises(starling.NotReadyError, two.wait_ready, 0.05)
@@ -181,12 +182,12 @@ class NodeTest(unittest.TestCase):
         self.assertEqual(next_of(one, starling.Message).payload, BINARY)
         self.assertRaises(starling.UnsupportedError, one.broadcast, "name")
 
-    def test_full_backlog_counts_drops_and_keeps_newest_keyring(self):
-        node = self.node(backlog_bytes=10_000, encrypt_key=KEYS[0], log_level="err")
+    def test_full_queue_counts_drops_and_keeps_newest_keyring(self):
+        node = self.node(event_queue_bytes=65536, encrypt_key=KEYS[0], log_level="err")
         next_of(node, starling.MemberJoin)
         time.sleep(1)  # until then, the program counts as reading, and backpressure prevents drops
         for _ in range(100):
-            node.broadcast("unread")
+            node.broadcast("unread", bytes(10_000))
         node.install_key(KEYS[1], local=True)
         node.use_key(KEYS[1], local=True)
         node.counters()
@@ -198,6 +199,42 @@ class NodeTest(unittest.TestCase):
             keys = event.keys if isinstance(event, starling.KeysChanged) else keys
         self.assertGreater(dropped, 0)
         self.assertEqual(kept + dropped, 100)
+
+    def data_directory(self):
+        directory = tempfile.TemporaryDirectory()
+        self.addCleanup(directory.cleanup)
+        return directory.name
+
+    def reader_of_first_event(self, **options):
+        """Returns a node that has waited for requests with the events 1 to 19 unread, and the options for its restart."""
+        one = self.node()
+        two = self.node("two", start_join=one.address, **options)
+        next_of(one, starling.MemberJoin, lambda event: event.member.name == "two")
+        one.broadcast_burst((str(number), "") for number in range(20))
+        self.assertEqual(next_of(two, starling.UserEvent).name, "0")
+        two.query("outlasts a checkpoint", timeout=1.5)
+        return two, {"start_join": one.address, "bind": two.address}
+
+    def assert_continues(self, node, repeated=None):
+        for number in range(1, 20):
+            self.assertEqual(next_of(node, starling.UserEvent, lambda event: event.name != repeated).name, str(number))
+
+    def test_run_after_close_continues_with_the_first_unread_event(self):
+        node, options = self.reader_of_first_event(data_dir=(directory := self.data_directory()))
+        node.close()
+        self.assert_continues(self.node("two", data_dir=directory, **options))
+
+    def test_run_after_a_crash_skips_no_unread_event(self):
+        node, options = self.reader_of_first_event(data_dir=(directory := self.data_directory()))
+        at_crash = shutil.copytree(directory, self.data_directory(), dirs_exist_ok=True)
+        node.close(0)
+        self.assert_continues(self.node("two", data_dir=at_crash, **options), repeated="0")
+
+    def test_run_from_a_saved_state_skips_no_unread_event(self):
+        node, options = self.reader_of_first_event()
+        state = node.save_state()
+        node.close(0)
+        self.assert_continues(self.node("two", state=state, **options), repeated="0")
 
     def start_sequencer(self, node):
         directory = tempfile.TemporaryDirectory()
@@ -349,7 +386,7 @@ class NodeTest(unittest.TestCase):
         self.assertLessEqual(descriptors(), before)
 
     def test_slow_consumer_that_makes_requests_loses_no_event(self):
-        consumer = self.node("consumer", backlog_bytes=6 << 20)
+        consumer = self.node("consumer", event_queue_bytes=6 << 20)
         sender = self.node("sender", start_join=consumer.address)
         next_of(consumer, starling.MemberJoin, lambda event: event.member.name == "sender")
         sent = self.pool.submit(lambda: [sender.broadcast(str(number), bytes(100_000)) for number in range(150)])
