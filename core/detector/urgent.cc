@@ -136,7 +136,8 @@ void urgent_tick(DetectorState& detector, Instant now) {
   // limit and remove the update from the queue.
   Slice slice(shard.walks);
   const bool finished = send_urgent_updates(detector, now, slice);
-  if (std::exchange(urgency.immediate, false) && !shard.wheel.armed(again))
+  const bool interrupted = !finished && slice.interrupted();
+  if (!interrupted && std::exchange(urgency.immediate, false) && !shard.wheel.armed(again))
     urgent_due(detector, now);
   if (!finished)
     shard.resume_walk(detector.timer(DetectorTimer::urgent_more), slice,
