@@ -80,8 +80,10 @@ void leave_memberlist(MembershipState& membership, Instant now, Hosted& member) 
 // true if a member of this shard still waits for a broadcast.
 bool end_unreceived_broadcasts(MembershipState& membership, Instant now, Slice& slice) {
   ShardState& shard = membership.shard;
-  for (std::uint32_t i = 0; i < shard.hosted.end(); ++i) {
-    Hosted& member = shard.hosted.at(i);
+  std::uint32_t& next = membership.leaving.next;
+  for (std::uint32_t looked_at = 0; looked_at < shard.hosted.end(); ++looked_at, ++next) {
+    if (next >= shard.hosted.end()) next = 0;
+    Hosted& member = shard.hosted.at(next);
     if (!member.used || member.slot == no_slot ||
         (member.leave != LeaveStage::intent && member.leave != LeaveStage::dead))
       continue;
@@ -172,6 +174,7 @@ void member_has_left(MembershipState& membership, Instant now) {
   // Members hosted from now on do not leave.
   cancel_request(shard, Purpose::leave);
   shard.wheel.cancel(membership.timer(MembershipTimer::leave_more));
+  shard.walks.cancel(membership.timer(MembershipTimer::leave_more));
   shard.report.done(now, std::exchange(membership.leaving.request_id, 0), CommandResult::ok);
 }
 

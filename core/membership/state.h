@@ -32,7 +32,7 @@ struct Reaping {
 struct Leaving {
   bool all = false;              // all hosted members must leave
   std::uint64_t request_id = 0;  // of the leave command; shard 0 only
-  std::uint32_t next = 0;        // index of the next hosted member to start leaving
+  std::uint32_t next = 0;        // index of the next hosted member to examine
 };
 
 struct MembershipState {
