@@ -11,6 +11,8 @@ namespace {
 // of a million members.
 constexpr std::size_t bucket_compares_max = 2'048;
 constexpr std::size_t rows_ahead = 16;
+// The compact index exceeds its capacity by a fifteenth before the large one replaces it.
+constexpr std::uint32_t rows_copied_per_insert = 16;
 
 constexpr std::size_t name_slab(std::size_t slab_bytes) {
   return slab_bytes / 5 * 2;
@@ -21,7 +23,7 @@ MemberTable::MemberTable(Arena& arena, std::uint32_t members_max, std::size_t sl
                          HashKey key)
     : names_(arena, name_slab(slab_bytes)),
       metas_(arena, members_max, slab_bytes - name_slab(slab_bytes)),
-      index_(arena, members_max, key),
+      index_(arena, std::min(members_max, compact_table_rows), key),
       buckets_(arena, members_max),
       taken_(arena, members_max),
       state_(arena.make<MemberState>(members_max)),
@@ -33,26 +35,29 @@ MemberTable::MemberTable(Arena& arena, std::uint32_t members_max, std::size_t sl
       name_(arena.make<SlabRef>(members_max)),
       meta_(arena.make<SlabRef>(members_max)) {
   CHECK(members_max < to_number(no_slot));
-  index_.set_capacity(std::min(members_max, compact_table_rows));
+  if (members_max > compact_table_rows) large_index_.emplace(arena, members_max, key);
 }
 
-[[gnu::cold, gnu::noinline]] void MemberTable::expand() {
-  expanded_ = true;
-  metas_.expand();
-  index_.clear();
-  index_.set_capacity(capacity());
-  // The table has never been larger, so it has no holes.
-  for (std::uint32_t row = 0; row < size_; ++row) {
-    const Slot slot{row};
-    index_.insert(hash(slot), name(slot), {.slot = slot, .name = name_[row]});
+[[gnu::cold, gnu::noinline]] void MemberTable::expand(NameIndex& large, Slot inserted) {
+  const auto copy = [&](Slot slot) {
+    large.insert(hash(slot), name(slot), {.slot = slot, .name = name_[index_of(slot)]});
+  };
+  if (copied_rows_ == 0) metas_.expand();
+  if (to_number(inserted) < copied_rows_) copy(inserted);
+  for (const std::uint32_t end = std::min(slots_end_, copied_rows_ + rows_copied_per_insert);
+       copied_rows_ < end; ++copied_rows_) {
+    if (occupied(Slot{copied_rows_})) copy(Slot{copied_rows_});
   }
+  if (copied_rows_ < slots_end_) return;
+  index_ = large;
+  large_index_.reset();
 }
 
 std::size_t MemberTable::footprint(std::uint32_t members_max, std::size_t slab_bytes) {
   Footprint sum;
   sum.add(Slab::footprint(name_slab(slab_bytes)));
   sum.add(MetaStore::footprint(members_max, slab_bytes - name_slab(slab_bytes)));
-  sum.add(NameIndex::footprint(members_max));
+  sum.add(NameIndex::footprint(std::min(members_max, compact_table_rows)));
   sum.add(BucketLists::footprint(members_max));
   sum.add(SlotSet::footprint(members_max));
   sum.make<MemberState>(members_max);
@@ -63,13 +68,13 @@ std::size_t MemberTable::footprint(std::uint32_t members_max, std::size_t slab_b
   sum.make_zeroed<Versions>(members_max);
   sum.make<SlabRef>(members_max);
   sum.make<SlabRef>(members_max);
+  if (members_max > compact_table_rows) sum.add(NameIndex::footprint(members_max));
   return sum.total();
 }
 
 Slot MemberTable::insert(NameHash hash, std::string_view name) {
   DCHECK(!find(hash, name));
   if (size_ == capacity()) return no_slot;
-  if (size_ == compact_table_rows && !expanded_) expand();
   // Skip the search for a free slot if the table has no holes.
   const Slot slot = size_ == slots_end_ ? Slot{size_} : taken_.lowest_free();
   const SlabRef stored_name = names_.put(as_bytes(name));
@@ -99,6 +104,7 @@ Slot MemberTable::insert(NameHash hash, std::string_view name) {
   versions_[row] = Versions{0, 0, 0, 0, 0, 0};
   name_[row] = stored_name;
   meta_[row] = SlabRef::none;
+  if (large_index_ && (size_ > compact_table_rows || copied_rows_ > 0)) expand(*large_index_, slot);
   return slot;
 }
 
@@ -122,6 +128,7 @@ void MemberTable::erase(Slot slot) {
   const std::size_t row = index_of(slot);
   const NameHash hash = this->hash(slot);
   index_.erase(hash, name(slot), slot);
+  if (large_index_ && row < copied_rows_) large_index_->erase(hash, name(slot), slot);
   buckets_.erase(bucket_of(hash), slot);
   names_.release(name_[row]);
   if (meta_[row] != SlabRef::none) metas_.release(meta_[row]);

@@ -123,7 +123,8 @@ class MemberTable {
                                            BucketLists::row_bytes + NameIndex::entry_bytes_average;
 
  private:
-  void expand();
+  // Copies the next few rows to the large index.
+  void expand(NameIndex& large, Slot inserted);
   std::size_t at(Slot slot) const {
     DCHECK(occupied(slot));
     return index_of(slot);
@@ -144,7 +145,9 @@ class MemberTable {
   std::span<SlabRef> meta_;
   std::uint32_t size_ = 0;
   std::uint32_t slots_end_ = 0;
-  bool expanded_ = false;  // see compact_table_rows
+  // Holds the rows below copied_rows_, and replaces index_ once it has all. See compact_table_rows.
+  std::optional<NameIndex> large_index_;
+  std::uint32_t copied_rows_ = 0;
 };
 
 }  // namespace starling

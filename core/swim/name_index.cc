@@ -1,7 +1,5 @@
 #include "core/swim/name_index.h"
 
-#include <algorithm>
-
 #include "wire/base/check.h"
 
 namespace starling {
@@ -22,15 +20,6 @@ std::size_t NameIndex::footprint(std::uint32_t entries_max) {
   Footprint sum;
   sum.make_zeroed<Group>(groups_for(entries_max));
   return sum.total();
-}
-
-void NameIndex::set_capacity(std::uint32_t entries) {
-  groups_ = groups_for(entries);
-  CHECK(groups_ <= group_.size());
-}
-
-void NameIndex::clear() {
-  std::fill_n(group_.begin(), groups_, Group{});
 }
 
 void NameIndex::insert(NameHash hash, std::string_view name, Entry entry) {

@@ -78,12 +78,7 @@ class NameIndex {
     return probe.steps() + 1;
   }
 
-  // Makes the index use only the memory for `entries`, at most entries_max. It must be empty.
-  void set_capacity(std::uint32_t entries);
-  // Removes all entries.
-  void clear();
-
-  // Requires that the name is absent and that the index is below its capacity.
+  // Requires that the name is absent and that the index is at most 50% above its capacity.
   void insert(NameHash hash, std::string_view name, Entry entry);
   // Requires that the entry is present.
   void erase(NameHash hash, std::string_view name, Slot slot);
