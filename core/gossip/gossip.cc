@@ -43,7 +43,7 @@ std::size_t sample(GossipState& gossip, ShardId shard_id, std::span<Slot> chosen
   // Among a gateway's own members, a sample takes milliseconds and rarely finds another peer.
   if (gossip.sample_exhausted_at != shard.overload.poll_start || recent.size() == 0) {
     found = shard.peers.sample(shard.rng, chosen,
-                               [&](Slot slot) { return recent.contains(slot) || !eligible(slot); });
+                               [&](Slot slot) { return !eligible(slot) || recent.contains(slot); });
     if (found < chosen.size() && shard.peers.size() > PeerList::sample_attempts_max)
       gossip.sample_exhausted_at = shard.overload.poll_start;
   }
@@ -227,6 +227,8 @@ void gossip_surplus_tick(GossipState& gossip, Instant now) {
     }
     failed_attempts = gossip_round(gossip, now) ? 0 : failed_attempts + 1;
     if (failed_attempts == 0 && defer_surplus(gossip)) return;
+    // Among dead members, each further round would exhaust a whole sample.
+    if (!shard.has_live_peers() && shard.walks.budget_spent()) return;
   }
 }
 

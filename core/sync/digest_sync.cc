@@ -90,12 +90,14 @@ bool may_pull(const SyncState& sync, SourceRank rank = {}) {
 }
 
 // Returns a random peer that is not being asked already. A gateway counts once, so that its members
-// cannot hide the other peers. The peer list is shuffled.
+// cannot hide the other peers. The peer list is shuffled. If the budget ends a long search, the
+// next attempt reads another part of the list.
 Endpoint next_load_source(SyncState& sync) {
   ShardState& shard = sync.shard;
   const std::span<const Slot> peers = shard.peers.all();
   const std::size_t first = peers.empty() ? 0 : shard.rng.below(shard.peers.size());
   for (std::size_t i = 0; i < peers.size(); ++i) {
+    if (i > 0 && i % PeerList::sample_attempts_max == 0 && shard.walks.budget_spent()) break;
     const Slot slot = peers[(first + i) % peers.size()];
     const std::uint8_t abilities = shard.members.versions(slot).abilities;
     const bool is_hosted = (abilities & (ability_logs | ability_log_relay)) == ability_logs;
