@@ -194,6 +194,8 @@ void QueryManager::record_reply(QueryTicket ticket, Open& query, PendingResponse
   const std::optional<MemberView> member = members_.find(from);
   if (!member || !is_live_status(member->status)) return;
   if (query.offer) query.replied.insert(hash_name(from));
+  // Rehashing blocks the thread, so a large table grows while it is still small.
+  if (query.replied.size() == query_offers_max) query.replied.reserve(members_.living());
   awaited.answered(hash_name(from));
   end_if_complete(ticket, query);
 }
