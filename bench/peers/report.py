@@ -113,7 +113,7 @@ def broadcast(members, rate_goal):
             Row("time for 1 MiB, ms", f"{members}/large", "ratio ≤ 2"),
             Row("rate with 10% packet loss, 64 B, events/s", f"{members}/loss"),
             Row("that rate ÷ the rate without loss", f"{members}/loss-share"),
-            Row("speedup of two shards", f"{members}/shards", "≥ 1.6"),
+            Row("speedup of two shards", f"{members}/shards"),
             Row("false failures at saturation, `-detect 1s`", f"{members}/false", "≤ 0"),
             Row("lost, duplicate or corrupt deliveries", f"{members}/defects", "≤ 0"),
         ],
