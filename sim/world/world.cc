@@ -545,7 +545,10 @@ void World::deliver() {
     if (delivery_hook_ && running(datagram->to)) delivery_hook_(datagram->to, datagram->bytes);
     touch(datagram->to).put(std::move(*datagram), network_);
   }
-  while (const std::optional<StreamDelivery> delivery = streams_.pop_due(now_)) {
+  // As with a transport, polls come between the batches of the backlog that a pause has left.
+  for (int batch = 0; batch < 256; ++batch) {
+    const std::optional<StreamDelivery> delivery = streams_.pop_due(now_);
+    if (!delivery) break;
     if (checkers_) trace_.stream(now_, delivery->node, delivery->event);
     touch(delivery->node).on_stream(now_, delivery->event);
   }
