@@ -114,9 +114,9 @@ void correct_downtime(LogState& state, Instant now) {
   if (decides || (state.downtime_deficit && now < shard.created + Downtime::deficit_time)) {
     const Duration deficit = shard.options.events.downtime.deficit(
         time_us_at(now, shard.view->clock.lead()), now - shard.created);
-    state.downtime_deficit = shard.options.events.joined_at && deficit > ClusterClock::following_max
-                                 ? deficit
-                                 : Duration::zero();
+    // Even with a correct clock, the downtime lacks the startup, and the saved times are rounded.
+    constexpr Duration rounding = std::chrono::milliseconds(5);
+    state.downtime_deficit = shard.options.events.joined_at ? deficit + rounding : Duration::zero();
     for (std::uint32_t index = 0; decides && index < state.logs.size(); ++index) {
       SenderLog& log = state.logs.at(index);
       if (log.head_at < state.since()) state.skip_old(log, log.head, log.head_at);

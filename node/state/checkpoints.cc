@@ -225,7 +225,8 @@ void Checkpoints::correct_downtime() {
   const auto excess = std::chrono::floor<milliseconds>(
       downtime_.excess(now_us, uptime) -
       (uptime < Downtime::deficit_time ? downtime_.deficit(now_us, uptime) : Duration::zero()));
-  if (std::chrono::abs(excess) <= clock_tolerance / 2) return;
+  // A small deficit matters too, because it moves the join past the first events.
+  if (excess >= -milliseconds(2) && excess <= clock_tolerance / 2) return;
   const auto excess_ms = static_cast<std::uint64_t>(excess.count());
   downtime_ = {downtime_.length - excess, downtime_.end_us - excess_ms * 1'000};
   start_ms_ -= excess_ms;

@@ -52,16 +52,19 @@ class Cluster : public testing::Test {
     if (!plain) options.insert(options.end(), {{"disable_streams", "true"}, {"detect", "1s"}});
     return config_of(options, more);
   }
-  // Replaces an earlier node at the port.
-  Program& start(std::uint16_t port, const Config& settings) {
+  // Replaces an earlier node at the port. It reads the wall clock `startup` ns before its engine
+  // starts.
+  Program& start(std::uint16_t port, const Config& settings, std::uint64_t startup = 0) {
     Program& program = programs_[port];
     starling_destroy(std::exchange(program, {}).node);
     const std::uint8_t entropy[32] = {++starts_};
     starling_config_set_entropy(settings.get(), entropy);
     const auto wall_us = [](void* now) { return *static_cast<std::uint64_t*>(now) / 1000; };
     starling_config_set_wall_clock(settings.get(), wall_us, &now_);
-    EXPECT_EQ(starling_create(settings.get(), nullptr, 0, now_, &program.node), STARLING_OK)
+    EXPECT_EQ(starling_create(settings.get(), nullptr, 0, now_ + startup, &program.node),
+              STARLING_OK)
         << starling_last_error();
+    now_ += startup;
     program.buffers.resize(64, std::vector<char>(starling_tx_buffer_size(program.node)));
     for (std::vector<char>& buffer : program.buffers) {
       program.tx.push_back({.buffer = buffer.data(), .capacity = buffer.size()});

@@ -55,5 +55,21 @@ TEST_F(Cluster, RestoredNodeReceivesExactlyTheEventsAfterItsSavedState) {
   EXPECT_TRUE(all(restored, STARLING_USER_EVENT_GAP).empty());
 }
 
+TEST_F(Cluster, SlowRestartsDoNotSkipAnEventFromJustAfterTheJoin) {
+  Program &a = start("a", 1, with_streams), &b = start("b", 2, with_streams);
+  finish(b, join(b, 1));
+  std::string state = finish(b, starling_save_state(b.node)).text;
+  broadcast(a, "early");
+  run(1'000);
+  for (const bool reached : {false, true}) {
+    const Config again = config("b", 2, with_streams);
+    ASSERT_EQ(starling_config_restore(again.get(), state.data(), state.size()), STARLING_OK);
+    start(2, again, 400 * millisecond).reached = reached;
+    run(reached ? 30'000 : 1'000);
+    state = finish(b, starling_save_state(b.node)).text;
+  }
+  EXPECT_EQ(names(b, STARLING_USER_EVENT), std::set<std::string>{"early"});
+}
+
 }  // namespace
 }  // namespace starling::test
