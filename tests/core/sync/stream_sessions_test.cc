@@ -374,7 +374,8 @@ class BudgetedStreams : public testing::Test {
     Writer state(buffer);
     encode(PushPullHeader{.nodes = members}, state, SignedStyle::unsigned_form);
     for (std::size_t i = 0; i < members; ++i) {
-      const Peer peer{.name = "member-" + std::to_string(i)};
+      const std::string name = "member-" + std::to_string(i);
+      const Peer peer{.name = name};
       const Alive row = peer.alive(1);
       encode(NodeState{.name = row.node,
                        .address = row.address,
