@@ -47,6 +47,9 @@ class EventReader {
   // that drain() has passed on. Call it regularly, because the changes take memory. May be called
   // from on_event.
   std::vector<LogPlace> take_places() { return logs_.take_places(); }
+  // For each log that the next take_places() includes, returns a place before the events and gaps
+  // since the last one.
+  std::vector<LogPlace> first_places() const { return logs_.first_places(); }
 
   // Makes drain() stop reading the logs once it has reassembled `bytes` more, until the next call.
   void limit_reassembly(std::size_t bytes) { logs_.limit_reassembly(bytes); }

@@ -16,6 +16,14 @@ constexpr std::size_t payload_alignment = alignof(std::max_align_t);
 constexpr std::size_t recent_entries = 4'096;
 constexpr std::uint64_t recent_empty = 0, recent_removed = 1;
 
+// The first packet of a gap is unknown. From this place, the event numbers reveal the gap again.
+LogPlace start_of(const log_records::Skipped& skipped) {
+  LogPlace place = skipped.place;
+  place.position.packet -= skipped.events > 0 && place.position.packet > 0;
+  place.position.event -= std::min(skipped.events, place.position.event);
+  return place;
+}
+
 LogPlace end_of(const log_records::Packet& packet) {
   const LogPlace& start = packet.place;
   return {
@@ -71,7 +79,7 @@ bool LogReader::take_record() {
 }
 
 const Event* LogReader::skip(const log_records::Skipped& skipped) {
-  if (tracks_) note_place(skipped.place);
+  if (tracks_) note_move(start_of(skipped), skipped.place);
   finished_ = find_partial(skipped.log);
   const bool cut_off = finished_ != nullptr && finished_->counted;
   events::Gap missing{skipped.events + cut_off, skipped.log.sender, skipped.name};
@@ -89,7 +97,7 @@ const Event* LogReader::begin_packet(const log_records::Packet& packet) {
     __builtin_prefetch(packet.bytes.data() + at);
   }
   packet_ = packet;
-  if (tracks_) note_place(end_of(packet));
+  if (tracks_) note_move(packet.place, end_of(packet));
   rest_ = packet.bytes.subspan(packet.first_start);
   starts_ = packet.starts;
   allowance_ -= std::min<std::uint64_t>(allowance_, packet.first_start);
@@ -161,21 +169,28 @@ LogPlace LogReader::next_place() const {
   return place;
 }
 
-void LogReader::note_place(const LogPlace& place) {
-  moved_[{place.log.sender, place.log.run}] = place;
+void LogReader::note_move(const LogPlace& from, const LogPlace& to) {
+  moved_.try_emplace({to.log.sender, to.log.run}, from).first->second.to = to;
+}
+
+std::vector<LogPlace> LogReader::first_places() const {
+  std::vector<LogPlace> places;
+  places.reserve(moved_.size());
+  for (const auto& [log, move] : moved_) places.push_back(move.from);
+  return places;
 }
 
 std::vector<LogPlace> LogReader::take_places() {
   const bool in_packet = tracks_ && !rest_.empty();
-  if (in_packet) note_place(next_place());
+  if (in_packet) note_move(packet_.place, next_place());
   for (const Partial& partial : partials_) {
     const auto moved = moved_.find({partial.log.sender, partial.log.run});
     if (partial.used && &partial != finished_ && moved != moved_.end())
-      moved->second = partial.start;
+      moved->second.to = partial.start;
   }
   std::vector<LogPlace> places;
-  for (const auto& [log, place] : std::exchange(moved_, {})) places.push_back(place);
-  if (in_packet) note_place(end_of(packet_));
+  for (const auto& [log, move] : std::exchange(moved_, {})) places.push_back(move.to);
+  if (in_packet) note_move(next_place(), end_of(packet_));
   return places;
 }
 

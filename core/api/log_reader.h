@@ -66,6 +66,7 @@ class LogReader {
   // See EventReader.
   void track_places() { tracks_ = true; }
   std::vector<LogPlace> take_places();
+  std::vector<LogPlace> first_places() const;
   void limit_reassembly(std::size_t bytes) { allowance_ = bytes; }
   bool reassembly_waits() const { return allowance_ == 0; }
   std::vector<std::byte> take_buffer(Bytes payload);
@@ -87,7 +88,7 @@ class LogReader {
   const Event* begin_packet(const log_records::Packet& packet);
   const Event* take_event();
   LogPlace next_place() const;
-  void note_place(const LogPlace& place);
+  void note_move(const LogPlace& from, const LogPlace& to);
   const Event* user(const LogEvent& event);
   const Event* gap(std::uint64_t sender, std::uint64_t count);
   const Event* skip(const log_records::Skipped& skipped);
@@ -106,8 +107,11 @@ class LogReader {
   std::size_t starts_ = 0;      // events that start in `rest_`, except auxiliary ones
   Event event_;
   bool tracks_ = false;
-  // The places after the records that were begun since take_places(), by sender and run.
-  std::map<std::pair<std::uint64_t, std::uint32_t>, LogPlace> moved_;
+  // The places around the records that were begun since take_places(), by sender and run.
+  struct Move {
+    LogPlace from, to;
+  };
+  std::map<std::pair<std::uint64_t, std::uint32_t>, Move> moved_;
 
   std::vector<Partial> partials_;
   Partial* finished_ = nullptr;  // holds the bytes of `event_`

@@ -67,6 +67,7 @@ bool write_packet(LogState& state, Instant now, SenderLog& log, const StoredPack
     state.mark_ready(log);
     return true;
   }
+  log.skipped |= log.resumed && log.events_accounted < stored.position.event;
   if (log.skipped && !write_gap(state, now, log, stored.position)) return false;
   const std::uint16_t offset = std::clamp(log.offset, stored.first_start, stored.size);
   const std::uint16_t taken = std::min(log.taken, stored.starts);
@@ -149,7 +150,7 @@ Instant handle_late_log(LogState& state, Instant now, SenderLog& log, const Send
 
 Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
   // A later run that knows this place needs no clock to skip the same packets.
-  if (!log.started && !log.skipped && log.old_reported < log.mark.packet &&
+  if (!log.has_start() && !log.skipped && log.old_reported < log.mark.packet &&
       write_skipped(state, now, log, log.mark, log.mark_at, 0)) {
     log.old_reported = log.mark.packet;
   }

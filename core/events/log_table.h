@@ -107,8 +107,11 @@ struct SenderLog {
   // All packets before `mark` were appended at or before `mark_at`.
   LogPosition mark;
   Instant mark_at = Instant::min();
-  std::uint64_t events_accounted = 0;   // delivered, reported as a gap, or older than the join
-  bool started = false;                 // a packet or a gap has been delivered
+  std::uint64_t events_accounted = 0;  // delivered, reported as a gap, or older than the join
+  bool started = false;                // a packet or a gap has been delivered
+  bool resumed = false;                // an earlier run has saved a place
+  // Until then, packets from before the join are skipped.
+  bool has_start() const { return started || resumed; }
   Instant started_at = Instant::min();  // when the first delivered packet was appended
   std::uint64_t old_reported = 0;  // the application knows that earlier packets precede the join
   // The part of packet `delivered` that an earlier run has delivered; see LogPlace.

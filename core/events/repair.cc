@@ -99,7 +99,7 @@ void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t
   state.send(*peer, LogRequest{.log = log.id,
                                .request = repair.request,
                                .cookie = repair.cookie,
-                               .since_ms = log.started ? LogRequest::any_age : since_ms,
+                               .since_ms = log.has_start() ? LogRequest::any_age : since_ms,
                                .first = log.complete,
                                .wanted = Bytes(wanted).first(wanted_bytes)});
 }
@@ -154,7 +154,7 @@ LogPosition first_since(const LogState& state, const SenderLog& log, Instant cut
 
 Instant repair_log(LogState& state, Instant now, SenderLog& log) {
   LogRepair& repair = log.repair;
-  if (!state.downtime_deficit && !log.started && log.complete < log.head.packet &&
+  if (!state.downtime_deficit && !log.has_start() && log.complete < log.head.packet &&
       !state.tree.occupied().empty())
     return now + vote_check_interval;
   // A peer's packets could be from either side of the revert.
@@ -242,7 +242,7 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
   repair.coming = status.coming;
   state.extend(log, status.head, now);
   const std::uint64_t hole = log.complete;
-  if (!log.started && status.start.packet > log.mark.packet && now > repair.age_valid_until) {
+  if (!log.has_start() && status.start.packet > log.mark.packet && now > repair.age_valid_until) {
     // The peer may have read the request late, and taken packets from after the join for old ones.
     repair.due = now;
     return;

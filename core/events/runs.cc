@@ -92,7 +92,9 @@ void resume_logs(LogState& state, Instant start) {
     state.skip_old(log, place.position, appended_at);
     log.head_at = appended_at;
     log.fork = {place.position.packet, place.nonce};
-    log.started = true;
+    log.resumed = true;
+    // A run without a delivered event still waits for the sender's earlier runs.
+    log.started = place.position.event + place.taken > 0;
     log.offset = place.offset;
     log.taken = place.taken;
     log.events_accounted += place.taken;
@@ -114,9 +116,9 @@ void correct_downtime(LogState& state, Instant now) {
   if (decides || (state.downtime_deficit && now < shard.created + Downtime::deficit_time)) {
     const Duration deficit = shard.options.events.downtime.deficit(
         time_us_at(now, shard.view->clock.lead()), now - shard.created);
-    // Even with a correct clock, the downtime lacks the startup, and the saved times are rounded.
-    constexpr Duration rounding = std::chrono::milliseconds(5);
-    state.downtime_deficit = shard.options.events.joined_at ? deficit + rounding : Duration::zero();
+    // The cluster time follows small errors of the wall clock, before and after the downtime.
+    state.downtime_deficit =
+        shard.options.events.joined_at ? deficit + clock_tolerance : Duration::zero();
     for (std::uint32_t index = 0; decides && index < state.logs.size(); ++index) {
       SenderLog& log = state.logs.at(index);
       if (log.head_at < state.since()) state.skip_old(log, log.head, log.head_at);

@@ -147,7 +147,7 @@ void LogState::discard_before(SenderLog& log, std::uint64_t number) {
 }
 
 void LogState::skip_old(SenderLog& log, const LogPosition& position, Instant appended_at) {
-  if (log.started || position.packet <= log.mark.packet) return;
+  if (log.has_start() || position.packet <= log.mark.packet) return;
   extend(log, position, appended_at);
   if (!downtime_deficit) return;
   discard_before(log, position.packet);

@@ -23,8 +23,9 @@ constexpr std::uint64_t timeline_span_ms = std::uint64_t{1} << 42;
 // The join of a member that has always been alone. It may yet join a cluster, whose past is not its
 // own.
 constexpr std::uint64_t never_joined_ms = UINT64_MAX;
-// A second copy of a packet can appear younger by its time in transit.
-constexpr std::uint64_t transit_ms_max = 1'000;
+// A second copy of a packet can appear younger by its time in transit, and the next run allows for
+// an error of its clock.
+constexpr std::uint64_t age_error_ms_max = 1'000 + clock_tolerance / milliseconds(1);
 // Replaces the snapshot's tick.
 constexpr Duration advance_interval_max = milliseconds(500);
 
@@ -153,7 +154,7 @@ void Checkpoints::note_activity(const std::string& key, std::uint64_t ms) {
   const auto [active_ms, oldest] = std::move(by_activity_.extract(by_activity_.begin()).value());
   active_at_.erase(oldest);
   store({{head_key_of(oldest), ""}});
-  dropped_until_ms_ = std::max(dropped_until_ms_, active_ms + transit_ms_max);
+  dropped_until_ms_ = std::max(dropped_until_ms_, active_ms + age_error_ms_max);
   if (cursors().contains(oldest) || (pending_ && pending_->changes.contains(oldest))) {
     moved_[oldest].clear();
   } else {
@@ -161,20 +162,28 @@ void Checkpoints::note_activity(const std::string& key, std::uint64_t ms) {
   }
 }
 
-// Returns the changes as heads.
+// Returns the changes as heads, and the start of each new log. The next run then needs no clock to
+// tell its queued events from those before the join.
 Cursors Checkpoints::take_places() {
-  Cursors heads;
-  for (const LogPlace& place : member_.engine().events().take_places()) {
-    const std::string key =
-        member::format_text("{}{}:{}", place_prefix, place.log.sender, place.log.run);
-    const std::uint64_t ms = to_timeline(place.appended_at);
-    moved_[key] =
-        member::format_text("{} {} {} {} {} {} {}", place.epoch, place.position.packet,
-                            place.position.event, place.offset, place.taken, place.nonce, ms);
-    heads[head_key_of(key)] = moved_[key];
-    note_activity(key, ms);
+  const auto key_of = [](const LogPlace& place) {
+    return member::format_text("{}{}:{}", place_prefix, place.log.sender, place.log.run);
+  };
+  const auto value_of = [this](const LogPlace& place) {
+    return member::format_text("{} {} {} {} {} {} {}", place.epoch, place.position.packet,
+                               place.position.event, place.offset, place.taken, place.nonce,
+                               to_timeline(place.appended_at));
+  };
+  Cursors unread;
+  for (const LogPlace& place : member_.engine().events().first_places()) {
+    if (const std::string key = key_of(place); !active_at_.contains(key))
+      unread[key] = value_of(place);
   }
-  return heads;
+  for (const LogPlace& place : member_.engine().events().take_places()) {
+    const std::string key = key_of(place);
+    unread[head_key_of(key)] = moved_[key] = value_of(place);
+    note_activity(key, to_timeline(place.appended_at));
+  }
+  return unread;
 }
 
 bool Checkpoints::passes(Pending& pending) {
@@ -237,7 +246,7 @@ void Checkpoints::correct_downtime() {
 void Checkpoints::advance() {
   if (snapshot_ == nullptr) timer_.after(advance_interval_max);
   correct_downtime();
-  const Cursors heads = take_places();
+  const Cursors unread = take_places();
   const bool joins =
       !has_had_peers_ && member_.mirror().size() > 1 + member_.context().host.hosted_count();
   has_had_peers_ |= joins;
@@ -249,7 +258,7 @@ void Checkpoints::advance() {
     complete();
   }
   // If all members crash, the heads turn the events that were still queued into a gap.
-  if (pending_) write(heads);
+  if (pending_) write(unread);
   if (joins) write_times();
 }
 

@@ -202,5 +202,41 @@ TEST(Checkpoints, DowntimeOfMoreThanADayLosesNoEvent) {
   EXPECT_EQ(cluster.seen, EventNames{"missed"});
 }
 
+// The cluster time follows such a clock, so it cannot correct the downtime.
+TEST(Checkpoints, ClockThatIsSlightlySlowSkipsNoEventFromJustAfterTheJoin) {
+  RestartedConsumer cluster;
+  for (const std::size_t machine : {0, 1}) cluster.start(machine);
+  cluster.run_for(10s);
+  cluster.start(2);
+  cluster.run_for(100ms);
+  cluster.crash(2);
+  cluster.send(0, "early", 5'000);
+  cluster.run_for(5s);
+  cluster.world.clock_error(sim::node_id(2)) = -900ms;
+  cluster.start(2);
+  cluster.run_for(1min);
+  EXPECT_EQ(cluster.seen, EventNames{"early"});
+}
+
+TEST(Checkpoints, QueuedEventsOfTwoRunsSurviveAnyErrorOfTheDowntime) {
+  RestartedConsumer cluster;
+  ASSERT_TRUE(cluster.start_all());
+  cluster.host(2)->node.checkpoints()->watch(Checkpoints::Stage::consumers, {[] {
+                                               return Checkpoints::Progress{1, 0};
+                                             }});
+  cluster.send(0, "first");
+  cluster.start(0);
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.send(0, "second");
+  cluster.run_for(2s);
+  cluster.crash(2);
+  for (const std::size_t machine : {0, 1, 2})
+    cluster.world.clock_error(sim::node_id(machine)) = -1min;
+  cluster.run_for(2min);
+  cluster.start(2);
+  cluster.run_for(1min);
+  EXPECT_EQ(cluster.seen, (EventNames{"first", "second", "first", "second"}));
+}
+
 }  // namespace
 }  // namespace starling::node
