@@ -281,7 +281,11 @@ void Agent::start_components(const EngineOptions& options) {
                          .bench_tally = backend_->bench_tally(),
                          .backlogs = backend_->backlogs(),
                          .node = *node_,
-                         .tags = [this]() -> const Tags& { return backend_->tags(); }});
+                         .tags = [this]() -> const Tags& { return backend_->tags(); },
+                         .has_moved =
+                             [this](std::string_view name) {
+                               return cells_ && cells_->directories().view().is_remote(name);
+                             }});
   router_->restore_handlers(std::exchange(files_.handlers, {}));
   stats_poller_ = std::make_unique<StatsPoller>(
       StatsPoller::Parts{.config = config_,

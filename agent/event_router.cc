@@ -345,6 +345,7 @@ void EventRouter::on_member(const events::Member& event, bool was_failed) {
     case MemberEventKind::reap:
       break;
   }
+  if (!is_live_status(event.status) && parts_.has_moved && parts_.has_moved(event.name)) return;
   pipeline_.member(*event.change, member_of(event), coalesce_delay(event, was_failed));
 }
 

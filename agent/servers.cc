@@ -67,11 +67,16 @@ Servers::Servers(const Parts& parts)
 
 std::expected<std::unique_ptr<Servers>, std::string> Servers::open(const Parts& parts) {
   std::unique_ptr<Servers> servers(new Servers(parts));
-  auto discovery = Discovery::open({.config = parts.config,
-                                    .loop = parts.loop,
-                                    .backend = parts.backend,
-                                    .advertise = parts.advertise,
-                                    .table = [&node = parts.node] { return node.table(); }});
+  auto discovery =
+      Discovery::open({.config = parts.config,
+                       .loop = parts.loop,
+                       .backend = parts.backend,
+                       .advertise = parts.advertise,
+                       .table = [&node = parts.node] { return node.table(); },
+                       .retains_remote =
+                           [directories = parts.directories](std::uint32_t row) {
+                             return directories != nullptr && directories->view().retains(row);
+                           }});
   if (!discovery) return std::unexpected(discovery.error());
   servers->discovery_ = std::move(*discovery);
   servers->add_routes();

@@ -49,6 +49,8 @@ enum class DirectMessageKind : std::uint8_t {
   channel_frame = 66,
   backbone_ping = 67,
   backbone_ack = 68,
+  roll_call = 69,
+  roll_call_ack = 70,
 };
 
 // Maximum size of a direct message, which holds a page with the largest KV entry. One that exceeds

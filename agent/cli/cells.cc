@@ -10,8 +10,8 @@ Help cells_help() {
   RequestFlags options;
   return help_text("cells [options]",
                    "  Lists the cells of the fleet with their zone, status, members and bridges.\n"
-                   "  A cell without a live bridge is unreachable: the status of its members is\n"
-                   "  unknown. The member counts of other cells can be a minute old.\n",
+                   "  A cell without a live bridge is unreachable: its members fail unless they\n"
+                   "  respond. The member counts of other cells can be a minute old.\n",
                    options.flags());
 }
 

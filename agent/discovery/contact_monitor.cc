@@ -7,11 +7,12 @@
 namespace starling::agent {
 
 ContactMonitor::ContactMonitor(MembersMirror& members, const Endpoint& own, Duration probe_interval,
-                               const MembersMirror* cell)
+                               const MembersMirror* cell, std::function<bool(Row)> retains_remote)
     : members_(members),
       peers_(cell != nullptr ? *cell : members),
       own_(own),
-      interval_(probe_interval) {
+      interval_(probe_interval),
+      retains_remote_(std::move(retains_remote)) {
   subscription_ = members.changes().add([this](const MembersMirror::Change& change) {
     const events::Member& member = change.event;
     if (member.change) suspected_.erase(change.row);

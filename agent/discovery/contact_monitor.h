@@ -28,9 +28,9 @@ class ContactMonitor {
   static constexpr int failed_probes_min = 5;
 
   // `members` must outlive the monitor. Members at the address `own` are not peers. If
-  // `cell` is set, only its members are peers.
+  // `cell` is set, only its members are peers, and `retains_remote` selects those of other cells.
   ContactMonitor(MembersMirror& members, const Endpoint& own, Duration probe_interval,
-                 const MembersMirror* cell = nullptr);
+                 const MembersMirror* cell = nullptr, std::function<bool(Row)> retains_remote = {});
   ContactMonitor(const ContactMonitor&) = delete;
   ContactMonitor& operator=(const ContactMonitor&) = delete;
 
@@ -41,7 +41,9 @@ class ContactMonitor {
 
   // Whether contact is lost, or failed members are still retained.
   bool stale() const { return contact_lost_ || !retained_.empty(); }
-  bool retains(Row row) const { return retained_.contains(row); }
+  bool retains(Row row) const {
+    return retained_.contains(row) || (retains_remote_ && retains_remote_(row));
+  }
   std::size_t retained() const { return retained_.size(); }
   // Notified when retains() changes for a failed member.
   CallbackList<Row>& changes() { return changes_; }
@@ -57,6 +59,7 @@ class ContactMonitor {
   const MembersMirror& peers_;
   const Endpoint own_;
   const Duration interval_;
+  const std::function<bool(Row)> retains_remote_;
   std::size_t hosted_ = 1;
   // Each value is the time of the observation.
   std::map<Row, Instant> suspected_;

@@ -23,7 +23,7 @@ Discovery::Discovery(const Parts& parts)
       contact_(
           parts.backend.members(), parts.advertise,
           SwimOptions::of(profile_from(parts.config.profile).value_or(Profile::lan)).probe_interval,
-          &parts.backend.cell_members()),
+          &parts.backend.cell_members(), parts.retains_remote),
       checks_(parts.loop, parts.backend.log(),
               [this](TagsRequest change, auto done) {
                 // Keep a configured tag when its service's check is removed.
@@ -120,7 +120,7 @@ std::string Discovery::metrics() const {
   std::string lines = gauge("starling_discovery_stale",
                             "Whether discovery serves the last known instances after losing "
                             "contact with most peers (1) or not (0).",
-                            contact_.stale() ? 1 : 0);
+                            view().stale ? 1 : 0);
   lines += gauge("starling_discovery_retained_members",
                  "Failed members that stale discovery still serves.", contact_.retained());
   const auto services = read_services(parts_.config.services);

@@ -26,6 +26,7 @@ class Discovery {
     Backend& backend;
     Endpoint advertise = {};
     node::ViewSource table = node::complete_view;
+    std::function<bool(ContactMonitor::Row)> retains_remote = {};  // see fleet::View::retains()
   };
   // Returns an error if the DNS server cannot listen.
   static std::expected<std::unique_ptr<Discovery>, std::string> open(const Parts& parts);

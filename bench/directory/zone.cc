@@ -59,7 +59,10 @@ class Zone {
     channels_.listen(fleet::ChannelKind::cell_feed, [this](auto channel) {
       if (servers_.size() == cells_.size()) fail("the directory has reopened a feed");
       MembersMirror& cell = cells_[servers_.size()];
-      servers_.emplace_back(channels_.context(), cell).accept(std::move(channel), 1);
+      servers_
+          .emplace_back(channels_.context(), cell,
+                        [](const auto& row) { return fleet::FeedRow{row}; })
+          .accept(std::move(channel), 1);
     });
     const auto backbone = start(backbone_members_, std::bind_front(&Zone::host_bridges, this));
     DirectDispatcher& direct = backbone->member().direct();

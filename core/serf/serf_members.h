@@ -157,7 +157,6 @@ class SerfMembers {
 
 inline std::optional<std::size_t> SerfMembers::list_of(MemberStatus status) {
   switch (status) {
-    case MemberStatus::unreachable:
     case MemberStatus::failed:
       return failed_list;
     case MemberStatus::left:

@@ -44,8 +44,8 @@ class Channel : public std::enable_shared_from_this<Channel> {
   Channel(Channels& channels, ChannelKind kind, const channel::Connection::Options& options);
   ~Channel();
 
-  // Queues a message of 1 to message_bytes_max bytes. The queue has no bound, so
-  // the caller must watch unsent_bytes().
+  // Queues a message of up to message_bytes_max bytes. The peer only acks an empty one. The queue
+  // has no bound, so the caller must watch unsent_bytes().
   void send(std::string_view message);
   std::size_t unsent_bytes() const { return connection_.unsent_bytes(); }
   std::uint64_t acked_bytes() const { return connection_.acked(); }

@@ -34,11 +34,12 @@ bool has_subscribed_tag(std::string_view tags, std::string_view subscription) {
   return false;
 }
 
-FeedServer::FeedServer(member::Context& context, member::MembersMirror& rows)
+FeedServer::FeedServer(member::Context& context, member::MembersMirror& rows, Export exported)
     : context_(context),
       rows_(rows),
+      exported_(std::move(exported)),
       continue_(context, [this] { continue_snapshots(); }),
-      changes_(rows.changes().add([this](const auto& change) { on_change(change); })) {}
+      changes_(rows.changes().add([this](const auto& change) { send_row(change.event.name); })) {}
 
 void FeedServer::accept(std::shared_ptr<Channel> channel, std::size_t clients_max) {
   if (clients_.size() >= clients_max)
@@ -113,7 +114,7 @@ void FeedServer::continue_snapshots() {
     const auto send = [&](const member::MemberView& row) {
       const auto matches = std::bind_front(has_subscribed_tag, row.tags);
       if (client.keys.empty() || std::ranges::any_of(client.keys, matches))
-        client.channel->send(encode_row(row));
+        client.channel->send(encode_fields(exported_(row)));
     };
     while (client.channel->unsent_bytes() < queued_bytes_max) {
       comparisons_left -= 1 + std::ssize(client.keys);
@@ -126,9 +127,9 @@ void FeedServer::continue_snapshots() {
   }
 }
 
-void FeedServer::on_change(const member::MembersMirror::Change& change) {
+void FeedServer::send_row(std::string_view name) {
   if (clients_.empty()) return;
-  const member::MemberView removal{.name = change.event.name};
+  const member::MemberView removal{.name = name};
   const member::MemberView row = rows_.find(removal.name).value_or(removal);
   std::vector<ClientId> ids = subscribers_of(row.tags);
   for (const ClientId id : std::exchange(earlier_subscribers_, {})) {
@@ -136,7 +137,7 @@ void FeedServer::on_change(const member::MembersMirror::Change& change) {
   }
   ids.insert(ids.end(), unfiltered_.begin(), unfiltered_.end());
   if (ids.empty()) return;
-  const std::string message = encode_row(row);
+  const std::string message = encode_fields(exported_(row));
   for (const ClientId id : ids) send_change(id, message);
 }
 

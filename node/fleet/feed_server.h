@@ -22,8 +22,16 @@ class FeedServer {
   static constexpr std::size_t backlog_bytes_max = 4u << 20;
   static constexpr std::size_t subscriptions_max = 256;
 
-  // Both arguments must outlive the server.
-  FeedServer(member::Context& context, member::MembersMirror& rows);
+  // Returns the row that clients receive for one of the mirror.
+  using Export = std::function<FeedRow(const member::MemberView&)>;
+
+  // `context` and `rows` must outlive the server.
+  FeedServer(member::Context& context, member::MembersMirror& rows, Export exported);
+  // Sends a row again, because the result of Export has changed.
+  void send_row(std::string_view name);
+  void disconnect_all() {
+    while (!clients_.empty()) remove(clients_.begin()->first);
+  }
   // Refuses the channel if the server already has `clients_max` clients.
   void accept(std::shared_ptr<Channel> channel, std::size_t clients_max);
   // To serve subscriptions, call this with a row's tags just before the mirror changes the row.
@@ -41,11 +49,11 @@ class FeedServer {
   void remove(ClientId id);
   std::vector<ClientId> subscribers_of(std::string_view tags) const;  // sorted
   void continue_snapshots();
-  void on_change(const member::MembersMirror::Change& change);
   void send_change(ClientId id, const std::string& message);
 
   member::Context& context_;
   member::MembersMirror& rows_;
+  const Export exported_;
   member::Timer continue_;
   ClientId last_id_ = 0;
   std::map<ClientId, Client> clients_;

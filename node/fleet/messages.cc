@@ -5,8 +5,8 @@
 namespace starling::fleet {
 
 bool FeedRow::valid() const {
-  if (status == MemberStatus::none) return tags.empty();
-  if (status > MemberStatus::failed && status != MemberStatus::unreachable) return false;
+  if (status == MemberStatus::none) return tags.empty() && !retained;
+  if (status > MemberStatus::failed || (retained && status != MemberStatus::failed)) return false;
   Reader in(as_bytes(tags));
   for (std::uint64_t texts = 2 * msgpack::read_map_header(in); texts > 0 && in.ok(); --texts)
     msgpack::read_text(in);

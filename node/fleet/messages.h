@@ -42,19 +42,24 @@ std::optional<Contact> contact_of(const member::MemberView& row);
 struct CellSummary {
   bool serf = false;  // see FleetOptions::serf
   std::uint64_t alive = 0, failed = 0;
+  // The gossip addresses of the agents that are next in line to become bridges.
+  std::vector<Endpoint> successors = {};
 
   static constexpr const char* label = "cell_summary";
   static void fields(auto& self, auto&& field) {
     field("serf", self.serf);
     field("alive", self.alive, field::Varint{});
     field("failed", self.failed, field::Varint{});
+    field("successors", self.successors);
   }
 };
 
 struct CellInfo {
   std::string name, zone;
   CellSummary summary;
-  std::vector<Endpoint> bridges;  // gossip addresses, by rank; empty if the cell is unreachable
+  std::vector<Endpoint> bridges;  // gossip addresses, by rank
+  // Without bridges, the agents to ask whether the cell has failed.
+  std::vector<Endpoint> candidates = {};
 
   static constexpr const char* label = "cell_info";
   static void fields(auto& self, auto&& field) {
@@ -62,6 +67,7 @@ struct CellInfo {
     field("zone", self.zone);
     field("summary", self.summary);
     field("bridges", self.bridges);
+    field("candidates", self.candidates);
   }
 };
 
@@ -75,17 +81,39 @@ struct Contacts {
   }
 };
 
+// Only an agent of the named cell acks it, with the same fields.
+template <DirectMessageKind Kind>
+struct RollCallMessage {
+  std::uint64_t id = 0;     // random
+  std::uint16_t index = 0;  // of the recipient in the caller's list
+  std::uint64_t cell = 0;   // hash_name()
+
+  static constexpr const char* label =
+      Kind == DirectMessageKind::roll_call ? "roll_call" : "roll_call_ack";
+  static void fields(auto& self, auto&& field) {
+    field("kind", Kind, field::Constant{});
+    field("id", self.id);
+    field("index", self.index);
+    field("cell", self.cell);
+  }
+};
+using RollCallPing = RollCallMessage<DirectMessageKind::roll_call>;
+using RollCallAck = RollCallMessage<DirectMessageKind::roll_call_ack>;
+
 // The first byte of a message on a feed.
 enum class RowKind : std::uint8_t { row = 1, end_of_snapshot = 2 };
 // Re-encoding can lengthen the 512 bytes of a member's tags.
 inline constexpr std::size_t row_tags_bytes_max = 1024;
 // A row with the status `none` removes the member.
 struct FeedRow : member::MemberView {
+  bool retained = false;  // see View::retains()
+
   static constexpr const char* label = "row";
   static void fields(auto& self, auto&& field) {
     field("kind", RowKind::row, field::Constant{});
     field("name", self.name, field::Sized{.max = 1024});
     field("status", self.status);
+    field("retained", self.retained);
     field("endpoint", self.endpoint, field::Address{.required = false});
     field("protocol_min", self.versions.protocol_min);
     field("protocol_max", self.versions.protocol_max);

@@ -22,10 +22,12 @@ class Node final : member::FleetLink {
   Topology topology;
   Channels channels;
   Roster roster{topology, channels};
-  View view{topology, channels, roster};
+  RollCalls roll_calls{topology};
+  CellMajority majority{topology, roll_calls};
+  View view{topology, channels, roster, roll_calls, majority};
   EventRelay events{topology, channels};
   CellList cells{topology, channels};
-  Requests requests{topology, channels, cells};
+  Requests requests{topology, channels, cells, roll_calls};
 
  private:
   bool submit(const commands::UserEvent& event,
@@ -55,7 +57,7 @@ class Node final : member::FleetLink {
   bool elects_on_backbone() override { return topology.options().sequencer; }
 
   PlacementServer placement_{topology, channels, cells};
-  RequestServer request_server_{topology, channels};
+  RequestServer request_server_{topology, channels, majority};
   unsigned peers_chosen_ = 0;  // alternates between the backbone and the cell
 };
 

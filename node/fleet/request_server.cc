@@ -92,7 +92,11 @@ template <class Request>
 CallServer::Options RequestServer::options_for(ChannelKind kind) {
   return {.kind = kind,
           .calls_max = 128,
-          .available = [this] { return topology_.connected() && topology_.has_cell_table(); },
+          .available =
+              [this, kind] {
+                return topology_.has_cell_table() && !majority_.yields() &&
+                       (kind != ChannelKind::force_leave || topology_.connected());
+              },
           .handler =
               [this](Bytes message, const std::shared_ptr<Reply>& reply) {
                 auto request = read_message<Request>(message);
@@ -100,8 +104,9 @@ CallServer::Options RequestServer::options_for(ChannelKind kind) {
               }};
 }
 
-RequestServer::RequestServer(Topology& topology, Channels& channels)
+RequestServer::RequestServer(Topology& topology, Channels& channels, const CellMajority& majority)
     : topology_(topology),
+      majority_(majority),
       queries_(channels, options_for<CellQuery>(ChannelKind::query)),
       keys_(channels, options_for<CellKeyRequest>(ChannelKind::keys)),
       leaves_(channels, options_for<CellForceLeave>(ChannelKind::force_leave)) {}

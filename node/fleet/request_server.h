@@ -4,7 +4,7 @@
 #pragma once
 
 #include "node/fleet/calls.h"
-#include "node/fleet/topology.h"
+#include "node/fleet/cell_majority.h"
 
 namespace starling::fleet {
 
@@ -85,8 +85,8 @@ class RequestServer {
  public:
   static constexpr std::uint32_t result_bytes_max = 4u << 20;
 
-  // Both arguments must outlive the server.
-  RequestServer(Topology& topology, Channels& channels);
+  // The arguments must outlive the server.
+  RequestServer(Topology& topology, Channels& channels, const CellMajority& majority);
 
  private:
   template <class Request>
@@ -96,6 +96,7 @@ class RequestServer {
   void serve(const CellForceLeave& request, const std::shared_ptr<Reply>& reply);
 
   Topology& topology_;
+  const CellMajority& majority_;
   std::size_t key_requests_ = 0;  // pending; they outlast their calls
   CallServer queries_, keys_, leaves_;
 };

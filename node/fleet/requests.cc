@@ -21,15 +21,11 @@ void add_key_result(const CellKeyResult& result, const Keyring& own, member::Key
   }
 }
 
-bool is_unreachable(const CellInfo& cell) {
-  return cell.bridges.empty();
-}
-
 }  // namespace
 
 void Requests::call(Id id, const CellInfo& cell, std::string request) {
   FanOut& fan_out = open_.at(id);
-  if (is_unreachable(cell)) return fan_out.on_failure(cell.name, "the cell is unreachable");
+  if (cell.bridges.empty()) return call_without_bridges(id, cell, std::move(request));
   ++fan_out.pending;
   const auto end = [this, id, &fan_out, name = cell.name](std::string_view error) {
     if (!error.empty()) fan_out.on_failure(name, error);
@@ -44,6 +40,32 @@ void Requests::call(Id id, const CellInfo& cell, std::string request) {
                     .response_bytes_max = RequestServer::result_bytes_max,
                     .on_response = [&fan_out](Bytes response) { fan_out.on_response(response); },
                     .on_end = end});
+}
+
+// Any agent serves its cell until new bridges have joined the backbone.
+void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string request) {
+  FanOut& fan_out = open_.at(id);
+  if (fan_out.kind == ChannelKind::force_leave) {
+    return fan_out.on_failure(
+        cell.name, member::format_text("it has no bridge; if it will not return, remove {}{}",
+                                       cell_name_prefix, cell.name));
+  }
+  ++fan_out.pending;
+  const auto done = [this, id, name = cell.name,
+                     request = std::move(request)](const std::vector<Endpoint>& present) {
+    if (!present.empty()) {
+      call(id, {.name = name, .bridges = present}, request);
+    } else if (open_.at(id).kind == ChannelKind::keys) {
+      channels_.context()
+          .log.refused("failed cell")
+          .warn(
+              "fleet: A key request omits a failed cell: cell={}; it needs a current key to return",
+              name);
+    }
+    finish_step(id);
+  };
+  fan_out.roll_calls.emplace_back(
+      roll_calls_, RollCall::Options{.cell = cell.name, .agents = cell.candidates, .done = done});
 }
 
 void Requests::call_other_cells(Id id, const std::vector<CellInfo>& cells,
@@ -113,13 +135,6 @@ void Requests::forget(member::QueryTicket ticket) {
 void Requests::request_keys(const CellKeyRequest& request, member::KeyManager::Done done) {
   cells_.fetch([this, request, done](const CellList::Result& cells) {
     if (!cells) return done({}, cells.error());
-    const auto lost = std::ranges::find_if(*cells, is_unreachable);
-    const auto change = member::key_change_from(request.change);
-    if (lost != cells->end() && change && change != member::KeyChange::install) {
-      return done({}, member::format_text("cell {} is unreachable, so no key was changed; wait, or "
-                                          "run 'starling force-leave {}{}' if it will not return",
-                                          lost->name, cell_name_prefix, lost->name));
-    }
     fleet::request_keys(
         topology_.cell(), request,
         [this, request, all = *cells, done](const member::KeyOutcome& local, const Error& error) {
@@ -164,7 +179,7 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
       const std::string cell = name.substr(cell_name_prefix.size());
       const auto found = std::ranges::find(*cells, cell, &CellInfo::name);
       if (found == cells->end()) return done("unknown cell " + cell + "; see 'starling cells'");
-      if (!is_unreachable(*found)) return done("cell " + cell + " has live bridges");
+      if (!found->bridges.empty()) return done("cell " + cell + " has live bridges");
     }
     // The failure of a cell matters only if no other cell lists the member.
     const auto error = std::make_shared<std::string>();

@@ -1,8 +1,8 @@
 // Requests: runs a client's queries, key requests and forced leaves in all cells.
 //
 // The agent serves its own cell, and calls one bridge of each other cell
-// (node/fleet/request_server.h). A result names every cell that did not complete the request.
-// Control thread only.
+// (node/fleet/request_server.h). A result names every cell that did not complete the request. Like
+// a failed member of a flat cluster, a failed cell does not count. Control thread only.
 #pragma once
 
 #include "node/fleet/cell_list.h"
@@ -17,17 +17,16 @@ class Requests {
   using Done = std::function<void(const Error& error)>;
 
   // The arguments must outlive this object.
-  Requests(Topology& topology, Channels& channels, CellList& cells)
-      : topology_(topology), channels_(channels), cells_(cells) {}
+  Requests(Topology& topology, Channels& channels, CellList& cells, RollCalls& roll_calls)
+      : topology_(topology), channels_(channels), cells_(cells), roll_calls_(roll_calls) {}
 
   // As in member::QueryManager, except that a callback must not call forget().
   member::QueryTicket send_query(const member::QueryParams& params,
                                  member::QueryCallbacks callbacks, Done asked);
   void forget(member::QueryTicket ticket);
-  // As in member::KeyManager. While a cell is unreachable, `use` and `remove` fail without an
-  // effect, because they could cut that cell off permanently.
+  // As in member::KeyManager.
   void request_keys(const CellKeyRequest& request, member::KeyManager::Done done);
-  // Marks a member of any cell as left. With cell_name_prefix, forgets an unreachable cell.
+  // Marks a member of any cell as left. With cell_name_prefix, forgets a failed cell.
   void force_leave(const std::string& name, bool prune, Done done);
 
  private:
@@ -38,6 +37,7 @@ class Requests {
     std::function<void(std::string_view cell, std::string_view error)> on_failure;
     std::function<void()> on_done;
     std::list<Call> calls = {};
+    std::list<RollCall> roll_calls = {};
     std::size_t pending = 1;  // the calls, and the caller's own steps
     member::QueryTicket local_query = 0;
     Duration timeout = std::chrono::minutes(1);  // see Call::Options::response_timeout
@@ -45,6 +45,7 @@ class Requests {
   using Id = std::uint64_t;
 
   void call(Id id, const CellInfo& cell, std::string request);
+  void call_without_bridges(Id id, const CellInfo& cell, std::string request);
   void call_other_cells(Id id, const std::vector<CellInfo>& cells, const std::string& request);
   void finish_step(Id id);
   void query_other_cells(Id id, const member::QueryParams& params);
@@ -55,6 +56,7 @@ class Requests {
   Topology& topology_;
   Channels& channels_;
   CellList& cells_;
+  RollCalls& roll_calls_;
   std::map<Id, FanOut> open_;
   Id last_id_ = Id{1} << 62;  // above the tickets of the QueryManager
 };

@@ -23,7 +23,8 @@ constexpr std::array repeated_contacts_request{
     static_cast<std::byte>(DirectMessageKind::contacts_request), std::byte{1}};
 // The whole backbone examines about this many random rows per tick, whatever its size.
 constexpr std::uint32_t repairs_per_tick = 16;
-constexpr std::size_t random_contacts_max = 6, seeds_max = 64;
+constexpr std::size_t successors_max = 8, candidates_max = 31, random_contacts_max = 6,
+                      seeds_max = 64;
 // Multiplied by the backbone's size, this limits it to about 17 changed summaries per second.
 constexpr Duration summary_interval_per_member = std::chrono::milliseconds(20);
 
@@ -132,6 +133,14 @@ std::vector<Endpoint> Topology::bridges() {
   return all;
 }
 
+std::vector<Endpoint> Topology::siblings() const {
+  std::vector<Endpoint> all;
+  for (const auto& [name, gossip] : siblings_) {
+    if (name != cell_.name()) all.push_back(gossip);
+  }
+  return all;
+}
+
 void Topology::on_keyring(const Keyring& keyring) {
   if (backbone_ == nullptr) return;
   backbone_->keys().replace_local(keyring, [this](const std::string& error) {
@@ -193,11 +202,20 @@ void Topology::on_backbone_member(std::string_view name) {
 CellSummary Topology::summarize() {
   CellSummary summary{.serf = options_.serf, .alive = cell_.mirror().living()};
   std::size_t agents = 0;
+  std::map<NameHash, Endpoint> successors;
   member::MembersMirror::Walk walk;
   cell_.mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
     summary.failed += row.status == MemberStatus::failed;
-    agents += member::is_live_status(row.status) && can_bridge(row);
+    if (!member::is_live_status(row.status) || !can_bridge(row)) return;
+    ++agents;
+    const NameHash hash = hash_name(row.name);
+    if (bridges_.contains(hash) ||
+        (successors.size() == successors_max && hash > successors.rbegin()->first))
+      return;
+    successors[hash] = row.endpoint;
+    if (successors.size() > successors_max) successors.erase(std::prev(successors.end()));
   });
+  for (const auto& [hash, gossip] : successors) summary.successors.push_back(gossip);
   mixed_ = agents < summary.alive;
   return summary;
 }
@@ -215,17 +233,27 @@ std::vector<CellInfo> Topology::cells() {
   std::vector<CellInfo> all;
   for (const auto& [key, row] : rows) {
     const auto [cell, failed, hash] = key;
+    CellSummary summary =
+        cell == options_.cell
+            ? summarize()
+            : read_message<CellSummary>(as_bytes(find_tag(row.tags, summary_tag).value_or("")))
+                  .value_or(CellSummary{});
+    std::vector<Endpoint> candidates = std::exchange(summary.successors, {});
     if (all.empty() || all.back().name != cell) {
-      const Bytes summary = as_bytes(find_tag(row.tags, summary_tag).value_or(""));
       all.push_back({.name = std::string(cell),
                      .zone = std::string(find_tag(row.tags, zone_tag).value_or("")),
-                     .summary = cell == options_.cell
-                                    ? summarize()
-                                    : read_message<CellSummary>(summary).value_or(CellSummary{})});
+                     .summary = summary});
     }
+    CellInfo& info = all.back();
     const auto contact = contact_of(row);
-    if (contact && !failed && all.back().bridges.size() < bridges_per_cell)
-      all.back().bridges.push_back(contact->gossip);
+    if (!contact) continue;
+    if (!failed && info.bridges.size() < bridges_per_cell) info.bridges.push_back(contact->gossip);
+    if (!info.bridges.empty()) continue;
+    candidates.push_back(contact->gossip);
+    for (const Endpoint& each : candidates) {
+      if (info.candidates.size() < candidates_max && std::ranges::count(info.candidates, each) == 0)
+        info.candidates.push_back(each);
+    }
   }
   return all;
 }
@@ -349,8 +377,9 @@ void Topology::publish_tags() {
 
 // Parts of one cell that have formed separately meet on the backbone.
 void Topology::merge_cell() {
-  if (std::ranges::all_of(siblings_,
-                          [this](const auto& each) { return lists_alive(cell_, each.first); }))
+  if (std::ranges::all_of(siblings_, [this](const auto& each) {
+        return cell_.mirror().row_of(each.first).has_value();
+      }))
     whole_at_ = now();
   const auto sibling =
       std::next(siblings_.begin(), rng_.below(static_cast<std::uint32_t>(siblings_.size()) + 1));

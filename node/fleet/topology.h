@@ -75,6 +75,8 @@ class Topology final : member::Service {
   std::optional<unsigned> bridge_rank() const;
   // Returns the gossip addresses of the cell's bridges, in random order.
   std::vector<Endpoint> bridges();
+  // Returns the gossip addresses of the other live members that the cell has on the backbone.
+  std::vector<Endpoint> siblings() const;
   // Asks the agent at this gossip address for members of the backbone.
   void request_contacts(const Endpoint& to);
   // Returns true if this member of the cell has a fleet::Node.
@@ -92,8 +94,8 @@ class Topology final : member::Service {
   bool has_waited_for_fleet() const;
   // Returns true if no bridge of a lower rank is on the backbone.
   bool is_first_bridge() const;
-  // Returns true if the backbone has members of this cell that the cell itself does not reach.
-  bool is_split() const { return now() > whole_at_ + isolation_time; }
+  // Returns true if the backbone has members of this cell that the cell itself does not list.
+  bool is_split() const { return backbone_ != nullptr && now() > whole_at_ + isolation_time; }
   // Returns all cells, sorted by name. Requires connected(), and scans the backbone.
   std::vector<CellInfo> cells();
   // Returns a random live member of the backbone, unless the sample was a departed one.

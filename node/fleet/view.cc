@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "core/swim/detect_time.h"
+#include "node/member/base/address_text.h"
+
 namespace starling::fleet {
 
 namespace {
@@ -9,19 +12,24 @@ namespace {
 constexpr Duration feed_retry_delay = std::chrono::milliseconds(500);
 // More concurrent snapshots would overflow the directory's socket buffer.
 constexpr std::ptrdiff_t loading_feeds_max = 256;
-constexpr std::size_t directories_max = 256, subscribers_max = 4096;
+constexpr std::size_t directories_max = 256, subscribers_max = 4096, duplicate_checks_max = 1024;
+// Longer than a roll call of a live cell, and much shorter than that of a silent one.
+constexpr Duration feed_probe_delay = std::chrono::milliseconds(300);
 // The members of a cell that has left stay listed for this long.
 constexpr Duration left_cell_time = std::chrono::minutes(1);
 // About a quarter of a millisecond with a million rows.
 constexpr std::size_t applied_rows_max = 64;
+
+// Such a member ignores roll calls.
+bool is_serf_member(const member::MemberView& row) {
+  return row.versions.abilities == 0;
+}
 
 std::optional<MemberEventKind> change_between(MemberStatus before, MemberStatus after) {
   if (after == MemberStatus::none) return MemberEventKind::reap;
   if (after == before) return MemberEventKind::update;
   if (after == MemberStatus::failed) return MemberEventKind::failed;
   if (after == MemberStatus::left) return MemberEventKind::leave;
-  if (before == MemberStatus::unreachable || after == MemberStatus::unreachable)
-    return std::nullopt;
   if (!member::is_live_status(before)) return MemberEventKind::join;
   return std::nullopt;
 }
@@ -30,23 +38,36 @@ std::optional<MemberEventKind> change_between(MemberStatus before, MemberStatus 
 
 std::vector<Endpoint> View::Feed::live_bridges() const {
   std::vector<Endpoint> live;
-  for (const auto& [name, gossip] : bridges) {
-    if (gossip) live.push_back(*gossip);
+  for (const auto& [name, bridge] : bridges) {
+    if (bridge.live) live.push_back(bridge.gossip);
   }
   return live;
 }
 
-View::View(Topology& topology, Channels& channels, Roster& roster)
+View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& roll_calls,
+           CellMajority& majority)
     : topology_(topology),
       channels_(channels),
       roster_(roster),
+      roll_calls_(roll_calls),
+      majority_(majority),
       context_(topology.cell().context()),
-      cell_server_(context_, topology.cell().mirror()),
+      cell_server_(context_, topology.cell().mirror(),
+                   [this](const auto& row) { return exported(row, false); }),
       connect_(context_, [this] { connect_feeds(); }),
-      apply_(context_, [this] { resume_feeds(); }) {
+      apply_(context_, [this] { resume_feeds(); }),
+      probe_(context_, [this] { probe_feeds(); }) {
+  confirmations_ = majority.confirmations.add([this](std::string_view name) {
+    cell_server_.send_row(name);
+    if (directory_server_) directory_server_->send_row(name);
+  });
+  yielded_ = majority.yielded.add([this] {
+    cell_server_.disconnect_all();
+    if (directory_server_) directory_server_->disconnect_all();
+  });
   const FleetOptions& options = topology.options();
   channels.listen(ChannelKind::cell_feed, [this](std::shared_ptr<Channel> channel) {
-    if (topology_.backbone() != nullptr && topology_.has_cell_table())
+    if (topology_.has_cell_table() && !majority_.yields())
       cell_server_.accept(std::move(channel), directories_max);
   });
   if (!options.directory && options.subscriptions.empty()) return;
@@ -64,9 +85,11 @@ View::View(Topology& topology, Channels& channels, Roster& roster)
     feeds_.try_emplace("");
     return;
   }
-  directory_server_ = std::make_unique<FeedServer>(context_, *rows_);
+  directory_server_ = std::make_unique<FeedServer>(
+      context_, *rows_, [this](const auto& row) { return exported(row, true); });
   channels.listen(ChannelKind::subscription, [this](std::shared_ptr<Channel> channel) {
-    if (complete()) directory_server_->accept(std::move(channel), subscribers_max);
+    if (complete() && !majority_.yields())
+      directory_server_->accept(std::move(channel), subscribers_max);
   });
   backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
     if (backbone == nullptr) return;
@@ -75,15 +98,38 @@ View::View(Topology& topology, Channels& channels, Roster& roster)
   });
 }
 
+FeedRow View::exported(const member::MemberView& row, bool merged) const {
+  FeedRow result{row};
+  if (row.status != MemberStatus::failed) return result;
+  if (merged && is_remote(row.name)) {
+    result.retained = retains(*rows_->row_of(row.name));
+  } else if (majority_.is_unconfirmed(row.name)) {
+    result.status = MemberStatus::alive;
+  }
+  return result;
+}
+
+bool View::is_remote(std::string_view name) const {
+  const auto index = rows_ ? rows_->row_of(name) : std::nullopt;
+  return index && *index < sources_.size() && sources_[*index].feed != nullptr;
+}
+
+member::MemberView View::row_at(std::uint32_t index) const {
+  member::MemberView row;
+  member::MembersMirror::Walk walk(index);
+  rows_->visit_more(walk, 1, [&](const member::MemberView& found) { row = found; });
+  return row;
+}
+
 void View::update_status() {
   const bool directory = topology_.options().directory;
   bool loaded = !directory || (topology_.connected() && topology_.has_cell_table()),
        usable = loaded;
   stale_ = false;
   for (const auto& [cell, feed] : feeds_) {
-    loaded &= feed.loaded || (directory && feed.live_bridges().empty());
+    loaded &= feed.loaded || feed.state != CellState::live;
     usable &= !feed.refused;
-    stale_ |= !feed.current && feed.status != MemberStatus::left;
+    stale_ |= !feed.current && feed.state <= CellState::silent;
   }
   if (loaded) feeds_loaded_ = feeds_.size();
   // A new cell does not interrupt lookups, but a merge with a larger fleet does.
@@ -110,8 +156,7 @@ void View::on_backbone_member(const events::Member& event) {
   const std::string cell(find_tag(row->tags, cell_tag).value_or(""));
   if (!contact || cell.empty() || cell == topology_.options().cell) return;
   bridge_cells_[name] = cell;
-  feeds_[cell].bridges[name] =
-      member::is_live_status(row->status) ? std::optional(contact->gossip) : std::nullopt;
+  feeds_[cell].bridges[name] = {contact->gossip, member::is_live_status(row->status)};
 }
 
 void View::connect_feeds() {
@@ -121,21 +166,29 @@ void View::connect_feeds() {
       feeds_, [](const auto& entry) { return entry.second.channel && !entry.second.current; });
   const Instant now = context_.host.now();
   update_status();
+  if (directory && retained_rows_ > 0) {
+    if (!has_majority(now - Channels::timeout, true)) minority_at_ = now;
+    if (rows_->living() <= 1) alone_at_ = now;
+  }
   for (auto entry = feeds_.begin(); entry != feeds_.end();) {
     Feed& feed = entry->second;
     feed.cell = entry->first;
-    const std::vector<Endpoint> servers = directory ? feed.live_bridges() : roster_.directories();
+    std::vector<Endpoint> servers = directory ? feed.live_bridges() : roster_.directories();
+    if (!directory || !servers.empty()) {
+      feed.state = CellState::live;
+      feed.roll_call = nullptr;
+      feed.present = {feed.server};
+    } else if (feed.state == CellState::live) {
+      if (!feed.roll_call && now >= feed.state_at + feed_retry_delay) call_roll(feed);
+      if (feed.channel || !feed.roll_call) servers = feed.present;
+    } else if (expire_cell(feed)) {
+      if (feed.state == CellState::removed) feeds_.erase(entry);
+      return connect_.after({});  // one cell per poll, because a zone has hundreds
+    }
     const bool has_space_again = feed.refused && rows_->size() < topology_.options().rows_max;
     if (feed.channel && (has_space_again || std::ranges::count(servers, feed.server) == 0)) {
       disconnect(feed, {});
       feed.retry_at = now;
-    }
-    if (!directory || !servers.empty()) {
-      feed.status = MemberStatus::alive;
-      feed.status_at = now;
-    } else if (expire_cell(feed)) {
-      if (feed.status == MemberStatus::none) feeds_.erase(entry);
-      return connect_.after({});  // one cell per poll, because a zone has hundreds
     }
     ++entry;
     if (feed.channel || servers.empty() || now < feed.retry_at) continue;
@@ -143,20 +196,82 @@ void View::connect_feeds() {
   }
 }
 
+void View::call_roll(Feed& feed) {
+  RollCall::Options options{.cell = std::string(feed.cell),
+                            .done = [this, &feed](const std::vector<Endpoint>& present) {
+                              feed.roll_call = nullptr;
+                              feed.present = present;
+                              if (present.empty()) feed.state = CellState::silent;
+                              connect_.after({});
+                            }};
+  if (feed.channel) options.agents = {feed.server};
+  options.preferred = options.agents.size();
+  for (const auto& [name, bridge] : feed.bridges) options.agents.push_back(bridge.gossip);
+  bool detects = feed.weight == 0;
+  for (const std::uint32_t index : feed.rows) {
+    const member::MemberView row = row_at(index);
+    if (!sources_[index].weighs || is_serf_member(row)) continue;
+    options.agents.push_back(row.endpoint);
+    detects = detects || find_tag(row.tags, detect_tag);
+  }
+  // Members without a detection time may pause for as long as SWIM allows, but their bridges may
+  // not.
+  if (!detects) options.interval = std::chrono::seconds(1);
+  feed.state_at = context_.host.now();
+  feed.roll_call = std::make_unique<RollCall>(roll_calls_, std::move(options));
+  probe_.after(feed_probe_delay);
+}
+
+// Collects the evidence for has_majority() while a cell ignores its roll call.
+void View::probe_feeds() {
+  Instant since = Instant::min();
+  for (const auto& [cell, feed] : feeds_) {
+    if (feed.roll_call) since = std::max(since, feed.state_at);
+  }
+  if (majority_.reached_at() < since) majority_.check();
+  for (auto& [cell, feed] : feeds_) {
+    if (feed.channel && feed.heard_at < since) feed.channel->send({});
+  }
+}
+
+bool View::has_majority(Instant since, bool reaches_cell) const {
+  std::size_t all = topology_.cell().mirror().living(), heard = reaches_cell ? all : 1;
+  for (const auto& [cell, feed] : feeds_) {
+    all += feed.weight;
+    if (feed.heard_at >= since && feed.state == CellState::live) heard += feed.weight;
+  }
+  return 2 * heard > all;
+}
+
+View::CellState View::next_state(const Feed& feed) const {
+  using enum CellState;
+  const auto elapsed = [&](Instant since) {
+    return context_.host.now() - std::max(since, feed.state_at);
+  };
+  if (feed.state == left && elapsed({}) >= left_cell_time) return removed;
+  if (feed.bridges.empty() || feed.state == left) return left;
+  if (feed.state == silent) return retained;
+  const bool releases =
+      elapsed(minority_at_) >= recovery_time || elapsed(alone_at_) >= minority_time;
+  return feed.weight == 0 || releases ? failed : feed.state;
+}
+
 bool View::expire_cell(Feed& feed) {
-  const Duration elapsed = context_.host.now() - feed.status_at;
-  // An isolated directory would mistake its own fault for the loss of the cell.
-  if (!topology_.connected() || (feed.status == MemberStatus::alive && elapsed < unreachable_after))
-    return false;
-  MemberStatus status = feed.bridges.empty() ? MemberStatus::left : MemberStatus::unreachable;
-  if (feed.status == MemberStatus::left && elapsed >= left_cell_time) status = MemberStatus::none;
-  if (std::exchange(feed.status, status) == status) return false;
-  if (status == MemberStatus::unreachable)
-    context_.log.routine("cell").warn("fleet: Cell is unreachable: cell={}", feed.cell);
-  feed.status_at = context_.host.now();
+  const CellState state = next_state(feed);
+  if (std::exchange(feed.state, state) == state) return false;
+  const bool confirmed = has_majority(feed.state_at, majority_.reached_at() >= feed.state_at);
+  if (state == CellState::retained && feed.weight > 0) {
+    context_.log.routine("cell").warn(
+        "fleet: Cell has failed: cell={} members={}{}", feed.cell, feed.weight,
+        confirmed
+            ? ""
+            : "; its services stay listed, because this agent reaches no majority of the fleet");
+  }
+  disconnect(feed, {});
+  feed.state_at = context_.host.now();
   feed.refused = false;
   ++feed.attempts;
-  expire_rows(feed, status);
+  expire_rows(feed, state, confirmed);
   return true;
 }
 
@@ -168,6 +283,7 @@ void View::connect(Feed& feed, const Endpoint& server) {
   feed.channel = channels_.open(
       server, options.directory ? ChannelKind::cell_feed : ChannelKind::subscription);
   feed.channel->on_message = [this, &feed](Bytes message) { on_message(feed, message); };
+  feed.channel->on_frame = [this, &feed] { feed.heard_at = context_.host.now(); };
   feed.channel->on_closed = [this, &feed] {
     ++feed.failures;
     disconnect(feed, feed_retry_delay);
@@ -203,12 +319,12 @@ void View::resume_feeds() {
 
 void View::apply_message(Feed& feed, Bytes message) {
   if (static_cast<RowKind>(message.front()) == RowKind::end_of_snapshot && !feed.current) {
-    if (feed.attempts > 1) expire_rows(feed, MemberStatus::none);
+    expire_rows(feed, CellState::removed);
     feed.failures = 0;
     feed.loaded = feed.current = true;
     return connect_.after({});
   }
-  const Decoded<member::MemberView> row = read_message<FeedRow>(message);
+  const Decoded<FeedRow> row = read_message<FeedRow>(message);
   if (!row) {
     context_.log.refused("feed row").warn("fleet: Received an invalid row, reloading the feed");
     return disconnect(feed, feed_retry_delay);
@@ -222,7 +338,7 @@ void View::apply_message(Feed& feed, Bytes message) {
     return context_.log.refused("limit:directory_rows")
         .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());
   }
-  apply({&feed, feed.attempts}, *row);
+  apply({&feed, feed.attempts, row->retained}, *row);
 }
 
 void View::apply(Source source, member::MemberView row) {
@@ -259,20 +375,46 @@ void View::apply_competing(Source source, const member::MemberView& row, std::ui
     hidden_.emplace(row.name, HiddenRow{source, encode_row(row)});
     return;
   }
+  if (listed.status == MemberStatus::alive && listed.endpoint != row.endpoint)
+    check_duplicate(listed, row);
   if (member::is_live_status(listed.status) && hidden_.size() < topology_.options().rows_max)
     hidden_.emplace(row.name, HiddenRow{sources_[index], encode_row(listed)});
   store(source, row, index);
 }
 
+// A member that has moved no longer responds in its former cell.
+void View::check_duplicate(const member::MemberView& listed, const member::MemberView& rival) {
+  if (duplicate_checks_.size() >= duplicate_checks_max) return;
+  const std::string name(listed.name), cell(find_tag(listed.tags, cell_tag).value_or(""));
+  const std::string both = member::format_text("name={} cells={},{} addresses={},{}", name, cell,
+                                               find_tag(rival.tags, cell_tag).value_or(""),
+                                               member::format_endpoint(listed.endpoint),
+                                               member::format_endpoint(rival.endpoint));
+  const auto done = [this, name, both](const std::vector<Endpoint>& present) {
+    duplicate_checks_.erase(name);
+    if (!present.empty())
+      context_.log.refused("duplicate name")
+          .err(
+              "fleet: Two cells have a member with one name: {}; lookups return the second, so "
+              "rename it",
+              both);
+  };
+  duplicate_checks_.try_emplace(
+      name, roll_calls_,
+      RollCall::Options{.cell = cell, .agents = {listed.endpoint}, .done = done});
+}
+
 void View::store(Source source, member::MemberView row, std::optional<std::uint32_t> index) {
   const member::MemberView old = index ? *rows_->find(row.name) : member::MemberView{};
+  source.weighs = source.retained || member::is_live_status(row.status);
+  const bool same = old.status == row.status && old.endpoint == row.endpoint &&
+                    old.versions == row.versions && old.tags == row.tags;
   if (index) {
+    const bool was_retained = retains(*index);
     set_source(*index, source);
-    if (old.status == row.status && old.endpoint == row.endpoint && old.versions == row.versions &&
-        old.tags == row.tags)
-      return;
+    if (same && was_retained == source.retained) return;
   }
-  const auto change = change_between(old.status, row.status);
+  const auto change = same ? std::nullopt : change_between(old.status, row.status);
   if (change == MemberEventKind::reap) {
     row = old;
     set_source(*index, {});
@@ -286,6 +428,7 @@ void View::store(Source source, member::MemberView row, std::optional<std::uint3
   if (!index) {
     sources_.resize(rows_->rows());
     set_source(*rows_->row_of(name), source);
+    if (source.retained) rows_->apply(event);  // retains() has changed
   }
   if (source.feed != nullptr) remote_changes.notify(event, old.status);
 }
@@ -293,6 +436,11 @@ void View::store(Source source, member::MemberView row, std::optional<std::uint3
 void View::set_source(std::uint32_t index, Source source) {
   Source& current = sources_[index];
   current.attempt = source.attempt;
+  retained_rows_ += source.retained;
+  retained_rows_ -= std::exchange(current.retained, source.retained);
+  if (std::exchange(current.weighs, source.weighs) && current.feed != nullptr)
+    --current.feed->weight;
+  if (source.weighs && source.feed != nullptr) ++source.feed->weight;
   if (current.feed == source.feed) return;
   if (current.feed != nullptr) {
     std::vector<std::uint32_t>& rows = current.feed->rows;
@@ -306,19 +454,22 @@ void View::set_source(std::uint32_t index, Source source) {
   source.feed->rows.push_back(index);
 }
 
-void View::expire_rows(Feed& feed, MemberStatus status) {
+void View::expire_rows(Feed& feed, CellState state, bool confirmed) {
   std::erase_if(hidden_, [&](const auto& entry) {
     return entry.second.source.feed == &feed && entry.second.source.attempt != feed.attempts;
   });
   for (const std::uint32_t index :
        std::vector(feed.rows)) {  // a copy, because apply() removes rows
     if (sources_[index].attempt == feed.attempts) continue;
-    member::MemberView row;
-    member::MembersMirror::Walk walk(index);
-    rows_->visit_more(walk, 1, [&](const member::MemberView& found) { row = found; });
-    if (status == MemberStatus::unreachable && !member::is_live_status(row.status)) continue;
-    row.status = status;
-    apply({&feed, feed.attempts}, row);
+    if (state < CellState::left && !sources_[index].weighs) continue;
+    member::MemberView row = row_at(index);
+    const bool leaves = state == CellState::left || row.status == MemberStatus::leaving;
+    row.status = state == CellState::removed ? MemberStatus::none
+                 : leaves                    ? MemberStatus::left
+                                             : MemberStatus::failed;
+    const bool retained =
+        state == CellState::retained && !leaves && (!confirmed || is_serf_member(row));
+    apply({&feed, feed.attempts, retained}, row);
   }
 }
 

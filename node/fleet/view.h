@@ -2,12 +2,13 @@
 // on a directory all cells.
 //
 // A directory has one feed from a bridge of each other cell, and a subscriber has one from a
-// directory. Rows keep their last status while their feed is down, except that the live members
-// of a cell without bridges become `unreachable`. If two cells list one name, the
+// directory. Rows keep their last status while their feed is down. The members of a cell
+// fail if it has no live bridge and ignores a roll call. If two cells list one name, the
 // latest live row wins. Received rows are applied in short batches, so that lookups do not wait for
 // them. Control thread only.
 #pragma once
 
+#include "node/fleet/cell_majority.h"
 #include "node/fleet/feed_server.h"
 #include "node/fleet/roster.h"
 
@@ -15,11 +16,14 @@ namespace starling::fleet {
 
 class View {
  public:
-  // New bridges replace lost ones within this time.
-  static constexpr Duration unreachable_after = std::chrono::seconds(5);
+  // As in a flat cluster, members are retained for this long after contact with a majority has
+  // returned, or while only a minority responds.
+  static constexpr Duration recovery_time = std::chrono::seconds(90),
+                            minority_time = std::chrono::minutes(15);
 
   // The arguments must outlive the view. Create it before the first poll of the cell's member.
-  View(Topology& topology, Channels& channels, Roster& roster);
+  View(Topology& topology, Channels& channels, Roster& roster, RollCalls& roll_calls,
+       CellMajority& majority);
 
   member::MembersMirror& members() { return rows_ ? *rows_ : topology_.cell().mirror(); }
   // Returns true once every reachable feed has supplied a snapshot, unless a row was refused or
@@ -27,8 +31,13 @@ class View {
   bool complete() const { return complete_; }
   // Returns true while most members may be missing.
   bool loading() const { return loading_; }
-  // Returns true while a feed is down or reloading.
-  bool stale() const { return stale_; }
+  // Returns true while a feed is down or reloading, or members are retained.
+  bool stale() const { return stale_ || retained_rows_ > 0; }
+  // Returns true for a row of members() whose failure no majority of the fleet has confirmed.
+  // Discovery still serves it. members() reports each change of the result.
+  bool retains(std::uint32_t row) const { return row < sources_.size() && sources_[row].retained; }
+  // Returns true if members() has this member's row from another cell.
+  bool is_remote(std::string_view name) const;
   // On a directory, returns the cells that have no live bridge.
   std::vector<std::string> unreachable_cells() const;
 
@@ -36,16 +45,33 @@ class View {
   member::CallbackList<const events::Member&, MemberStatus> remote_changes;
 
  private:
+  // A live bridge returns a cell from any state to `live`.
+  enum class CellState : std::uint8_t {
+    live,
+    silent,    // it has ignored a roll call, and its rows have yet to change
+    retained,  // its members have failed, and discovery serves some or all of them
+    failed,
+    left,  // the backbone has no failed bridge of it
+    removed,
+  };
+  struct Bridge {
+    Endpoint gossip;
+    bool live = false;
+  };
   struct Feed {
-    std::map<std::string, std::optional<Endpoint>, std::less<>> bridges;  // nullopt: failed
+    std::map<std::string, Bridge, std::less<>> bridges;
     std::shared_ptr<Channel> channel;
     Endpoint server;
-    std::uint32_t attempts = 0;
+    std::uint16_t attempts = 0;
     std::uint32_t failures = 0;  // attempts since the last snapshot
     std::string_view cell;       // its key in feeds_
     Instant retry_at{};
-    MemberStatus status = MemberStatus::alive;  // of the cell
-    Instant status_at{};              // its last change, or the last time with a live bridge
+    Instant heard_at = Instant::min();  // the last frame
+    CellState state = CellState::live;
+    Instant state_at{};  // its last change, or the start of the last roll call
+    std::unique_ptr<RollCall> roll_call;
+    std::vector<Endpoint> present;    // at the last roll call; they replace the bridges
+    std::size_t weight = 0;           // its live and retained rows
     bool loaded = false;              // a snapshot has ended at some time
     bool current = false;             // the snapshot of `channel` has ended
     bool refused = false;             // a row of `channel` exceeded FleetOptions::rows_max
@@ -56,7 +82,9 @@ class View {
   // The feed that last supplied a row, and its attempt. A null feed is the agent's own cell.
   struct Source {
     Feed* feed = nullptr;
-    std::uint32_t attempt = 0;
+    std::uint16_t attempt = 0;
+    bool retained = false;
+    bool weighs = false;         // it counts in Feed::weight
     std::uint32_t position = 0;  // in Feed::rows
   };
 
@@ -78,14 +106,24 @@ class View {
   void apply_competing(Source source, const member::MemberView& row, std::uint32_t index);
   void store(Source source, member::MemberView row, std::optional<std::uint32_t> index);
   void update_status();
-  // Advances the status of a cell without live bridges. Returns true if it has changed.
+  FeedRow exported(const member::MemberView& row, bool merged) const;
+  member::MemberView row_at(std::uint32_t index) const;
+  void call_roll(Feed& feed);
+  void probe_feeds();
+  // Returns true if the cells that were heard since then have most members of the fleet.
+  bool has_majority(Instant since, bool reaches_cell) const;
+  CellState next_state(const Feed& feed) const;
+  // Advances the state of a cell without live bridges. Returns true if it has changed.
   bool expire_cell(Feed& feed);
-  // Sets the status of the rows that `feed` supplied before its current attempt.
-  void expire_rows(Feed& feed, MemberStatus status);
+  // Applies `state` to the rows that `feed` supplied before its current attempt.
+  void expire_rows(Feed& feed, CellState state, bool confirmed = true);
+  void check_duplicate(const member::MemberView& listed, const member::MemberView& rival);
 
   Topology& topology_;
   Channels& channels_;
   Roster& roster_;
+  RollCalls& roll_calls_;
+  CellMajority& majority_;
   member::Context& context_;
   std::unique_ptr<member::MembersMirror> rows_;     // null on an ordinary agent
   std::deque<Source> sources_;                      // by row
@@ -96,10 +134,13 @@ class View {
   std::multimap<std::string, HiddenRow, std::less<>> hidden_;  // by name
   bool complete_ = true, loading_ = false, stale_ = false;
   std::size_t feeds_loaded_ = 0;  // when the view last had all snapshots
+  std::size_t retained_rows_ = 0;
+  Instant minority_at_{}, alone_at_{};  // when the directory last lacked a majority, or any peer
+  std::map<std::string, RollCall> duplicate_checks_;  // by name
   FeedServer cell_server_;
   std::unique_ptr<FeedServer> directory_server_;
-  member::Timer connect_, apply_;
-  member::CallbackHandle cell_rows_, backbone_, backbone_rows_;
+  member::Timer connect_, apply_, probe_;
+  member::CallbackHandle cell_rows_, backbone_, backbone_rows_, confirmations_, yielded_;
 };
 
 }  // namespace starling::fleet

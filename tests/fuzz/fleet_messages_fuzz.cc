@@ -9,8 +9,8 @@ namespace {
 
 void check_fleet_messages(Bytes input) {
   check_round_trips<CellInfo, PlacementRequest, Placement, CellQuery, CellQueryResult,
-                    CellKeyRequest, CellKeyResult, CellForceLeave, Contacts, FeedRow, EventStamp,
-                    MissingEvents, RetainedEvent>(input);
+                    CellKeyRequest, CellKeyResult, CellForceLeave, Contacts, RollCallPing,
+                    RollCallAck, FeedRow, EventStamp, MissingEvents, RetainedEvent>(input);
   if (const auto row = read_message<FeedRow>(input)) {
     if (row->status != MemberStatus::none) member::decode_tags(row->tags);
     has_subscribed_tag(row->tags, row->name);

@@ -151,13 +151,15 @@ def cells_report_a_lost_cell_until_it_is_removed(stage):
     for agent in west:
         agent.pause()
     fleet.expect(
-        "the cell is unreachable",
+        "its members fail",
         lambda: collections.Counter(statuses(east[0]).values()),
-        {"alive": 6, "unreachable": 5},
+        {"alive": 6, "failed": 5},
         60,
     )
-    expect_error(east[0].cli("query", "whoami"), "cell 'west': the cell is unreachable")
-    expect_error(east[0].cli("keys", f"-use={fleet.key}"), "no key was changed")
+    names = sorted(agent.name for agent in fleet.agents if agent not in west)
+    expect_responses(east[0], ["whoami"], names, names, "a query beside a failed cell")
+    east[0].do("keys", f"-use={fleet.key}")
+    east[0].expect_logged("omits a failed cell: cell=west")
     expect_error(east[0].cli("force-leave", "cell:south"), "unknown cell")
     east[0].do("force-leave", "cell:west")
     fleet.expect(
@@ -165,6 +167,35 @@ def cells_report_a_lost_cell_until_it_is_removed(stage):
         lambda: (statuses(east[0]).get("west-0"), sorted(cells_of(east[0]))),
         ("left", ["east", "hub"]),
     )
+
+
+@check(60)
+def cells_report_a_duplicate_name(stage):
+    fleet = Fleet(stage)
+    directory = fleet.add("directory", "hub", "-view=all")
+    fleet.add("web", "east")
+    fleet.add_cell("west", 3)
+    fleet.expect_formed()
+    fleet.agent("other", "west", "-node=web", "-tag=cell-bridge=no").start([directory], wait=False)
+    fleet.expect("the directory logs it", lambda: "one name: name=web cells=east,west" in directory.log(), True)
+
+
+@check(60)
+def cells_do_not_reap_a_member_that_has_moved(stage):
+    fleet = Fleet(stage)
+    subscriber = fleet.add("subscriber", "east", "-view=all", "-subscribe=svc.web")
+    web, other = fleet.add("web", "east", "-service=web:80"), fleet.add("other", "east")
+    fleet.expect_formed()
+    web.kill()
+    stage.expect_status([subscriber], "web", "failed", 40)
+    web.command += ["-cell=west"]
+    fleet.start(web)
+    stage.expect_status([subscriber], "web", "alive", 20)
+    other.do("leave")
+    for name in ("web", "other"):
+        subscriber.do("force-leave", "-prune", name)
+    fleet.expect("the later reap arrives", lambda: ("member-reap", "other") in subscriber.member_events(), True)
+    expect_equal([kind for kind, name in subscriber.member_events() if name == "web"][-1], "member-join", "the last event")
 
 
 @check(60)

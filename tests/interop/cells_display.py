@@ -80,20 +80,20 @@ def cells_display_in_commands(stage):
     expect_output(web, "force-leave -strict cell:us-9", "unknown cell", 1)
     for agent in lost:
         agent.pause()
-    stage.expect_status([web], "db-1", "unreachable", 60)
+    stage.expect_status([web], "db-1", "failed", 60)
     expect_cells(stage, client, europe | {"us-1": "unreachable"})
     expect_equal(
         client.json("/v1/summary")["all"],
-        {"alive": 4, "leaving": 0, "left": 0, "failed": 0, "unreachable": 2},
+        {"alive": 4, "leaving": 0, "left": 0, "failed": 2},
         "the summary",
     )
     expect_output(web, "cells", "3 cells (1 unreachable)")
     expect_equal(
         [one["up"] for one in client.json("/v1/services/db")["instances"]], [False, False], "the instances of db"
     )
-    expect_output(web, "services -service=db", "member unreachable")
+    expect_output(web, "services -service=db", "member failed")
     stage.wait("top names the cell", lambda: ("; unreachable: us-1" in (seen := web.do("top", "-count=1")), seen), 10)
-    expect_output(web, "reachability", "Incomplete results from cell 'us-1'", 1)
+    expect_output(web, "reachability", "live members: 4")
     expect_output(web, "reachability -scope=cell", "live members: 2")
     web.do("force-leave", "-strict", "cell:us-1")
     expect_cells(stage, client, europe)
@@ -123,10 +123,9 @@ def cells_display_in_page(stage):
     for agent in lost:
         agent.pause()
     expect_headline(stage, page, "Cell us-1 is unreachable.", 60)
-    expect_text(stage, page, "#counts", "4alive0failed2unreachable")
-    expect_text(stage, page, "#tiles .s6", "db-1")
+    expect_text(stage, page, "#counts", "4alive2failed")
+    expect_text(stage, page, "#tiles .s4", "db-1")
     expect_text(stage, page, "title", "1 cell unreachable")
-    expect_text(stage, page, "#chosen", "may still be running")
     take_screenshots(stage, page, "unreachable")
     expect_equal(unnamed_controls(page), [], "controls without a name")
     expect_equal([error for error in page.errors if "Failed to load resource" not in error], [], "errors in the page")

@@ -2,7 +2,6 @@
 
 The check asserts what was delivered and reported. It prints the times and costs, which depend on the machine.
 """
-import collections
 import pathlib
 import re
 import secrets
@@ -160,20 +159,30 @@ class LargeFleet(Fleet):
 
     def partition(self):
         cut = [agent for cell in self.cells[1::ZONES] for agent in cell if agent in self.running()]
+        self.cut = {agent.name for agent in cut}
         began = self.router.apply(['iifname "zone-1" drop', 'oifname "zone-1" drop'])
         self.expect(
-            "the zone is unreachable",
-            lambda: collections.Counter(statuses(self.client).values())["unreachable"],
-            len(cut),
+            "the zone has failed",
+            lambda: set(map(statuses(self.client).get, (agent.name for agent in cut))),
+            {"failed"},
             60,
         )
-        self.results.append(f"zone shown as unreachable: {time.monotonic() - began:.1f} s")
+        self.results.append(f"zone shown as failed: {time.monotonic() - began:.1f} s")
         self.send_event("after the partition")
         time.sleep(max(0, began + PARTITION_SECONDS - time.monotonic()))
         healed = self.router.apply([])
         self.expect_formed(viewers=self.directories)
         self.results.append(f"views converged: {time.monotonic() - healed:.1f} s")
         self.await_events(healed)
+
+    def false_failures(self, cut):
+        return {agent.name for agent in self.running()} & {
+            row["Name"]
+            for observer, records in self.failures.items()
+            for _, event in list(records)
+            for row in event["Members"]
+            if (observer.name in cut) == (row["Name"] in cut)
+        }
 
     def run_requests(self):
         names = [agent.name for agent in self.running()]
@@ -198,12 +207,8 @@ def fleet_of_250_survives_lost_bridges_and_a_zone_partition(stage):
         fleet.await_events(fleet.send_event("no fault"))
         fleet.measure_detection()
         fleet.kill_bridges()
+        expect_equal(fleet.false_failures(set()), set(), "healthy members that were reported as failed")
         fleet.partition()
         fleet.run_requests()
-        reported = {
-            row["Name"] for records in fleet.failures.values() for _, event in list(records) for row in event["Members"]
-        }
-        expect_equal(
-            reported & {agent.name for agent in fleet.running()}, set(), "healthy members that were reported as failed"
-        )
+        expect_equal(fleet.false_failures(fleet.cut), set(), "members that their own side reported as failed")
     return "; ".join(fleet.results)

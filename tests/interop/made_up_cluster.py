@@ -22,8 +22,8 @@ import time
 import urllib.parse
 
 ROOT = pathlib.Path(__file__).parents[2]
-ALIVE, LEAVING, LEFT, FAILED, SUSPECTED, UNREACHABLE = range(1, 7)
-STATUS_NAMES = ("none", "alive", "leaving", "left", "failed", "alive", "unreachable")
+ALIVE, LEAVING, LEFT, FAILED, SUSPECTED = range(1, 6)
+STATUS_NAMES = ("none", "alive", "leaving", "left", "failed", "alive")
 ZONES = (
     "ap-south-1a",
     "ap-south-1b",
@@ -70,7 +70,7 @@ class Cluster:
         self.changes = changes
         if scene == "cells":  # cells of 1,000 members; the last three are unreachable
             self.group = bytes(row // 1000 % 3 for row in range(members))
-            self.states[-3000:] = [UNREACHABLE] * 3000
+            self.states[-3000:] = [FAILED] * 3000
             self.states[7000:7030] = [FAILED] * 30
         if scene == "trouble":
             for row in self.rng.sample(range(members), max(1, members // 1500)):
@@ -172,9 +172,8 @@ class Cluster:
 
         cells = []
         for row in range(0, self.members, 1000):
-            counts = {
-                STATUS_NAMES[state]: self.states.count(state, row, row + 1000) for state in (ALIVE, FAILED, UNREACHABLE)
-            }
+            alive, failed = (self.states.count(state, row, row + 1000) for state in (ALIVE, FAILED))
+            counts = {"alive": alive, "failed": failed if alive else 0, "unreachable": 0 if alive else failed}
             status, bridges = ("unreachable", 0) if counts["unreachable"] else ("reachable", 3)
             cells.append(
                 {

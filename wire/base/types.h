@@ -61,8 +61,6 @@ enum class MemberStatus : std::uint8_t {
   leaving = 2,
   left = 3,
   failed = 4,
-  unreachable =
-      6,  // its cell has no live bridge (node/fleet/view.h); the engine never uses this value
 };
 constexpr std::string_view to_text(MemberStatus status) {
   switch (status) {
@@ -74,8 +72,6 @@ constexpr std::string_view to_text(MemberStatus status) {
       return "leaving";
     case MemberStatus::left:
       return "left";
-    case MemberStatus::unreachable:
-      return "unreachable";
     case MemberStatus::failed:
       return "failed";
   }

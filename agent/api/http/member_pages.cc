@@ -84,11 +84,9 @@ struct Counts {
     const auto of = [this](MemberStatus status) {
       return by_status.at(static_cast<std::size_t>(status));
     };
-    const std::uint32_t unreachable = of(MemberStatus::unreachable);
     return fmt::format("\"alive\": {}, \"leaving\": {}, \"left\": {}, \"failed\": {}",
                        of(MemberStatus::alive), of(MemberStatus::leaving), of(MemberStatus::left),
-                       of(MemberStatus::failed)) +
-           (unreachable > 0 ? fmt::format(", \"unreachable\": {}", unreachable) : "");
+                       of(MemberStatus::failed));
   }
 };
 

@@ -18,6 +18,7 @@ class Directories {
   // `node` must outlive this object and its calls.
   explicit Directories(fleet::Node& node) : node_(node) {}
 
+  const fleet::View& view() const { return node_.view; }
   fleet::Channels& channels() { return node_.channels; }
   // Returns whether the agent itself stores all members that match this subscription.
   bool stores(std::string_view subscription) const;

@@ -246,8 +246,9 @@ void add_content(const ExtensionMessage& message, DescribedMessage& described) {
   if (!add_any_of<kv::KvMessage, channel::Frame, order::HeadNotice, order::FailedRequest,
                   order::FailedResponse, order::TopicsRequest, order::TopicsResponse,
                   order::EarlierTopicsRequest, order::EarlierTopicsResponse, fleet::Contacts,
-                  member::PathRequestMessage, member::PathReportMessage, member::StandingRequest,
-                  member::Standing>(direct->content, shown))
+                  fleet::RollCallPing, fleet::RollCallAck, member::PathRequestMessage,
+                  member::PathReportMessage, member::StandingRequest, member::Standing>(
+          direct->content, shown))
     shown["hex"] = to_hex(direct->content);
 }
 void add_content(const LivenessHello&, DescribedMessage&) {}

@@ -13,8 +13,7 @@ void FleetChecker::on_member(std::size_t observer, const events::Member& event) 
   if (!subject || layout_.cell_of(*subject) != layout_.cell_of(observer)) {
     return add("member of another cell", observer, event.name);
   }
-  const auto isolated = [&](std::size_t agent) { return isolated_zone_ == layout_.zone_of(agent); };
-  if (isolated(observer) == isolated(*subject)) check_status(observer, *subject, event);
+  check_status(observer, *subject, event);
 }
 
 void FleetChecker::on_remote_member(std::size_t observer, const events::Member& event) {
@@ -26,6 +25,8 @@ void FleetChecker::on_remote_member(std::size_t observer, const events::Member& 
 void FleetChecker::check_status(std::size_t observer, std::size_t subject,
                                 const events::Member& event) {
   if (event.status != MemberStatus::failed || down_[subject]) return;
+  const auto isolated = [&](std::size_t agent) { return isolated_zone_ == layout_.zone_of(agent); };
+  if (isolated(observer) != isolated(subject)) return;
   ++false_failures_;
   add("healthy member reported as failed", observer, event.name);
 }

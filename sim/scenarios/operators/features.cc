@@ -30,7 +30,6 @@ constexpr std::array<FeatureRow, feature_count> feature_rows{{
     {"subscriptions", 0.5},
     {"lookups", 0.6},
     {"queries", 0.6},
-    {"empty_cell_requests", 0.5},
     {"kv", 0.7},
     {"order", 0.25},
     {"tags", 0.5},

@@ -32,7 +32,6 @@ enum class Feature : std::uint8_t {
   subscriptions,  // handlers for the members of other cells
   lookups,
   queries,
-  empty_cell_requests,  // otherwise, queries and key changes pause while a cell has no node
   kv,
   order,
   tags,

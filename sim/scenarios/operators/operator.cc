@@ -369,7 +369,6 @@ void Operator::remove_rack() {
 }
 
 void Operator::rotate_keys() {
-  if (!site_.takes_requests()) return;
   const NodeId outsider = node_id(Site::machines_max - 1);
   Forger holder_of_old_key(world_.engine_options(outsider));
   rotation_.rotate();

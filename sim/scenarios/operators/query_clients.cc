@@ -3,7 +3,7 @@
 namespace starling::sim {
 
 void QueryClients::send(NodeId node) {
-  if (is_serf_peer(world_.options(), node) || !site_.takes_requests()) return;
+  if (is_serf_peer(world_.options(), node)) return;
   const std::string name = member::format_text("query-{}", sent_.size());
   Sent& sent = sent_[name] = {world_.process(node), world_.now()};
   member::QueryParams params{.name = name, .payload = name, .want_acks = true};
@@ -42,7 +42,7 @@ void QueryClients::send(NodeId node) {
 }
 
 void QueryClients::list_keys(NodeId node) {
-  if (site_.has(Feature::serf_peers) || !site_.takes_requests()) return;
+  if (site_.has(Feature::serf_peers)) return;
   world_.trace().note(world_.now(), name_of(node) + " lists the keys");
   world_.host(node)->node.request_keys(
       std::nullopt, "", [=, this, began = world_.now()](const auto& outcome, const Error& error) {

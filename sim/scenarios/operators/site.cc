@@ -74,15 +74,6 @@ bool Site::lists_alive(NodeId observer, NodeId subject) const {
   return row && row->status == MemberStatus::alive;
 }
 
-bool Site::takes_requests() const {
-  const auto has_running_cell = [this, running = world_.running_nodes()](NodeId node) {
-    return world_.generation(node) == 0 ||
-           std::ranges::any_of(running, std::bind_front(&Site::same_cell, this, node));
-  };
-  return has(Feature::empty_cell_requests) ||
-         std::ranges::all_of(world_.all_nodes(), has_running_cell);
-}
-
 member::CommandSigner Site::signer(NodeId node) {
   return {.key = key_, .now_us = world_.host(node)->wall_us(), .id = random_.next()};
 }

@@ -40,8 +40,6 @@ class Site final : private Client {
   // Returns true if the members of `observer` include `subject`, whatever its tags are.
   bool covers(NodeId observer, NodeId subject) const;
   bool lists_alive(NodeId observer, NodeId subject) const;
-  // See Feature::empty_cell_requests.
-  bool takes_requests() const;
   // Returns a signer with the key of the policy, for a client at `node`.
   member::CommandSigner signer(NodeId node);
   static std::string signing_key() { return std::string(32, 's'); }

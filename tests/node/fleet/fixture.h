@@ -40,6 +40,16 @@ struct FleetTest : testing::Test {
   void power_off_last_cell() {
     for (std::size_t agent = 30; agent < 40; ++agent) cluster.power_off(agent);
   }
+  // Drops the packets between the agents for which `blocks` is true, in both directions.
+  void cut(const std::function<bool(std::size_t, std::size_t)>& blocks) {
+    cluster.world().links().add_rule(
+        1, {.action = [=, this](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
+          const std::size_t one = index_of(from) % layout.agents(),
+                            other = index_of(to) % layout.agents();
+          return blocks(one, other) || blocks(other, one) ? sim::LinkAction::drop
+                                                          : sim::LinkAction::pass;
+        }});
+  }
   struct CallResult {
     std::vector<std::string> responses;
     std::optional<std::string> error;

@@ -38,11 +38,12 @@ TEST(FleetMessages, TruncatedRowIsAnError) {
 }
 
 TEST(FleetMessages, MatchesItsSpecification) {
-  EXPECT_EQ((test::missing_field_table<Contacts, Contact, FeedRow, EventStamp, CellInfo,
-                                       CellSummary, PlacementRequest, Placement, CellQuery,
-                                       CellQueryResult, CellKeyRequest, CellKeyResult,
-                                       CellForceLeave, MissingEvents, RetainedEvent>()),
-            "");
+  EXPECT_EQ(
+      (test::missing_field_table<Contacts, Contact, RollCallPing, RollCallAck, FeedRow, EventStamp,
+                                 CellInfo, CellSummary, PlacementRequest, Placement, CellQuery,
+                                 CellQueryResult, CellKeyRequest, CellKeyResult, CellForceLeave,
+                                 MissingEvents, RetainedEvent>()),
+      "");
 }
 
 }  // namespace

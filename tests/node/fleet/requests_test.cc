@@ -36,6 +36,29 @@ TEST_F(RequestsTest, QueryNamesTheCellThatDoesNotRespond) {
   EXPECT_EQ(incomplete, "cell-3");
 }
 
+TEST_F(RequestsTest, FailedCellDoesNotCount) {
+  power_off_last_cell();
+  run_for(3s);
+  ping();
+  EXPECT_TRUE(within(10s, [&] { return done; }));
+  EXPECT_EQ(acks, 30);
+  EXPECT_EQ(incomplete, "");
+}
+
+TEST_F(RequestsTest, QueryReachesACellWhoseBridgesAreCutOffFromTheFleet) {
+  run_for(30s);
+  cut([bridges = in_last_cell(sim::FleetRole::bridge)](std::size_t one, std::size_t other) {
+    return std::ranges::count(bridges, one) > 0 && other < 30;
+  });
+  ASSERT_TRUE(
+      within(1min, [&] { return !cluster.fleet_node(0).view.unreachable_cells().empty(); }));
+  run_for(1s);
+  ping();
+  EXPECT_TRUE(within(10s, [&] { return done; }));
+  EXPECT_EQ(acks, 40);
+  EXPECT_EQ(incomplete, "");
+}
+
 TEST_F(RequestsTest, ForgottenQueryReportsNothing) {
   for (const Duration delay : {0ms, 3ms, 12ms, 30ms}) {
     const member::QueryTicket ticket = ping();

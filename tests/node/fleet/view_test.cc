@@ -31,16 +31,42 @@ TEST_F(FleetTest, NameInTwoCellsStaysAliveWhileEitherListsItAlive) {
   EXPECT_EQ(report(1, MemberStatus::failed), MemberStatus::failed);
 }
 
-TEST_F(FleetTest, LostCellIsUnreachableAndKeepsItsRows) {
+TEST_F(FleetTest, MembersOfALostCellFailAndReturnWithEvents) {
+  std::vector<MemberEventKind> changes;
+  View& view = cluster.fleet_node(11).view;
+  const auto handle = view.remote_changes.add([&](const events::Member& row, MemberStatus) {
+    if (row.name == layout.name_of(33)) changes.push_back(row.change.value());
+  });
   power_off_last_cell();
   run_for(3s);
-  const View& view = cluster.fleet_node(0).view;
-  EXPECT_EQ(view.unreachable_cells(), std::vector<std::string>{"cell-3"});
-  EXPECT_TRUE(view.stale());
-  EXPECT_EQ(status_at(0, 35), MemberStatus::alive);
-  run_for(View::unreachable_after);
-  EXPECT_EQ(status_at(0, 35), MemberStatus::unreachable);
-  EXPECT_EQ(status_at(11, 33), MemberStatus::unreachable);
+  EXPECT_EQ(changes, std::vector{MemberEventKind::failed});
+  EXPECT_FALSE(view.stale() || cluster.fleet_node(0).view.stale());
+  for (std::size_t agent = 30; agent < 40; ++agent) cluster.start(agent);
+  EXPECT_TRUE(within(1min, [&] { return cluster.converged(); }));
+  EXPECT_EQ(changes, (std::vector{MemberEventKind::failed, MemberEventKind::join}));
+}
+
+TEST_F(FleetTest, SurvivorsOfACellWithoutBridgesStayAlive) {
+  const auto bridges = in_last_cell(sim::FleetRole::bridge),
+             others = in_last_cell(sim::FleetRole::ordinary);
+  for (const std::size_t agent :
+       {bridges[0], bridges[1], bridges[2], others[0], others[1], others[2]})
+    cluster.power_off(agent);
+  EXPECT_FALSE(within(1min, [&] { return status_at(0, others[3]) != MemberStatus::alive; }));
+  EXPECT_EQ(status_at(0, others[0]), MemberStatus::failed);
+}
+
+TEST_F(FleetTest, HalfOfTheFleetRetainsTheOtherHalfForAWhile) {
+  const auto retains = [&](std::size_t observer) {
+    View& view = cluster.fleet_node(observer).view;
+    return view.retains(view.members().row_of(layout.name_of(33)).value());
+  };
+  for (std::size_t agent = 20; agent < 40; ++agent) cluster.power_off(agent);
+  run_for(2 * View::recovery_time);
+  EXPECT_EQ(status_at(11, 33), MemberStatus::failed);
+  EXPECT_TRUE(retains(10) && retains(11) && cluster.fleet_node(11).view.stale());
+  run_for(View::minority_time);
+  EXPECT_FALSE(retains(10) || retains(11) || cluster.fleet_node(11).view.stale());
 }
 
 }  // namespace

@@ -16,7 +16,8 @@ TEST(FleetChecker, FailureIsAViolationOnlyWhileTheMemberRuns) {
   checker.set_down(1, false);
   checker.set_isolated_zone(0);
   checker.on_member(0, failed);
-  checker.on_remote_member(layout.first_of(1), failed);
+  checker.on_remote_member(layout.first_of(1), failed);  // across the partition
+  checker.on_remote_member(layout.first_of(3), failed);
   EXPECT_EQ(checker.false_failures(), 2u);
 }
 
