@@ -25,6 +25,13 @@ Cell::Cell(Node& node, const EngineOptions& engine, const fleet::FleetOptions& o
   };
   node_.set_fleet(*this);
   roles_ = fleet.topology.role_changes.add([this] { is_joined(); });  // before the peers depart
+  bridge_tags_ = fleet.topology.bridge_tag_changes.add([this](const std::string& value) {
+    node_.tags.generate({{fleet::bridge_tag, value}}, [this](const Error& error) {
+      if (!error.empty())
+        context_.log.refused("bridge tag")
+            .warn("fleet: Failed to set the tag {}: {}", fleet::bridge_tag, error.text);
+    });
+  });
   node_.tags.fix(fleet::cell_tag);
   node_.tags.fix(std::string(zone_tag));
   if (node_.snapshot() == nullptr) return;

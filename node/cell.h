@@ -69,7 +69,7 @@ class Cell final : private Fleet {
   const IsOwn is_own_;
   std::list<std::unique_ptr<fleet::Call>> placements_;
   std::vector<std::pair<member::JoinTarget, member::Lookup>> awaiting_cell_;
-  member::CallbackHandle roles_;
+  member::CallbackHandle roles_, bridge_tags_;
   member::Timer save_contacts_{context_, [this] { save_contacts(); }};
   std::size_t cells_saved_ = 0;
   Instant contacts_saved_at_{};

@@ -35,9 +35,10 @@ Roster::Roster(Topology& topology, Channels& channels)
   fetch_.after({});
 }
 
-// A cell that cannot reach the backbone still serves its own members.
 std::string Roster::loading() const {
-  return loaded_ || topology_.has_waited_for_fleet() ? "" : "loading the list of directories";
+  return loaded_ ? ""
+                 : "loading the list of directories, which needs a bridge that reaches the "
+                   "backbone port of its peers";
 }
 
 std::optional<Endpoint> Roster::address_of(std::string_view name) const {

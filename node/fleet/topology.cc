@@ -15,6 +15,8 @@ namespace starling::fleet {
 namespace {
 
 constexpr Duration topology_tick = std::chrono::seconds(1);
+// A bridge without an ack first warns, and then resigns. A pause of its own process adds no ticks.
+constexpr unsigned warning_ticks = 3, resignation_ticks = 10;
 // After this time, a new agent in a cell that stays split serves the part that it knows.
 constexpr Duration cell_merge_time_max = std::chrono::seconds(30);
 constexpr Duration contacts_refresh_interval = std::chrono::seconds(30);
@@ -168,18 +170,23 @@ bool Topology::is_first_bridge() const {
 
 void Topology::on_member(const events::Member& event) {
   if (event.name == cell_.name()) update_role_.after({});
-  const auto outranked = [this](NameHash hash) {
-    return bridges_.size() == bridges_per_cell && hash > bridges_.rbegin()->first;
-  };
-  if (outranked(hash_name(event.name))) return;
-  bridges_.clear();
+  if (bridges_.size() == bridges_per_cell && Rank(false, hash_name(event.name)) > last_rank_)
+    return;
+  std::map<Rank, Endpoint> ranked;
   member::MembersMirror::Walk walk;
   cell_.mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
     const NameHash hash = hash_name(row.name);
-    if (row.status != MemberStatus::alive || outranked(hash) || !can_bridge(row)) return;
-    bridges_[hash] = row.endpoint;
-    if (bridges_.size() > bridges_per_cell) bridges_.erase(std::prev(bridges_.end()));
+    const bool outranked =
+        ranked.size() == bridges_per_cell && Rank(false, hash) > ranked.rbegin()->first;
+    if (row.status != MemberStatus::alive || outranked || !can_bridge(row)) return;
+    ranked[{find_tag(row.tags, bridge_tag).has_value(), hash}] = row.endpoint;
+    if (ranked.size() > bridges_per_cell) ranked.erase(std::prev(ranked.end()));
   });
+  bridges_.clear();
+  for (const auto& [rank, gossip] : ranked) {
+    bridges_[rank.second] = gossip;
+    last_rank_ = rank;
+  }
   update_role_.after({});
 }
 
@@ -193,7 +200,7 @@ void Topology::on_backbone_member(std::string_view name) {
     if (const auto contact = contact_of(*row)) lost_directories_[contact->name] = contact->gossip;
   }
   if (find_tag(row->tags, cell_tag) != options_.cell) {
-    sees_other_cells_ = true;
+    other_cells_ = std::max(other_cells_, OtherCells::listed);
   } else if (const auto contact = contact_of(*row); contact && row->status == MemberStatus::alive) {
     siblings_[contact->name] = contact->gossip;
   }
@@ -275,15 +282,22 @@ void Topology::tick() {
 void Topology::ping_backbone() {
   if (bridges_.size() <= 1 && backbone_->mirror().living() <= 1) acked_at_ = now();
   const Duration silence = now() - acked_at_;
-  const bool was_isolated = std::exchange(isolated_, silence > isolation_time && !leaving_);
-  if (isolated_ && !was_isolated) {
+  silent_ticks_ = silence > topology_tick * 3 / 2 && !is_leaving() ? silent_ticks_ + 1 : 0;
+  const auto tag = find_tag(cell_.mirror().find(cell_.name())->tags, bridge_tag);
+  if (silent_ticks_ >= resignation_ticks && !tag && bridge_rank() &&
+      cell_.mirror().living() > bridges_per_cell) {
+    bridge_tag_changes.notify("isolated");
+  } else if (silent_ticks_ == 0 && connected() && tag == "isolated") {
+    bridge_tag_changes.notify("");
+  }
+  if (silent_ticks_ == warning_ticks) {
     cell_.context()
         .log.refused("backbone")
         .warn("fleet: No member of the backbone responds; allow UDP and TCP on the backbone port");
   }
   // The members of the own cell suffice, and their traffic stays in the zone.
   const std::array ping{static_cast<std::byte>(DirectMessageKind::backbone_ping)};
-  const bool overdue = silence > topology_tick * 3 / 2;
+  const bool overdue = silent_ticks_ > 0;
   for (const auto& [name, gossip] : siblings_) {
     if (name == cell_.name()) continue;
     backbone_->direct().send(name, ping);
@@ -294,7 +308,7 @@ void Topology::ping_backbone() {
 
 void Topology::request_from_seed() {
   // After a restart of the fleet, most seeds may still be down.
-  if (!sees_other_cells_) {
+  if (other_cells_ == OtherCells::unseen) {
     for (const Endpoint& seed : seeds_) request_contacts(seed);
     return;
   }
@@ -306,28 +320,41 @@ void Topology::update_role() {
   const bool permanent = options_.directory || options_.sequencer;
   if (!permanent && now() < delayed_until_) return update_role_.at(delayed_until_);
   const bool alive = lists_alive(cell_, cell_.name());
-  if (left_ && alive) stop_backbone();  // an agent that leaves still needs it for finish_events()
-  if (alive && (permanent || bridge_rank())) {
+  if (link_ == Link::left && alive)
+    stop_backbone();  // an agent that leaves still needs it for finish_events()
+  if (alive && (permanent || bridge_rank() || awaits_successor())) {
     needed_at_ = now();
     if (backbone_ == nullptr) start_backbone();
-  } else if (backbone_ != nullptr && !leaving_ && (!alive || now() >= needed_at_ + handover_time)) {
+  } else if (backbone_ != nullptr && !is_leaving() &&
+             (!alive || now() >= needed_at_ + handover_time)) {
     // A new bridge first hands its events to the backbone. The leave of the cell takes a second.
     const Instant earliest = backbone_started_ + std::chrono::milliseconds(400);
     if (now() < earliest) return update_role_.at(earliest);
-    leaving_ = true;
-    backbone_->leave([this](const events::Done&) { left_ = true; });
+    link_ = Link::leaving;
+    backbone_->leave([this](const events::Done&) { link_ = Link::left; });
   }
-  if (backbone_ == nullptr || leaving_) return;
+  if (backbone_ == nullptr || is_leaving()) return;
   publish_tags();
-  update_loaded();
+  update_link();
   role_changes.notify();
 }
 
-void Topology::update_loaded() {
-  if (loaded_ || (sees_other_cells_ && !synchronized_ && !joining_.empty())) return;
-  const bool settled = now() >= backbone_started_ + start_delay;
-  loaded_ = backbone_->join_monitor().state() != member::JoinState::loading &&
-            (sees_other_cells_ ? synchronized_ || settled : settled && !expects_other_cells_);
+bool Topology::awaits_successor() const {
+  return connected() && std::ranges::none_of(siblings_, [this](const auto& sibling) {
+           return bridges_.contains(hash_name(sibling.first));
+         });
+}
+
+void Topology::update_link() {
+  if (link_ == Link::joining) {
+    const bool settled = now() >= backbone_started_ + start_delay;
+    const bool waits =
+        other_cells_ == OtherCells::listed ? !joining_.empty() : expects_other_cells_;
+    if (backbone_->join_monitor().state() == member::JoinState::loading ||
+        (other_cells_ != OtherCells::joined && (waits || !settled)))
+      return;
+  }
+  link_ = now() - acked_at_ > isolation_time ? Link::isolated : Link::serving;
 }
 
 bool Topology::has_waited_for_fleet() const {
@@ -339,13 +366,14 @@ bool Topology::has_cell_table() {
   const member::JoinState state = cell_.join_monitor().state();
   if (has_cell_table_ || state == loading) return has_cell_table_;
   if (state == alone)
-    return has_cell_table_ = loaded_ && siblings_.size() == siblings_.count(cell_.name());
+    return has_cell_table_ =
+               has_backbone_table() && siblings_.size() == siblings_.count(cell_.name());
   // The table may come from a peer that has just restarted too.
   const auto listed = [this](const auto& sibling) {
     return cell_.mirror().row_of(sibling.first).has_value();
   };
-  return has_cell_table_ =
-             (loaded_ && std::ranges::all_of(siblings_, listed)) || has_waited_for_fleet();
+  return has_cell_table_ = (has_backbone_table() && std::ranges::all_of(siblings_, listed)) ||
+                           has_waited_for_fleet();
 }
 
 member::Tags Topology::backbone_tags() {
@@ -383,7 +411,7 @@ void Topology::merge_cell() {
     whole_at_ = now();
   const auto sibling =
       std::next(siblings_.begin(), rng_.below(static_cast<std::uint32_t>(siblings_.size()) + 1));
-  if (merging_ || leaving_ || sibling == siblings_.end()) return;
+  if (merging_ || is_leaving() || sibling == siblings_.end()) return;
   const auto row = cell_.mirror().find(sibling->first);
   if (row && row->status != MemberStatus::failed) return;
   merging_ = true;
@@ -419,6 +447,7 @@ void Topology::start_backbone() {
         .err("fleet: Failed to start the backbone engine, will retry: {}", runner.error());
   runner_ = std::move(*runner);
   backbone_ = &runner_->member();
+  link_ = Link::joining;
   backbone_rows_ = backbone_->mirror().changes().add([this, &log](const auto& change) {
     const events::Member& row = change.event;
     if (row.change)
@@ -455,7 +484,8 @@ void Topology::stop_backbone() {
   siblings_.clear();
   lost_directories_.clear();
   joining_.clear();
-  isolated_ = loaded_ = sees_other_cells_ = synchronized_ = leaving_ = left_ = false;
+  link_ = Link::off;
+  other_cells_ = OtherCells::unseen;
   runner_.reset();
 }
 
@@ -496,11 +526,12 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
   expects_other_cells_ = has_other_cells || (expects_other_cells_ && keeps_earlier);
   // A bridge keeps its earlier contacts if the sender is a new bridge that has none. It needs the
   // sender's contacts if the sender's backbone port is blocked.
-  if (has_other_cells ? !sees_other_cells_ : !keeps_earlier) contacts_ = std::move(contacts);
+  if (has_other_cells ? other_cells_ == OtherCells::unseen : !keeps_earlier)
+    contacts_ = std::move(contacts);
   // A bridge that entered the backbone through a new bridge of its cell may lack most of the table.
   const bool outside = first.cell != options_.cell;
   if (backbone_ == nullptr ||
-      (lists_alive(*backbone_, first.name) && (synchronized_ || !outside))) {
+      (lists_alive(*backbone_, first.name) && (other_cells_ == OtherCells::joined || !outside))) {
     // A new agent refreshes its contacts more often, because the fleet may still be forming.
     const Duration interval = std::min((now() - started_) / 2, contacts_refresh_interval);
     const bool sufficient = backbone_ == nullptr && has_other_cells;
@@ -509,13 +540,14 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
   }
   // A join of an unreachable peer lasts until its timeout, and must not delay other joins.
   const bool busy = !joining_.empty() && now() < join_started_ + topology_tick;
-  if (busy || leaving_ || first.name == cell_.name() || !joining_.insert(first.name).second) return;
+  if (busy || is_leaving() || first.name == cell_.name() || !joining_.insert(first.name).second)
+    return;
   join_started_ = now();
   backbone_->commands().send(
       commands::Join{.at = first.backbone, .announce = true, .ignore_old = true},
       [this, first, outside](const events::Done& done) {
         joining_.erase(first.name);
-        synchronized_ |= outside && done.result == CommandResult::ok;
+        if (outside && done.result == CommandResult::ok) other_cells_ = OtherCells::joined;
         update_role_.after(std::chrono::milliseconds(100));  // the join monitor's interval
         if (done.result == CommandResult::ok) return backbone_joins.notify(first);
         cell_.context()
@@ -541,8 +573,9 @@ std::optional<Contact> Topology::random_contact() {
 }
 
 std::optional<std::vector<Endpoint>> Topology::backbone_peers() {
-  const bool joins = (backbone_ != nullptr || bridge_rank()) && !(connected() && has_cell_table());
-  const bool lacks_cells = !loaded_ && knows_other_cells();
+  const bool joins = !is_leaving() && (backbone_ != nullptr || bridge_rank()) &&
+                     !(connected() && has_cell_table());
+  const bool lacks_cells = !has_backbone_table() && knows_other_cells();
   if (!has_cell() || (joins && (lacks_cells || !has_waited_for_fleet()))) return std::nullopt;
   std::vector<Endpoint> peers;
   if (backbone_ == nullptr) return peers;

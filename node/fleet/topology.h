@@ -1,8 +1,9 @@
 // Topology: decides whether an agent is a bridge, runs its backbone member, and finds the backbone.
 //
 // The bridges of a cell are the three live members with the lowest name hashes among those that
-// carry the cell's tag. Every member computes them from its own table, so there is no election. An
-// ordinary agent keeps a few backbone contacts, in case it becomes a bridge. Control thread only.
+// carry the cell's tag. Those with bridge_tag rank last. Every member computes them from its own
+// table, so there is no election. An ordinary agent keeps a few backbone contacts, in case it
+// becomes a bridge. Control thread only.
 #pragma once
 
 #include <map>
@@ -44,7 +45,7 @@ class Topology final : member::Service {
   static constexpr unsigned bridges_per_cell = 3;
   // A new agent first waits for its cell's table, in which it is unlikely to be a bridge.
   static constexpr Duration start_delay = std::chrono::seconds(2);
-  // A former bridge stays on the backbone for this long, while its successor joins.
+  // A former bridge stays on the backbone until its successor has been there for this long.
   static constexpr Duration handover_time = std::chrono::seconds(10);
 
   // A member of the backbone that gets no ack for this long leaves its duties to the others.
@@ -84,12 +85,14 @@ class Topology final : member::Service {
   // On the backbone, returns true if the cell has live members without a fleet::Node.
   bool is_mixed() const { return mixed_; }
   // Returns true if the agent is on the backbone, has its table and reaches its members.
-  bool connected() const { return loaded_ && !isolated_; }
+  bool connected() const { return link_ == Link::serving; }
   // Returns true once the agent has loaded its cell's member table, or has found on the backbone
   // that the cell has no other member. A restarted agent can reach the backbone before its cell.
   bool has_cell_table();
   // Returns true if the backbone or a seed has shown another cell.
-  bool knows_other_cells() const { return sees_other_cells_ || expects_other_cells_; }
+  bool knows_other_cells() const {
+    return other_cells_ != OtherCells::unseen || expects_other_cells_;
+  }
   // Returns true once the agent has been in its cell for 30 s, after which it serves what it has.
   bool has_waited_for_fleet() const;
   // Returns true if no bridge of a lower rank is on the backbone.
@@ -107,6 +110,8 @@ class Topology final : member::Service {
 
   // Reports a new backbone member before its first poll, and null before its destruction.
   member::CallbackList<member::Member*> backbone_changes;
+  // Requests this value for bridge_tag, or its removal if the value is empty.
+  member::CallbackList<const std::string&> bridge_tag_changes;
   // Reports a change of connected() or of the bridges.
   member::CallbackList<> role_changes;
   // Reports the peer of each successful join of the backbone, or the first that appears without
@@ -114,6 +119,22 @@ class Topology final : member::Service {
   member::CallbackList<const Contact&> backbone_joins;
 
  private:
+  // The agent's membership in the backbone.
+  enum class Link : std::uint8_t {
+    off,
+    joining,  // it lacks the table
+    serving,
+    isolated,  // it has the table, but no peer acks its pings
+    leaving,
+    left,  // the engine still runs
+  };
+  // What that member knows of other cells.
+  enum class OtherCells : std::uint8_t { unseen, listed, joined };
+  using Rank = std::pair<bool, NameHash>;  // whether the member has bridge_tag, and its name
+
+  bool has_backbone_table() const { return link_ == Link::serving || link_ == Link::isolated; }
+  bool is_leaving() const { return link_ >= Link::leaving; }
+  bool awaits_successor() const;
   Instant now() const { return cell_.context().host.now(); }
   void on_member(const events::Member& event) override;
   bool take(const events::User&) override { return false; }
@@ -122,7 +143,7 @@ class Topology final : member::Service {
   CellSummary summarize();
   member::Tags backbone_tags();
   void publish_tags();
-  void update_loaded();
+  void update_link();
   void ping_backbone();
   void merge_cell();
   void request_from_seed();
@@ -144,6 +165,7 @@ class Topology final : member::Service {
   member::CallbackHandle backbone_rows_;
 
   std::map<NameHash, Endpoint> bridges_;
+  Rank last_rank_{};  // among `bridges_`
   std::vector<Endpoint> seeds_;
   std::vector<Contact> contacts_;  // the latest response; its sender's backbone member is first
   Instant next_request_{};
@@ -155,13 +177,14 @@ class Topology final : member::Service {
   Instant backbone_started_{}, next_summary_{}, acked_at_{}, whole_at_{};
   std::map<std::string, Endpoint> siblings_;  // the live backbone members with this cell's name
   std::map<std::string, Endpoint> lost_directories_;  // failed or left
-  bool sees_other_cells_ = false, expects_other_cells_ = false;
-  bool loaded_ = false, isolated_ = false, mixed_ = false, merging_ = false;
+  Link link_ = Link::off;
+  OtherCells other_cells_ = OtherCells::unseen;
+  unsigned silent_ticks_ = 0;  // since the last ack
+  bool expects_other_cells_ = false, mixed_ = false, merging_ = false;
   Instant needed_at_{};            // when the agent last had a role on the backbone
-  bool synchronized_ = false;      // it has joined a peer in another cell
   std::set<std::string> joining_;  // the peers of the joins in progress
   Instant join_started_{};         // of the latest join
-  bool leaving_ = false, left_ = false, finishing_ = false, has_cell_table_ = false;
+  bool finishing_ = false, has_cell_table_ = false;
 };
 
 }  // namespace starling::fleet

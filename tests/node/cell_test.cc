@@ -118,7 +118,7 @@ TEST(Cell, LastMemberOfAFleetLeavesWithoutAnError) {
   EXPECT_EQ(cluster.exit(1).text, "");
 }
 
-TEST(Cell, CellWithoutABackboneOrAStoreBecomesReady) {
+TEST(Cell, CellWithoutABackboneIsNotReadyUntilItHasOne) {
   NodeCluster cluster;
   cluster.start(0, in_zone("east", {"n000"}));
   cluster.world.links().split(
@@ -126,6 +126,8 @@ TEST(Cell, CellWithoutABackboneOrAStoreBecomesReady) {
   NodeSetup west = in_zone("west", {"n000"});
   west.kv = false;
   for (std::size_t number = 1; number < 4; ++number) cluster.start(number, west);
+  EXPECT_FALSE(cluster.within(1min, [&] { return cluster.host(1)->ready(); }));
+  cluster.world.links().heal_all();
   EXPECT_TRUE(cluster.all_ready());
 }
 

@@ -33,5 +33,22 @@ TEST_F(FleetTest, OnlyFleetMessagesCrossCells) {
   EXPECT_EQ(sender.mirror().size(), 10u);
 }
 
+TEST_F(FleetTest, BridgesThatLoseTheBackboneAreReplaced) {
+  const auto bridges = in_last_cell(sim::FleetRole::bridge);
+  sim::World& world = cluster.world();
+  const auto is_blocked = [&](sim::NodeId port) {
+    return std::ranges::count(bridges, index_of(port) - layout.agents()) > 0;
+  };
+  world.links().add_rule(1, {.action = [&](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
+                           return is_blocked(from) || is_blocked(to) ? sim::LinkAction::drop
+                                                                     : sim::LinkAction::pass;
+                         }});
+  run_for(20s);
+  EXPECT_TRUE(cluster.fleet_node(0).view.unreachable_cells().empty());
+  for (const std::size_t bridge : bridges) EXPECT_FALSE(cluster.bridge_rank(bridge));
+  EXPECT_EQ(cluster.checker().violations(), 0u);
+  world.links().heal_all();
+}
+
 }  // namespace
 }  // namespace starling::fleet
