@@ -20,6 +20,7 @@ struct LogPlace {
   std::uint16_t taken = 0;    // the events that start in them, except auxiliary ones
   Instant appended_at{};      // no earlier packet was appended later
   std::uint16_t nonce = 0;    // LogData::nonce of the previous packet
+  bool old = false;           // all earlier packets precede the join, and so may later ones
 };
 
 // The time between two runs, by the wall clock. It is part of the age of each resumed place.

@@ -170,7 +170,9 @@ LogPlace LogReader::next_place() const {
 }
 
 void LogReader::note_move(const LogPlace& from, const LogPlace& to) {
-  moved_.try_emplace({to.log.sender, to.log.run}, from).first->second.to = to;
+  Move& move = moved_.try_emplace({to.log.sender, to.log.run}, from).first->second;
+  if (move.from.old) move.from = from;
+  move.to = to;
 }
 
 std::vector<LogPlace> LogReader::first_places() const {

@@ -35,7 +35,8 @@ bool write_skipped(LogState& state, Instant now, const SenderLog& log, const Log
                                     .place = {.log = log.id,
                                               .epoch = log.epoch,
                                               .position = position,
-                                              .appended_at = appended_at},
+                                              .appended_at = appended_at,
+                                              .old = !log.has_start() && missed == 0},
                                     .forked = log.fork.conflict || missed > position.event};
   const bool written = LogRecords::send(state.ring, now, record);
   state.ring_written |= written;

@@ -16,6 +16,22 @@ void note_revert(OwnLog& own, const Endpoint& witness, std::uint64_t packet) {
   own.revert = {witness, std::min(packet, own.acked)};
 }
 
+// Returns by how much the join may precede EventOptions::joined_at.
+Duration join_correction(const ShardState& shard, Instant now) {
+  constexpr Duration unknown = std::chrono::years(100);
+  if (!shard.options.events.joined_at) return {};
+  const Downtime& downtime = shard.options.events.downtime;
+  const std::uint64_t now_us = time_us_at(now, shard.view->clock.lead());
+  const Duration deficit = downtime.deficit(now_us, now - shard.created),
+                 excess = downtime.excess(now_us, now - shard.created);
+  // Even the cluster time precedes the last checkpoint.
+  if (downtime.length == Duration::zero() && downtime.end_us != 0 &&
+      downtime.deficit(now_us, now - shard.created - clock_tolerance) == Duration::zero())
+    return unknown;
+  // The cluster time follows small errors of the wall clock, before and after the downtime.
+  return clock_tolerance + deficit - (excess < downtime.length ? excess : Duration::zero());
+}
+
 // The stores still have the packets that a gap has made the log discard.
 const StoredPacket* written_packet(const LogState& state, const SenderLog& log,
                                    std::uint64_t number) {
@@ -92,6 +108,8 @@ void resume_logs(LogState& state, Instant start) {
     state.skip_old(log, place.position, appended_at);
     log.head_at = appended_at;
     log.fork = {place.position.packet, place.nonce};
+    log.old_reported = place.position.packet;
+    if (place.old) continue;
     log.resumed = true;
     // A run without a delivered event still waits for the sender's earlier runs.
     log.started = place.position.event + place.taken > 0;
@@ -114,11 +132,7 @@ void correct_downtime(LogState& state, Instant now) {
   const ShardState& shard = state.shard;
   const bool decides = !state.downtime_deficit && shard.view->clock.has_voted();
   if (decides || (state.downtime_deficit && now < shard.created + Downtime::deficit_time)) {
-    const Duration deficit = shard.options.events.downtime.deficit(
-        time_us_at(now, shard.view->clock.lead()), now - shard.created);
-    // The cluster time follows small errors of the wall clock, before and after the downtime.
-    state.downtime_deficit =
-        shard.options.events.joined_at ? deficit + clock_tolerance : Duration::zero();
+    state.downtime_deficit = join_correction(shard, now);
     for (std::uint32_t index = 0; decides && index < state.logs.size(); ++index) {
       SenderLog& log = state.logs.at(index);
       if (log.head_at < state.since()) state.skip_old(log, log.head, log.head_at);

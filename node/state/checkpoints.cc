@@ -26,6 +26,7 @@ constexpr std::uint64_t never_joined_ms = UINT64_MAX;
 // A second copy of a packet can appear younger by its time in transit, and the next run allows for
 // an error of its clock.
 constexpr std::uint64_t age_error_ms_max = 1'000 + clock_tolerance / milliseconds(1);
+constexpr std::uint64_t step_ms_min = 100;
 // Replaces the snapshot's tick.
 constexpr Duration advance_interval_max = milliseconds(500);
 
@@ -41,6 +42,8 @@ std::string head_key_of(const std::string& place_key) {
 struct SavedTimeline {
   std::uint64_t now_ms = 0, saved_ms = 0, joined_ms = 0;
   Downtime downtime = {};
+  std::uint64_t cluster_offset_ms = 0;
+  bool set_back = false;  // the wall clock precedes the last checkpoint
 };
 
 std::optional<SavedTimeline> saved_timeline(const Recovered& earlier, std::string_view name) {
@@ -52,15 +55,13 @@ std::optional<SavedTimeline> saved_timeline(const Recovered& earlier, std::strin
       numbers[2] > timeline_span_ms << 16)
     return std::nullopt;
   const std::uint64_t wall_ms = earlier.wall_us / 1'000;
-  // With a clock that was set back, the downtime is unknown, and may cover any unknown log.
-  if (wall_ms < numbers[1])
-    return SavedTimeline{numbers[2], numbers[2],
-                         numbers[3] == never_joined_ms ? never_joined_ms : 0};
-  const std::uint64_t down_ms = std::min(wall_ms - numbers[1], timeline_span_ms);
+  const std::uint64_t down_ms = std::min(wall_ms - std::min(wall_ms, numbers[1]), timeline_span_ms);
   return SavedTimeline{numbers[2] + down_ms,
                        numbers[2],
                        numbers[3],
-                       {milliseconds(down_ms), (numbers[4] + down_ms) * 1'000}};
+                       {milliseconds(down_ms), (numbers[4] + down_ms) * 1'000},
+                       numbers[4] - numbers[2],
+                       wall_ms < numbers[1]};
 }
 
 }  // namespace
@@ -80,14 +81,15 @@ void resume_events(const Recovered& earlier, EngineOptions& options) {
     std::vector<LogPlace>& places = is_head ? options.events.heads : options.events.places;
     const std::vector<std::uint64_t> id = numbers_in(key.substr(key.find(':') + 1), ':');
     const std::vector<std::uint64_t> at = numbers_in(value, ' ');
-    if (id.size() != 2 || at.size() != 7 || (at[1] | at[2]) >> 48 != 0) continue;
+    if (id.size() != 2 || at.size() != 8 || (at[1] | at[2]) >> 48 != 0) continue;
     places.push_back({.log = {id[0], static_cast<std::uint32_t>(id[1])},
                       .epoch = at[0],
                       .position = {at[1], at[2]},
                       .offset = static_cast<std::uint16_t>(at[3]),
                       .taken = static_cast<std::uint16_t>(at[4]),
-                      .appended_at = before_start(at[6]),
-                      .nonce = static_cast<std::uint16_t>(at[5])});
+                      .appended_at = before_start(at[7]),
+                      .nonce = static_cast<std::uint16_t>(at[5]),
+                      .old = at[6] != 0});
   }
   // A smaller table then keeps the most recent logs.
   std::ranges::stable_sort(options.events.places, {}, &LogPlace::appended_at);
@@ -105,8 +107,13 @@ Checkpoints::Checkpoints(member::Member& member, const Recovered& earlier, Snaps
   if (timeline) {
     has_had_peers_ = timeline->joined_ms != never_joined_ms;
     resumed_ = {.saved_at = from_timeline(timeline->saved_ms)};
-    if (has_had_peers_) resumed_->joined_at = member_.engine().joined_at();
-    downtime_ = timeline->downtime;
+    // With a clock that was set back, the downtime may stay unknown, and cover any unknown log.
+    if (has_had_peers_)
+      resumed_->joined_at = timeline->set_back ? from_timeline(0) : member_.engine().joined_at();
+    if (!timeline->set_back) {
+      downtime_ = timeline->downtime;
+      cluster_offset_ms_ = timeline->cluster_offset_ms;
+    }
     if (has_had_peers_ && downtime_.length > log_head_lifetime) {
       member_.context()
           .log.refused("limit:partition_time")
@@ -162,28 +169,33 @@ void Checkpoints::note_activity(const std::string& key, std::uint64_t ms) {
   }
 }
 
-// Returns the changes as heads, and the start of each new log. The next run then needs no clock to
-// tell its queued events from those before the join.
+// Returns the changes as heads. Writes the start of each new log. The next run then needs no clock
+// to tell its queued events from those before the join.
 Cursors Checkpoints::take_places() {
   const auto key_of = [](const LogPlace& place) {
     return member::format_text("{}{}:{}", place_prefix, place.log.sender, place.log.run);
   };
   const auto value_of = [this](const LogPlace& place) {
-    return member::format_text("{} {} {} {} {} {} {}", place.epoch, place.position.packet,
+    return member::format_text("{} {} {} {} {} {} {} {}", place.epoch, place.position.packet,
                                place.position.event, place.offset, place.taken, place.nonce,
-                               to_timeline(place.appended_at));
+                               place.old ? 1 : 0, to_timeline(place.appended_at));
   };
-  Cursors unread;
+  const auto has_start = [this](const std::string& key) {
+    if (!cursors().contains(key)) return false;
+    const std::vector<std::uint64_t> at = numbers_in(cursors().at(key), ' ');
+    return at.size() == 8 && at[6] == 0;
+  };
+  Cursors starts, heads;
   for (const LogPlace& place : member_.engine().events().first_places()) {
-    if (const std::string key = key_of(place); !active_at_.contains(key))
-      unread[key] = value_of(place);
+    if (const std::string key = key_of(place); !has_start(key)) starts[key] = value_of(place);
   }
+  if (!starts.empty()) write(starts);
   for (const LogPlace& place : member_.engine().events().take_places()) {
     const std::string key = key_of(place);
-    unread[head_key_of(key)] = moved_[key] = value_of(place);
+    if (!place.old) heads[head_key_of(key)] = moved_[key] = value_of(place);
     note_activity(key, to_timeline(place.appended_at));
   }
-  return unread;
+  return heads;
 }
 
 bool Checkpoints::passes(Pending& pending) {
@@ -222,18 +234,33 @@ void Checkpoints::write_times() {
       "{} {} {} {} {}", to_number(hash_name(member_.name())), host.wall_us() / 1'000,
       to_timeline(host.now()),
       has_had_peers_ ? std::max(to_timeline(joined_at), dropped_until_ms_) : never_joined_ms,
-      member_.context().time().us / 1'000);
+      cluster_offset_ms_ ? to_timeline(host.now()) + *cluster_offset_ms_
+                         : member_.context().time().us / 1'000);
   store({{timeline_key, times}});
+}
+
+// A quiet member writes no checkpoint, but the next run must not inherit a time that was wrong.
+bool Checkpoints::clocks_have_stepped() const {
+  if (!cursors().contains(timeline_key)) return false;
+  const std::vector<std::uint64_t> saved = numbers_in(cursors().at(timeline_key), ' ');
+  const auto differs = [&](std::size_t clock, std::uint64_t offset_ms) {
+    return saved[clock] - saved[2] - offset_ms + step_ms_min > 2 * step_ms_min;  // modulo 2^64
+  };
+  member::Host& host = member_.context().host;
+  return saved.size() != 5 || differs(1, host.wall_us() / 1'000 - to_timeline(host.now())) ||
+         (cluster_offset_ms_ && differs(4, *cluster_offset_ms_));
 }
 
 // As the engine does, so that the error does not pass to the next run.
 void Checkpoints::correct_downtime() {
   member::Context& context = member_.context();
   const Duration uptime = context.host.now() - start_;
-  const std::uint64_t now_us = context.time().us;
-  const auto excess = std::chrono::floor<milliseconds>(
-      downtime_.excess(now_us, uptime) -
-      (uptime < Downtime::deficit_time ? downtime_.deficit(now_us, uptime) : Duration::zero()));
+  const ClusterTime time = context.time();
+  if (time.confirmed)
+    deficit_until_ = std::min(deficit_until_, context.host.now() + Downtime::deficit_time);
+  Duration deficit = downtime_.deficit(time.us, uptime);
+  if (context.host.now() >= deficit_until_ && deficit > clock_tolerance) deficit = {};
+  const auto excess = std::chrono::floor<milliseconds>(downtime_.excess(time.us, uptime) - deficit);
   // A small deficit matters too, because it moves the join past the first events.
   if (excess >= -milliseconds(2) && excess <= clock_tolerance / 2) return;
   const auto excess_ms = static_cast<std::uint64_t>(excess.count());
@@ -245,21 +272,29 @@ void Checkpoints::correct_downtime() {
 
 void Checkpoints::advance() {
   if (snapshot_ == nullptr) timer_.after(advance_interval_max);
+  // In a fleet, the bridges repeat events under other places.
+  if (member_.context().fleet != nullptr) return void(member_.engine().events().take_places());
   correct_downtime();
-  const Cursors unread = take_places();
+  if (const ClusterTime time = member_.context().time(); time.confirmed) {
+    // Within the tolerance, a new offset would let the errors of many runs add up.
+    const std::uint64_t offset_ms = time.us / 1'000 - to_timeline(member_.context().host.now());
+    constexpr std::uint64_t tolerance_ms = clock_tolerance / milliseconds(1);
+    if (!cluster_offset_ms_ || offset_ms - *cluster_offset_ms_ + tolerance_ms / 2 > tolerance_ms)
+      cluster_offset_ms_ = offset_ms;
+  }
   const bool joins =
       !has_had_peers_ && member_.mirror().size() > 1 + member_.context().host.hosted_count();
   has_had_peers_ |= joins;
-  // In a fleet, the bridges repeat events under other places.
-  if (member_.context().fleet != nullptr || (!has_had_peers_ && active_at_.empty())) return;
+  const Cursors heads = take_places();
+  if (!has_had_peers_ && active_at_.empty()) return;
   if (pending_) complete();
   if (!pending_) {
     pending_ = Pending{std::exchange(moved_, {})};
     complete();
   }
   // If all members crash, the heads turn the events that were still queued into a gap.
-  if (pending_) write(unread);
-  if (joins) write_times();
+  if (pending_) write(heads);
+  if (joins || clocks_have_stepped()) write_times();
 }
 
 void Checkpoints::complete() {

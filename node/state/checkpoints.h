@@ -91,6 +91,7 @@ class Checkpoints {
   void complete();
   void write(const Cursors& changes);
   void write_times();
+  bool clocks_have_stepped() const;
   void correct_downtime();
   bool store(const Cursors& changes);
 
@@ -101,6 +102,9 @@ class Checkpoints {
   const Instant start_;
   std::uint64_t start_ms_ = 0;
   Downtime downtime_;
+  Instant deficit_until_ = Instant::max();  // Downtime::deficit_time after the first confirmed time
+  // The cluster time less the timeline, as last confirmed.
+  std::optional<std::uint64_t> cluster_offset_ms_;
   std::optional<Resumed> resumed_;
   bool has_had_peers_ = false;
   Cursors moved_;  // for the next checkpoint

@@ -238,5 +238,81 @@ TEST(Checkpoints, QueuedEventsOfTwoRunsSurviveAnyErrorOfTheDowntime) {
   EXPECT_EQ(cluster.seen, (EventNames{"first", "second", "first", "second"}));
 }
 
+TEST(Checkpoints, FastClockAtTheFirstJoinSkipsNoEventOfALaterDowntime) {
+  RestartedConsumer cluster;
+  for (const std::size_t machine : {0, 1}) cluster.start(machine);
+  cluster.run_for(10s);
+  cluster.world.clock_error(sim::node_id(2)) = 1min;
+  cluster.start(2);
+  cluster.run_for(5s);
+  cluster.crash(2);
+  cluster.send(0, "new", 5'000);
+  cluster.run_for(2min);
+  cluster.world.clock_error(sim::node_id(2)) = {};
+  cluster.start(2);
+  cluster.run_for(1min);
+  EXPECT_EQ(cluster.seen, EventNames{"new"});
+}
+
+TEST(Checkpoints, ClocksThatAreCorrectedLateSkipNoEvent) {
+  for (const bool isolated : {true, false}) {
+    RestartedConsumer cluster;
+    for (const std::size_t machine : {0, 1, 3}) cluster.start(machine);
+    cluster.run_for(10s);
+    cluster.start(2);
+    cluster.run_for(100ms);
+    cluster.isolate(isolated ? 2 : 3);
+    cluster.send(3, "new", 5'000);
+    for (int run = 0; run < 4; ++run) {
+      cluster.crash(2);
+      cluster.run_for(2min);
+      cluster.world.clock_error(sim::node_id(2)) = isolated ? -60'000ms : -900ms;
+      cluster.start(2);
+      cluster.run_for(11min);
+      cluster.world.clock_error(sim::node_id(2)) = {};
+      cluster.send(2, "own");
+      cluster.run_for(10s);
+    }
+    cluster.world.links().heal_all();
+    cluster.run_for(3min);
+    EXPECT_EQ(std::ranges::count(cluster.seen, "new"), 1);
+  }
+}
+
+TEST(Checkpoints, OutdatedHeadAtTheJoinReplaysNoEarlierEvent) {
+  RestartedConsumer cluster;
+  for (const std::size_t machine : {0, 1}) cluster.start(machine);
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.send(0, "known", 5'000);
+  cluster.isolate(0);
+  cluster.send(0, "unknown", 5'000);
+  cluster.run_for(1min);
+  for (int run = 0; run < 2; ++run) {
+    cluster.start(2, {.options = {.retry_join = {"n001"}}});
+    cluster.run_for(20s);
+  }
+  cluster.world.links().heal_all();
+  cluster.run_for(3min);
+  EXPECT_EQ(cluster.seen, EventNames{});
+}
+
+TEST(Checkpoints, WrongClockAfterAnEarlyCrashReplaysNoEarlierEvent) {
+  for (const Duration error : {-10s, 3'600s}) {
+    RestartedConsumer cluster;
+    for (const std::size_t machine : {0, 1}) cluster.start(machine);
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.send(0, "old", 5'000);
+    cluster.run_for(5min);
+    cluster.start(2);
+    cluster.run_for(100ms);
+    cluster.crash(2);
+    cluster.run_for(5s);
+    cluster.world.clock_error(sim::node_id(2)) = error;
+    cluster.start(2);
+    cluster.run_for(1min);
+    EXPECT_EQ(cluster.seen, EventNames{});
+  }
+}
+
 }  // namespace
 }  // namespace starling::node
