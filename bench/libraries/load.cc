@@ -23,6 +23,8 @@ namespace starling::bench {
 namespace {
 
 constexpr std::int64_t millisecond_ns = 1'000'000, paced_events = 500, window_bytes = 16 << 20;
+// Fills the retained events of a managed node, whose pages fault only at their first use.
+constexpr std::int64_t warm_up_bytes = 64 << 20;
 constexpr int load_members_max = 16;
 
 struct Header {
@@ -76,15 +78,19 @@ void measure(Library& library, std::span<Receiver> receivers, const std::vector<
   std::int64_t sent = 0;
   for (; sent < paced_events; pause(1)) sent += send(sent, 1);
 
-  const std::int64_t cpu_before = cpu_ns(children), start = read_ns();
-  while (read_ns() < start + duration_ns) {
-    const std::int64_t before = sent;
-    if ((sent - least(&Receiver::received)) * std::ssize(payloads[0]) < window_bytes)
-      sent += send(sent, payloads.size());
-    library.receive(sent == before ? 1 : 0);
-  }
-  while (least(&Receiver::received) < sent) library.receive(1);
-  const auto events = static_cast<double>(sent - paced_events);
+  const auto flood_while = [&](auto continues) {
+    while (continues()) {
+      const std::int64_t before = sent;
+      if ((sent - least(&Receiver::received)) * std::ssize(payloads[0]) < window_bytes)
+        sent += send(sent, payloads.size());
+      library.receive(sent == before ? 1 : 0);
+    }
+    while (least(&Receiver::received) < sent) library.receive(1);
+  };
+  flood_while([&] { return sent * std::ssize(payloads[0]) < warm_up_bytes; });
+  const std::int64_t sent_before = sent, cpu_before = cpu_ns(children), start = read_ns();
+  flood_while([&] { return read_ns() < start + duration_ns; });
+  const auto events = static_cast<double>(sent - sent_before);
   const auto cpu = static_cast<double>(cpu_ns(children) - cpu_before);
   const auto elapsed = static_cast<double>(read_ns() - start);
 
