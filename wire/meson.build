@@ -35,8 +35,8 @@ wire_sources = files(
 wire_lib = static_library('starling_wire', wire_sources, include_directories: root,
   dependencies: [openssl], cpp_args: engine_arguments, override_options: simulated_options)
 
-# The files that select a cipher and a CRC implementation are compiled twice. The programs use ipsec-mb and ISA-L, which
-# are faster. By default libstarling does not, because they add 13 MB to an application.
+# The files that select a cipher and a CRC implementation are compiled twice. The programs and the shared library use
+# ipsec-mb and ISA-L, which are faster. By default the static library does not, because they add 13 MB.
 backend_sources = files('aead.cc', 'crc.cc')
 portable_backends_lib = static_library('starling_portable_backends', backend_sources, include_directories: root,
   dependencies: [openssl], cpp_args: engine_arguments, override_options: simulated_options + 'unity=off')

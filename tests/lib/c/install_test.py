@@ -17,6 +17,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 BUILD = sys.argv.pop(1)
 APPLIANCE = ROOT / "docs/examples/appliance.c"
 APPLICATION = ROOT / "tests/portability"
+RUNTIME = {"c", "m", "gcc_s", "stdc++"}
 WARNINGS = ("-Wpedantic", "-Wall", "-Wextra", "-Werror")
 CMAKE_PROJECT = f"""
 cmake_minimum_required(VERSION 3.18)
@@ -136,13 +137,17 @@ class Installation(unittest.TestCase):
         text = "".join(header.read_text() for header in self.headers.glob("*.h"))
         self.assertEqual(exported, set(re.findall(r"^STARLING_API [^(]*?(\w+)\(", text, re.M)))
 
-    def test_shared_library_loads_only_libcrypto_re2_and_the_runtime(self):
+    def test_shared_library_loads_only_the_backends_of_the_agent_re2_and_the_runtime(self):
+        backends = loaded_by(f"{BUILD}/agent/starling") & {"crypto", "IPSec_MB", "isal"}
+        self.assertEqual(loaded_by(self.shared) - RUNTIME - {"re2"}, backends)
+
+    def test_static_link_loads_only_libcrypto_and_the_runtime(self):
         options = {
             option["name"]: option["value"]
             for option in json.loads(run("meson", "introspect", "--buildoptions", BUILD))
         }
         optional = {"IPSec_MB", "isal"} if options["accelerated_library"] else set()
-        self.assertEqual(loaded_by(self.shared) - {"c", "m", "gcc_s", "stdc++", "re2"} - optional, {"crypto"})
+        self.assertEqual(loaded_by(self.build(APPLIANCE, "starling-static")) - RUNTIME - optional, {"crypto"})
 
     def test_static_link_omits_unused_components(self):
         components = {"KvReplica::", "Sequencer::", "SocketTransport::"}
