@@ -17,8 +17,8 @@ bool accepts_direct_messages(const ShardState& shard, Slot slot) {
 
 // The peers that can handle a message.
 struct ServicePeers {
-  std::uint8_t lacks;   // the ability bit of the peers that cannot
-  std::uint32_t count;  // in this shard
+  std::span<const std::uint64_t> bits;  // by slot
+  std::uint32_t count;                  // in this shard
   std::atomic<std::uint32_t> ShardView::*published;
 };
 
@@ -26,12 +26,30 @@ ServicePeers service_peers(const ShardState& shard, Bytes content) {
   using enum DirectMessageKind;
   const auto kind = static_cast<DirectMessageKind>(content.empty() ? std::byte{} : content.front());
   if (kind >= failed_request && kind < kv_probe) {
-    return {ability_lacks_ordering, shard.live_ordering_peers, &ShardView::live_ordering_peers};
+    return {shard.live_ordering_bits, shard.live_ordering_peers, &ShardView::live_ordering_peers};
   }
   if (kind >= kv_probe && kind < path_request) {
-    return {ability_lacks_kv, shard.live_kv_peers, &ShardView::live_kv_peers};
+    return {shard.live_kv_bits, shard.live_kv_peers, &ShardView::live_kv_peers};
   }
-  return {0, shard.live_starling_peers, &ShardView::live_starling_peers};
+  return {shard.live_starling_bits, shard.live_starling_peers, &ShardView::live_starling_peers};
+}
+
+// Requires at least one. Samples if that takes few attempts, and otherwise counts in the bitmap.
+Slot random_service_peer(ShardState& shard, const ServicePeers& service) {
+  constexpr std::uint32_t mean_attempts_max = 64;
+  const auto lacks_service = [&](Slot slot) {
+    return (service.bits[index_of(slot) / 64] >> index_of(slot) % 64 & 1) == 0;
+  };
+  std::array<Slot, 1> sampled;
+  if (service.count >= shard.peers.size() / mean_attempts_max &&
+      StarlingPeers(shard).sample(sampled, lacks_service) > 0)
+    return sampled[0];
+  std::uint32_t word = 0;
+  auto skip = static_cast<int>(shard.rng.below(service.count));
+  while (skip >= std::popcount(service.bits[word])) skip -= std::popcount(service.bits[word++]);
+  std::uint64_t bits = service.bits[word];
+  for (; skip > 0; --skip) bits &= bits - 1;
+  return Slot{word * 64 + static_cast<std::uint32_t>(std::countr_zero(bits))};
 }
 
 std::optional<Endpoint> address_for(ShardState& shard, const commands::DirectMessage& command) {
@@ -43,19 +61,7 @@ std::optional<Endpoint> address_for(ShardState& shard, const commands::DirectMes
   if (command.at.port != 0) return command.at;
   const ServicePeers service = service_peers(shard, command.content);
   if (service.count == 0) return std::nullopt;
-  const StarlingPeers peers(shard);
-  std::array<Slot, 1> sampled;
-  const auto no_recipient = [&](Slot slot) {
-    return shard.is_self(slot) || !accepts_direct_messages(shard, slot) ||
-           !has_service(shard.members.versions(slot), service.lacks);
-  };
-  if (peers.sample(sampled, no_recipient) > 0) return shard.members.endpoint(sampled[0]);
-  // Sampling can miss a few recipients among many members.
-  std::uint32_t skip = shard.rng.below(service.count);
-  for (const Slot slot : peers.candidates()) {
-    if (!no_recipient(slot) && skip-- == 0) return shard.members.endpoint(slot);
-  }
-  return std::nullopt;
+  return shard.members.endpoint(random_service_peer(shard, service));
 }
 
 constexpr std::size_t direct_header_bytes = extension_header_bytes + sizeof(SyncCookie);

@@ -22,14 +22,14 @@ class LiveRow {
   void count(std::uint32_t change) const {
     if (shard_.is_self(slot_) || !is_exposed(shard_.members.state(slot_))) return;
     shard_.live_others += change;
-    if (speaks_extensions(shard_.members.versions(slot_))) {
-      shard_.live_starling_peers += change;
-      shard_.live_starling_bits[index_of(slot_) / 64] ^= std::uint64_t{1} << index_of(slot_) % 64;
-    }
-    if (has_service(shard_.members.versions(slot_), ability_lacks_kv))
-      shard_.live_kv_peers += change;
-    if (has_service(shard_.members.versions(slot_), ability_lacks_ordering))
-      shard_.live_ordering_peers += change;
+    const auto note = [&](std::uint8_t lacks, std::uint32_t& peers, std::span<std::uint64_t> bits) {
+      if (!has_service(shard_.members.versions(slot_), lacks)) return;
+      peers += change;
+      bits[index_of(slot_) / 64] ^= std::uint64_t{1} << index_of(slot_) % 64;
+    };
+    note(0, shard_.live_starling_peers, shard_.live_starling_bits);
+    note(ability_lacks_kv, shard_.live_kv_peers, shard_.live_kv_bits);
+    note(ability_lacks_ordering, shard_.live_ordering_peers, shard_.live_ordering_bits);
     if ((shard_.members.versions(slot_).abilities & ability_logs) != 0)
       shard_.live_log_peers += change;
   }

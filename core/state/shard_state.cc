@@ -220,7 +220,7 @@ std::size_t ShardState::footprint(const EngineOptions& options, std::uint32_t co
   need.add(Workspace::footprint(options.envelope_limits));
   need.add(MemberTable::footprint(members, capacity.slab_bytes()));
   need.add(PeerList::footprint(members));
-  need.make<std::uint64_t>(members / 64 + 1);
+  for (int bitmap = 0; bitmap < 3; ++bitmap) need.make<std::uint64_t>(members / 64 + 1);
   need.add(Suspicions::footprint(members));
   need.make_zeroed<Subject>(Urgency::urgent_updates_max);
   need.add(Dissemination::footprint(membership_limits(options)));
@@ -278,6 +278,8 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
               table_hash_key(given, placement.id)),
       peers(arena, options.capacity.members_max),
       live_starling_bits(arena.make<std::uint64_t>(options.capacity.members_max / 64 + 1)),
+      live_kv_bits(arena.make<std::uint64_t>(live_starling_bits.size())),
+      live_ordering_bits(arena.make<std::uint64_t>(live_starling_bits.size())),
       suspicions(arena, options.capacity.members_max),
       urgency{.updates = arena.make_zeroed<Subject>(Urgency::urgent_updates_max)},
       hosted(arena, options.capacity.hosted_max, options.capacity.members_max),

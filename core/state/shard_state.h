@@ -181,6 +181,7 @@ struct ShardState {
   MemberTable members;
   PeerList peers;
   std::span<std::uint64_t> live_starling_bits;  // one bit per slot; see starling_peers.h
+  std::span<std::uint64_t> live_kv_bits, live_ordering_bits;  // those with each service
   Suspicions suspicions;
   Urgency urgency;
   HostedMembers hosted;
