@@ -1,5 +1,6 @@
 // The functions of lib/include/starling/requests.h that read the node's own state.
 #include <bit>
+#include <set>
 
 #include "core/api/explanation.h"
 #include "core/serf/coordinate.h"
@@ -90,16 +91,18 @@ OwnedEvent state_event(Node& node, const Stats& stats) {
                    .event_time = seen(stats.event_time),
                    .query_time = seen(stats.query_time),
                    .keyring = node.member().keys().keyring()};
-  // Reservoir sampling. Failed members count too, because this member may be the one cut off.
-  std::uint64_t candidates = 0;
-  member::MembersMirror::Walk walk;
-  node.members().mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& peer) {
-    if (peer.status == MemberStatus::left || peer.name == node.member().name()) return;
-    if (peer.endpoint.address.empty()) return;
-    if (++candidates <= SavedState::peers_max) return state.peers.push_back(peer.endpoint);
-    const std::uint64_t place = node.random() % candidates;
-    if (place < state.peers.size()) state.peers[place] = peer.endpoint;
-  });
+  std::set<std::string_view> taken{node.member().name()};
+  const auto add_peer = [&](const member::MemberView& peer) {
+    if (peer.endpoint.address.empty() || !taken.insert(peer.name).second) return false;
+    state.peers.push_back(peer.endpoint);
+    return true;
+  };
+  // Failed members count too, because this member may be the one cut off.
+  using enum MemberStatus;
+  for (bool found = true; found && state.peers.size() < SavedState::peers_max;) {
+    found = node.members().mirror().any_of(
+        {.statuses = {none, alive, leaving, failed}, .start = node.random()}, add_peer);
+  }
   if (state.peers.empty()) {
     for (const node::SnapshotNode& peer : node.settings().earlier.nodes) {
       const auto endpoint = member::numeric_endpoint(peer.address);

@@ -35,7 +35,10 @@ Pairs pairs_of(const member::Tags& tags) {
 MemberList::MemberList(Arena& arena, const EngineOptions& options, std::uint64_t secret)
     : raw_meta_(options.plain_memberlist()),
       mirror_(options.capacity.members_max, secret),
-      table_(arena, Engine::member_index_limit(options)) {}
+      table_(arena, Engine::member_index_limit(options)) {
+  indexes_.reserve(mirror_.capacity());
+  if (raw_meta_) metas_.reserve(mirror_.capacity());
+}
 
 std::size_t MemberList::footprint(const EngineOptions& options) {
   return SharedTable::footprint(Engine::member_index_limit(options));

@@ -30,6 +30,8 @@ constexpr std::uint32_t pause_intervals_max = 16;
 constexpr std::uint32_t pause_intervals_empty = 30;
 // A cold start asks this many replicas per round.
 constexpr std::size_t holders_asked_max = 64;
+// One loaded holder suffices, so the first rounds list only a sample. A round cannot ask all of it.
+constexpr std::size_t holders_sampled = 2 * holders_asked_max, sampled_rounds_max = 8;
 // A page may hold a single entry. The responses to a window must fit in the peer's burst.
 constexpr std::uint32_t map_paged_entries_max = 32, map_pull_window = 32;
 // At most 256 KiB of writes wait in the engine.
@@ -259,7 +261,13 @@ Awaits KvReplica::Loading::awaits_next() const {
 }
 
 void KvReplica::continue_loading(Timestamp clock) {
-  const std::optional<Holders> holders = delegate_->holders();
+  const std::size_t local_max =
+      loading_->sampled_rounds < sampled_rounds_max ? holders_sampled : SIZE_MAX;
+  const std::optional<Holders> holders = delegate_->holders(local_max);
+  const bool sampled = holders && holders->local.size() == local_max;
+  loading_->sampled_rounds += sampled;
+  // A cold start needs all holders, and must notice each one that leaves.
+  if (std::exchange(loading_->sampled, sampled) || sampled) loading_->pulled.clear();
   std::vector<ReplyTo>& missing = loading_->missing;
   std::set<std::uint32_t> gone;
   for (const ReplyTo& holder : std::exchange(missing, {})) gone.insert(token_of_holder(holder));

@@ -63,8 +63,8 @@ class KvReplica {
     // A key was set, was deleted or has expired.
     virtual void on_change(const MapEntry& entry) = 0;
     // Returns nullopt while the member list may be incomplete. Called only until the replica is
-    // loaded.
-    virtual std::optional<Holders> holders() = 0;
+    // loaded. Returns at most `local_max` local ones.
+    virtual std::optional<Holders> holders(std::size_t local_max) = 0;
     // Called at most once, and not if the replica is ready after construction.
     virtual void on_ready() {}
     // The next snapshot() lacks entries of the stale file.
@@ -238,6 +238,8 @@ class KvReplica {
     std::map<std::uint32_t, Pulled> pulled;  // the holders that count, by token
     std::vector<ReplyTo> missing;            // the other holders, in the last round
     bool clock_is_behind = false;            // in the last complete round
+    bool sampled = false;                    // the last round listed only some holders
+    std::uint32_t sampled_rounds = 0;
 
     // Returns what the holders that count leave to await: a stale file is one step further away.
     Awaits awaits_next() const;

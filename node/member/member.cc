@@ -8,8 +8,7 @@ namespace starling::member {
 namespace {
 
 constexpr Duration offer_interval = std::chrono::milliseconds(50);
-// Bounds two scans. In a larger table, some members are old enough to list the failed ones
-// themselves.
+// In a larger table, some members are old enough to list the failed ones themselves.
 constexpr std::size_t cut_off_members_max = 1'024;
 
 bool has_logs(const MemberView& row) {
@@ -241,10 +240,11 @@ void Member::on_peer_lists_failed() {
 }
 
 bool Member::lists(MemberStatus status, std::uint8_t without) const {
-  return lists_peer([=, this](const MemberView& row) {
-    return row.status == status && has_logs(row) && (row.versions.abilities & without) == 0 &&
-           !standing_.leaves(row.endpoint);
-  });
+  return mirror_.any_of({.statuses = {status}, .with = ability_logs, .without = without},
+                        [this](const MemberView& row) {
+                          return row.name != name_ && !context_.host.hosts(row.name) &&
+                                 !standing_.leaves(row.endpoint);
+                        });
 }
 
 // Failed peers may only be cut off.
@@ -253,17 +253,6 @@ Handover Member::without_ack(std::uint8_t without) const {
   const bool reaped = lost_abilities_ && (*lost_abilities_ & without) == 0;
   return reaped || lists(MemberStatus::failed, without) ? Handover::peers_failed
                                                         : Handover::no_peer;
-}
-
-bool Member::lists_peer(const std::function<bool(const MemberView&)>& matches) const {
-  constexpr std::size_t rows_per_step = 64;
-  bool found = false;
-  const auto visit = [&](const MemberView& row) {
-    found = found || (matches(row) && row.name != name_ && !context_.host.hosts(row.name));
-  };
-  for (MembersMirror::Walk walk; mirror_.visit_more(walk, rows_per_step, visit) && !found;) {
-  }
-  return found;
 }
 
 }  // namespace starling::member

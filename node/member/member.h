@@ -157,7 +157,6 @@ class Member {
 
  private:
   void apply(const Event& event, const events::Member& row);
-  bool lists_peer(const std::function<bool(const MemberView&)>& matches) const;
   bool lists(MemberStatus status, std::uint8_t without = 0) const;
   void on_peer_lists_failed();
   void keep_offering();

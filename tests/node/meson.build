@@ -25,6 +25,7 @@ node_tests = files(
   'member/base/durations_test.cc',
   'member/base/format_test.cc',
   'member/base/go_text_test.cc',
+  'member/base/hash_index_test.cc',
   'member/base/serial_queue_test.cc',
   'member/base/tag_expression_test.cc',
   'member/commands/command_error_test.cc',

@@ -33,11 +33,11 @@ void JoinLoop::start(Options options, const MembersMirror& members) {
   options_ = std::move(options);
   rng_ = Rng(options_.seed);
   running_ = true;
+  peers_ = decltype(peers_)(members.capacity(), {options_.seed});
   MembersMirror::Walk walk;
   members.visit_more(walk, SIZE_MAX, [this](const MemberView& row) {
     if (options_.auto_rejoin && is_live_status(row.status)) add_peer(row.name, row.endpoint);
   });
-  peers_ = decltype(peers_)(peers_.begin(), peers_.end(), 0, EndpointHash{options_.seed});
   for (const FormerPeer& peer : options_.earlier) {
     former_peers_.push_back({.name = peer.name,
                              .endpoint = unmapped_endpoint(peer.endpoint),
@@ -98,16 +98,11 @@ void JoinLoop::on_member(const events::Member& event, MemberStatus before, const
 
 void JoinLoop::add_peer(std::string_view name, const Endpoint& at) {
   if (unmapped_endpoint(at) != unmapped_endpoint(own_) && !context_.host.hosts(name))
-    ++peers_[unmapped_endpoint(at)];
-  // Rehashing blocks the thread, so a large table grows while it is still small.
-  constexpr std::size_t many_peers = 512, reserved_peers = 16'384;
-  if (peers_.size() == many_peers) peers_.reserve(reserved_peers);
+    peers_.add(unmapped_endpoint(at));
 }
 
 void JoinLoop::remove_peer(const Endpoint& at) {
-  const auto peer = peers_.find(at);
-  if (peer == peers_.end() || --peer->second > 0) return;
-  peers_.erase(peer);
+  if (!peers_.remove(at)) return;
   for (Candidate& seed : seeds_) {
     const bool lost = std::erase(seed.live, at) > 0 && seed.live.empty();
     seed.missing |= lost;

@@ -17,10 +17,10 @@
 #pragma once
 
 #include <list>
-#include <unordered_map>
 
 #include "core/base/hash.h"
 #include "core/base/rng.h"
+#include "node/member/base/hash_index.h"
 #include "node/member/commands/timer.h"
 #include "node/member/join/joiner.h"
 
@@ -120,7 +120,7 @@ class JoinLoop {
     }
   };
   // The number of live members at each other address.
-  std::unordered_map<Endpoint, std::uint32_t, EndpointHash> peers_;
+  CountedSet<Endpoint, EndpointHash> peers_;
   std::int64_t retry_results_ = 0;
   Instant give_up_at_ = Instant::max();
 };

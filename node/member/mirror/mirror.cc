@@ -10,8 +10,6 @@
 namespace starling::member {
 namespace {
 
-constexpr std::size_t index_size_min = 64;
-constexpr std::size_t index_doubling_rows = 512, index_middle_rows = 16'384;
 constexpr std::size_t retained_limit_min = 1024;
 
 Tags tags_of(const events::Member& event) {
@@ -53,50 +51,42 @@ MemberInfo member_of(const events::Member& event) {
 MembersMirror::MembersMirror(std::uint32_t members_max, std::uint64_t secret)
     : key_(secret), tag_sets_(key_) {
   rows_.reserve(members_max);
-  index_.resize(index_size_min);
+  index_.reserve(members_max);
+  bitmaps_.reserve(members_max / 64 + 1);
 }
 
-std::size_t MembersMirror::home(std::string_view name) const {
-  return static_cast<std::size_t>(key_.of(name)) & (index_.size() - 1);
-}
-
-std::size_t MembersMirror::position_of(std::string_view name) const {
-  std::size_t position = home(name);
-  while (index_[position] != 0 && rows_[index_[position] - 1].name != name) {
-    position = (position + 1) & (index_.size() - 1);
+void MembersMirror::toggle_bits(std::uint32_t slot) {
+  Bitmaps& bitmaps = bitmaps_[slot / 64];
+  const std::uint64_t bit = std::uint64_t{1} << slot % 64;
+  bitmaps.statuses[std::to_underlying(rows_[slot].status) % bitmaps.statuses.size()] ^= bit;
+  for (unsigned i = 0; i < bitmaps.abilities.size(); ++i) {
+    if ((rows_[slot].versions.abilities >> i & 1) != 0) bitmaps.abilities[i] ^= bit;
   }
-  return position;
 }
 
-void MembersMirror::index_insert(std::string_view name, std::uint32_t slot) {
-  if ((size_ + 1) * 2 > index_.size()) {
-    const std::vector<std::uint32_t> before = std::move(index_);
-    // Rehashing blocks the thread, so a large index grows to the reserved size in two steps.
-    const std::size_t rows = size_ < index_doubling_rows ? 0
-                             : size_ < index_middle_rows
-                                 ? std::min(rows_.capacity(), index_middle_rows)
-                                 : rows_.capacity();
-    index_.assign(std::bit_ceil(std::max(before.size(), rows) * 2), 0);
-    for (const std::uint32_t number : before) {
-      if (number != 0) index_[position_of(rows_[number - 1].name)] = number;
+bool MembersMirror::any_of(const Filter& filter,
+                           const std::function<bool(const MemberView&)>& accepts) const {
+  if (rows_.empty()) return false;
+  const auto start = static_cast<std::size_t>(filter.start % rows_.size());
+  const std::uint64_t from_start = UINT64_MAX << start % 64;
+  for (std::size_t step = 0; step <= bitmaps_.size(); ++step) {
+    const std::size_t block = (start / 64 + step) % bitmaps_.size();
+    const Bitmaps& bitmaps = bitmaps_[block];
+    std::uint64_t bits = 0;
+    for (const MemberStatus status : filter.statuses)
+      bits |= bitmaps.statuses[std::to_underlying(status)];
+    for (unsigned i = 0; i < bitmaps.abilities.size() && bits != 0; ++i) {
+      if ((filter.with >> i & 1) != 0) bits &= bitmaps.abilities[i];
+      if ((filter.without >> i & 1) != 0) bits &= ~bitmaps.abilities[i];
+    }
+    if (step == 0) bits &= from_start;
+    if (step == bitmaps_.size()) bits &= ~from_start;
+    for (; bits != 0; bits &= bits - 1) {
+      if (accepts(view_of(rows_[block * 64 + static_cast<unsigned>(std::countr_zero(bits))])))
+        return true;
     }
   }
-  index_[position_of(name)] = slot + 1;
-  ++size_;
-}
-
-// Backward-shift deletion: moves back later entries that the gap would make unreachable.
-void MembersMirror::index_erase(std::size_t position) {
-  const std::size_t mask = index_.size() - 1;
-  std::size_t gap = position;
-  for (std::size_t next = (gap + 1) & mask; index_[next] != 0; next = (next + 1) & mask) {
-    const std::size_t ideal = home(rows_[index_[next] - 1].name);
-    if (((next - ideal) & mask) < ((next - gap) & mask)) continue;
-    index_[gap] = index_[next];
-    gap = next;
-  }
-  index_[gap] = 0;
-  --size_;
+  return false;
 }
 
 std::uint32_t MembersMirror::new_row() {
@@ -106,6 +96,7 @@ std::uint32_t MembersMirror::new_row() {
     return slot;
   }
   CHECK(rows_.size() < std::size_t{1} << (32 - status_bits));
+  bitmaps_.resize(rows_.size() / 64 + 1);
   rows_.emplace_back();
   return static_cast<std::uint32_t>(rows_.size() - 1);
 }
@@ -115,44 +106,45 @@ void MembersMirror::apply(const events::Member& event) {
     const std::uint32_t row = put(event);
     return changes_.notify({.row = row, .event = event});
   }
-  const std::uint32_t number = changes_.empty() ? 0 : index_[position_of(event.name)];
-  remove(event.name);
-  if (number != 0) changes_.notify({.row = number - 1, .event = event});
+  const std::optional<std::uint32_t> row = row_of(event.name);
+  if (!row) return;
+  remove(*row);
+  changes_.notify({.row = *row, .event = event});
 }
 
 std::uint32_t MembersMirror::put(const events::Member& event) {
-  std::uint32_t number = index_[position_of(event.name)];
-  if (number == 0) {
-    const std::uint32_t slot = new_row();
-    rows_[slot].name = event.name;
-    rows_[slot].listed = true;
-    index_insert(event.name, slot);
-    number = slot + 1;
+  const std::optional<std::uint32_t> known = row_of(event.name);
+  const std::uint32_t slot = known ? *known : new_row();
+  Row& row = rows_[slot];
+  if (known) {
+    toggle_bits(slot);
+  } else {
+    row.name = event.name;
+    row.listed = true;
+    index_.insert(slot, static_cast<std::size_t>(key_.of(event.name)));
   }
-  Row& row = rows_[number - 1];
   row.endpoint = event.endpoint;
   row.versions = event.versions;
   living_ -= is_live_status(row.status) ? 1 : 0;
   row.status = event.status;
   living_ += is_live_status(row.status) ? 1 : 0;
+  toggle_bits(slot);
   const std::string tag_map = encoded_tags_of(event);
-  if (row.tags != nullptr && TagSets::encoded(*row.tags) == tag_map) return number - 1;
+  if (row.tags != nullptr && TagSets::encoded(*row.tags) == tag_map) return slot;
   TagSets::Held& tags = tag_sets_.take(tag_map);
   if (row.tags != nullptr) tag_sets_.release(*row.tags);
   row.tags = &tags;
-  return number - 1;
+  return slot;
 }
 
-void MembersMirror::remove(std::string_view name) {
-  const std::size_t position = position_of(name);
-  if (index_[position] == 0) return;
-  const std::uint32_t slot = index_[position] - 1;
-  index_erase(position);
+void MembersMirror::remove(std::uint32_t slot) {
+  index_.erase(slot);
+  toggle_bits(slot);
   rows_[slot].listed = false;
   living_ -= is_live_status(rows_[slot].status) ? 1 : 0;
   if (open_listings_ == 0) return release(slot);
   retained_.push_back(slot);
-  if (retained_.size() > std::max(retained_limit_min, size_)) {
+  if (retained_.size() > std::max(retained_limit_min, size())) {
     ++generation_;
     open_listings_ = 0;
     release_retained();
@@ -172,15 +164,14 @@ void MembersMirror::release_retained() {
 }
 
 std::optional<std::uint32_t> MembersMirror::row_of(std::string_view name) const {
-  const std::uint32_t number = index_[position_of(name)];
-  if (number == 0) return std::nullopt;
-  return number - 1;
+  return index_.find(static_cast<std::size_t>(key_.of(name)),
+                     [&](std::uint32_t slot) { return rows_[slot].name == name; });
 }
 
 std::optional<MemberView> MembersMirror::find(std::string_view name) const {
-  const std::uint32_t number = index_[position_of(name)];
-  if (number == 0) return std::nullopt;
-  return view_of(rows_[number - 1]);
+  const std::optional<std::uint32_t> slot = row_of(name);
+  if (!slot) return std::nullopt;
+  return view_of(rows_[*slot]);
 }
 
 std::string_view MembersMirror::name_of(NameHash hash) const {

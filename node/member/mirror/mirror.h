@@ -11,6 +11,8 @@
 // and the open listings become invalid; see Listing::lost().
 #pragma once
 
+#include <array>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -20,6 +22,7 @@
 #include "core/api/events.h"
 #include "core/base/hash.h"
 #include "node/member/base/callback_list.h"
+#include "node/member/base/hash_index.h"
 #include "node/member/mirror/info.h"
 #include "node/member/mirror/tag_sets.h"
 
@@ -73,7 +76,8 @@ class MembersMirror {
   // Returns the name with this hash, or an empty string. This scans all rows. The index is not
   // keyed by NameHash, because untrusted senders can craft many names with the same one.
   std::string_view name_of(NameHash hash) const;
-  std::size_t size() const { return size_; }
+  std::size_t size() const { return index_.size(); }
+  std::size_t capacity() const { return rows_.capacity(); }
   // Returns the number of members that are alive or leaving.
   std::size_t living() const { return living_; }
   // Returns the number of distinct tag sets.
@@ -92,6 +96,15 @@ class MembersMirror {
   template <class Visit>
   bool visit_more(Walk& walk, std::size_t rows_max, Visit&& visit) const;
 
+  struct Filter {
+    std::initializer_list<MemberStatus> statuses;
+    std::uint8_t with = 0, without = 0;  // ability bits
+    std::uint64_t start = 0;             // the first row, modulo rows(); the search wraps around
+  };
+  // Calls `accepts` for the members that pass `filter` until it returns true, and returns whether
+  // it did. An index skips the other rows, 64 at a time.
+  bool any_of(const Filter& filter, const std::function<bool(const MemberView&)>& accepts) const;
+
  private:
   // A row reference: slot << status_bits | the status when the listing was opened.
   using Entry = std::uint32_t;
@@ -105,6 +118,11 @@ class MembersMirror {
     MemberStatus status = MemberStatus::none;
     bool listed = false;  // false if free or retained only for listings
   };
+  // A bitmap index of 64 rows.
+  struct Bitmaps {
+    std::array<std::uint64_t, 1U << status_bits> statuses{};
+    std::array<std::uint64_t, 8> abilities{};
+  };
   static MemberView view_of(const Row& row) {
     return {.name = row.name,
             .endpoint = row.endpoint,
@@ -113,14 +131,10 @@ class MembersMirror {
             .tags = TagSets::encoded(*row.tags)};
   }
 
-  std::size_t home(std::string_view name) const;
-  // Returns the name's position in index_, or the empty position where it would be inserted.
-  std::size_t position_of(std::string_view name) const;
-  void index_insert(std::string_view name, std::uint32_t slot);
-  void index_erase(std::size_t position);
+  void toggle_bits(std::uint32_t slot);
   std::uint32_t new_row();
   std::uint32_t put(const events::Member& event);  // returns the row index
-  void remove(std::string_view name);
+  void remove(std::uint32_t slot);
   void release(std::uint32_t slot);
   void release_retained();
   Listing open(std::vector<Entry> entries);
@@ -131,8 +145,9 @@ class MembersMirror {
   std::vector<std::uint32_t> free_;
   std::vector<std::uint32_t> retained_;  // reaped rows that an open listing may reference
   const HashKey key_;
-  std::vector<std::uint32_t> index_;  // slot + 1, open addressing by name; 0: empty
-  std::size_t size_ = 0, living_ = 0;
+  HashIndex index_;  // by name
+  std::vector<Bitmaps> bitmaps_;
+  std::size_t living_ = 0;
   TagSets tag_sets_;
   CallbackList<const Change&> changes_;
 
@@ -190,7 +205,7 @@ bool MembersMirror::Listing::select(Predicate&& predicate, ShouldYield&& should_
 template <class Predicate>
 MembersMirror::Listing MembersMirror::list(Predicate&& predicate) {
   std::vector<Entry> entries;
-  entries.reserve(size_);
+  entries.reserve(size());
   for (std::uint32_t slot = 0; slot < rows_.size(); ++slot) {
     const Row& row = rows_[slot];
     if (!row.listed || !predicate(view_of(row))) continue;

@@ -14,6 +14,7 @@
 #include <unordered_set>
 
 #include "core/base/hash.h"
+#include "node/member/base/hash_index.h"
 
 namespace starling::member {
 
@@ -23,21 +24,20 @@ class PendingResponses {
   class Kind {
    public:
     Kind() = default;  // awaits nothing
-    explicit Kind(std::size_t members) : awaited_(true), missing_(members) {}
+    explicit Kind(std::size_t members) : awaited_(true), missing_(members), settled_(members) {}
     // Records a reply. The caller ensures that the member is alive. Duplicates are ignored.
     void answered(NameHash name);
     // Stops waiting for a member that need not or cannot reply.
-    void exempt(NameHash name);
+    void exempt(NameHash name) { answered(name); }
     // Ignores a member that joined or rejoined after the query was sent.
-    void ignore(NameHash name) { ignored_.insert(to_key(name)); }
+    void ignore(NameHash name) { settled_.add(name); }
     bool complete() const { return missing_ == 0; }
     bool awaited() const { return awaited_; }
 
    private:
-    static std::uint64_t to_key(NameHash name) { return static_cast<std::uint64_t>(name); }
     bool awaited_ = false;
     std::size_t missing_ = 0;
-    std::unordered_set<std::uint64_t> seen_, ignored_;
+    CountedSet<NameHash> settled_;  // the members whose replies no longer count
   };
 
   Kind acks, responses;

@@ -136,6 +136,7 @@ QueryTicket QueryManager::send_query(QueryParams params, QueryCallbacks callback
   Open& open = open_[*ticket] = {std::move(callbacks), std::move(awaited), std::move(params.nodes),
                                  interval, params.end_delay};
   if (!open.nodes.empty() || members_.size() <= offered_cluster_members_max) {
+    if (open.nodes.empty()) open.replied = CountedSet<NameHash>(members_.living());
     open.offer =
         std::make_unique<Timer>(context_, [this, id = *ticket] { offer_to_silent_members(id); });
     open.offer->after(open.nodes.size() == 1 ? Duration::zero() : 2 * interval);
@@ -193,9 +194,7 @@ void QueryManager::record_reply(QueryTicket ticket, Open& query, PendingResponse
                                 std::string_view from) {
   const std::optional<MemberView> member = members_.find(from);
   if (!member || !is_live_status(member->status)) return;
-  if (query.offer) query.replied.insert(hash_name(from));
-  // Rehashing blocks the thread, so a large table grows while it is still small.
-  if (query.replied.size() == query_offers_max) query.replied.reserve(members_.living());
+  if (query.offer) query.replied.add(hash_name(from));
   awaited.answered(hash_name(from));
   end_if_complete(ticket, query);
 }

@@ -143,7 +143,7 @@ class QueryManager {
     std::unique_ptr<Timer> offer = {};  // null after the last round
     std::uint32_t offer_rounds = 0;
     MembersMirror::Walk offer_walk = {};
-    std::unordered_set<NameHash> replied = {};
+    CountedSet<NameHash> replied = {};
   };
   void offer_to_silent_members(QueryTicket ticket);
   PendingResponses awaited_by(const QueryParams& params) const;

@@ -203,20 +203,23 @@ void KvService::on_change(const kv::MapEntry& entry) {
   if (callbacks_.on_change) callbacks_.on_change(entry);
 }
 
-std::optional<kv::KvReplica::Holders> KvService::holders() {
+std::optional<kv::KvReplica::Holders> KvService::holders(std::size_t local_max) {
   if (callbacks_.has_members ? !callbacks_.has_members() : member_.mirror().living() <= 1)
     return std::nullopt;
   auto remote =
       context_.fleet != nullptr ? context_.fleet->remote_peers() : std::vector<Endpoint>();
   if (!remote) return std::nullopt;
   kv::KvReplica::Holders holders{.remote = std::move(*remote)};
-  MembersMirror::Walk walk;
-  member_.mirror().visit_more(walk, SIZE_MAX, [&](const MemberView& row) {
-    // Only the first member of a node relays.
-    if (is_live_status(row.status) && row.name != member_.name() &&
-        (row.versions.abilities & (ability_log_relay | ability_lacks_kv)) == ability_log_relay)
-      holders.local.push_back(row.endpoint);
-  });
+  // Only the first member of a node relays. Each member takes another sample.
+  member_.mirror().any_of(
+      {.statuses = {MemberStatus::alive, MemberStatus::leaving},
+       .with = ability_log_relay,
+       .without = ability_lacks_kv,
+       .start = member_.mirror().living() > local_max ? to_number(hash_name(member_.name())) : 0},
+      [&](const MemberView& row) {
+        if (row.name != member_.name()) holders.local.push_back(row.endpoint);
+        return holders.local.size() == local_max;
+      });
   return holders;
 }
 

@@ -51,7 +51,7 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   Handover offer() override;
   void broadcast(const commands::UserEvent& event) override;
   void on_change(const kv::MapEntry& entry) override;
-  std::optional<kv::KvReplica::Holders> holders() override;
+  std::optional<kv::KvReplica::Holders> holders(std::size_t local_max) override;
   void on_ready() override;
   void on_file_discarded() override;
   void on_future_entry(const kv::MapEntry& entry) override;

@@ -175,6 +175,22 @@ TEST(KvReplica, ColdStartLoadsTheOnlyFileEvenIfAMemberFails) {
   }
 }
 
+TEST(KvReplica, LoadBeginsWithASampleButAColdStartAwaitsAllHolders) {
+  Cluster cluster(1, 140);
+  for (std::size_t i = 1; i < cluster.size(); ++i) cluster.start(i, {}, false);
+  cluster.start(0, file_with(1, 1, Timestamp{1}));  // stale, so that no single holder suffices
+  cluster.set_group(0, 1);
+  cluster.set_group(139, 2);
+  cluster.run(milliseconds(200));
+  EXPECT_TRUE(cluster.sync(0).waits_for().ends_with("replicas_missing=128"));
+  cluster.set_group(0, 0);
+  cluster.run(seconds(3));
+  EXPECT_TRUE(cluster.sync(0).waits_for().ends_with("replicas_missing=1"));
+  cluster.set_group(139, 0);
+  cluster.run(seconds(3));
+  EXPECT_TRUE(cluster.sync(0).ready());
+}
+
 TEST(KvReplica, NoCellIsReadyBeforeAStaleFileIsMerged) {
   for (std::uint64_t seed = 0; seed < 160; ++seed) {
     Cluster cluster(seed, 12);
@@ -343,7 +359,7 @@ class MapSyncAlone : public testing::Test, public DirectSender, public KvReplica
     ++broadcasts_;
   }
   void on_change(const MapEntry& entry) override { changed_.emplace_back(entry.key); }
-  std::optional<KvReplica::Holders> holders() override { return holders_; }
+  std::optional<KvReplica::Holders> holders(std::size_t) override { return holders_; }
   KvReplica::Time after(Duration time) const { return {time_.now + time, time_.clock}; }
   void send(std::string_view, Bytes) override { FAIL(); }
   void send_to_random_peer(Bytes message) override {

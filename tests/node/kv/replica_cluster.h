@@ -162,11 +162,11 @@ class Cluster {
       FAIL() << "the replica must not address a member by name";
     }
     void send_to_random_peer(Bytes message) override {
-      const std::vector<Endpoint> peers = holders()->local;
+      const std::vector<Endpoint> peers = holders(SIZE_MAX)->local;
       if (!peers.empty())
         cluster.send(*this, peers[cluster.rng_.below(peers.size())].port, {}, message);
     }
-    std::optional<KvReplica::Holders> holders() override {
+    std::optional<KvReplica::Holders> holders(std::size_t local_max) override {
       KvReplica::Holders holders;
       for (const auto& peer : cluster.members_) {
         if (!peer->sync || peer.get() == this) continue;
@@ -175,6 +175,7 @@ class Cluster {
         if (size != SIZE_MAX && at.port % size < 2 && peer->at.port % size < 2)
           holders.remote.push_back(peer->at);
       }
+      holders.local.resize(std::min(holders.local.size(), local_max));
       return holders;
     }
     void reply(const ReplyTo& requester, Bytes message) override {

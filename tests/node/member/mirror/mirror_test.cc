@@ -22,6 +22,33 @@ std::string numbered(std::size_t number) {
   return "member-with-a-long-name-" + std::to_string(number);
 }
 
+TEST(MembersMirror, SearchVisitsOnlyTheMatchingRowsFromItsStart) {
+  MembersMirror mirror;
+  std::mt19937 random(1);
+  for (int step = 0; step < 2'000; ++step) {
+    const std::string name = numbered(random() % 200);
+    events::Member event = random() % 4 == 0 ? reaped(name) : joined(name);
+    event.status = static_cast<MemberStatus>(random() % 5);
+    event.versions.abilities = static_cast<std::uint8_t>(random());
+    mirror.apply(event);
+    const std::uint64_t start = random();
+    std::vector<std::string_view> expected, found;
+    for (std::uint32_t i = 0; i < mirror.rows(); ++i) {
+      MembersMirror::Walk walk(static_cast<std::uint32_t>((start + i) % mirror.rows()));
+      mirror.visit_more(walk, 1, [&](const MemberView& row) {
+        if (is_live_status(row.status) && (row.versions.abilities & 0x81) == 1)
+          expected.push_back(row.name);
+      });
+    }
+    mirror.any_of({{MemberStatus::alive, MemberStatus::leaving}, 1, 0x80, start},
+                  [&](const MemberView& row) {
+                    found.push_back(row.name);
+                    return false;
+                  });
+    ASSERT_EQ(found, expected);
+  }
+}
+
 TEST(MembersMirror, AddsUpdatesAndRemovesRows) {
   MembersMirror mirror;
   mirror.apply(joined("a"));
