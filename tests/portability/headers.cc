@@ -73,6 +73,14 @@ void waits_end_and_a_stopped_node_rejects_requests() {
   CHECK(node.stop(0s) && code_of(node.leave()) == STARLING_EINVAL);
 }
 
+void separate_replies_are_read_without_the_events() {
+  CHECK(code_of(ManagedNode::start(local()).value().next_reply()) == STARLING_EUNSUPPORTED);
+  auto node = ManagedNode::start(local().separate_replies()).value();
+  next_of(node, STARLING_READY);
+  CHECK(node.reply_fd() >= 0 && node.next_reply().value().value().kind == STARLING_READY);
+  CHECK(!node.next_reply().value());
+}
+
 void polled_node_delivers_a_burst_and_requests_a_stream() {
   auto node = PolledNode::create(local().set("advertise", "10.0.0.1:1"), 0).value();
   const size_t bytes = node.tx_buffer_size();
@@ -104,5 +112,6 @@ int main() {
   destructor_releases_the_port_and_a_list_outlives_the_node();
   managed_node_passes_binary_data_unchanged();
   waits_end_and_a_stopped_node_rejects_requests();
+  separate_replies_are_read_without_the_events();
   polled_node_delivers_a_burst_and_requests_a_stream();
 }

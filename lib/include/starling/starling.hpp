@@ -19,6 +19,7 @@
 #include <expected>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -112,6 +113,10 @@ class Config {
   }
   Config& enable_ordering() {
     starling_config_enable_ordering(get());
+    return *this;
+  }
+  Config& separate_replies() {
+    starling_config_separate_replies(get());
     return *this;
   }
   starling_config* get() const { return config_.get(); }
@@ -253,6 +258,15 @@ class ManagedNode : public Node {
   }
   void interrupt() { starling_interrupt(get()); }
   int event_fd() const { return starling_event_fd(get()); }
+  int reply_fd() const { return starling_reply_fd(get()); }
+  // Returns nullopt if no reply is pending. The reply's strings are valid until the next call.
+  Result<std::optional<starling_event>> next_reply() {
+    starling_event reply{};
+    reply.size = sizeof reply;
+    const int count = starling_next_reply(get(), &reply);
+    if (count < 0) return detail::failure(count);
+    return count > 0 ? std::optional(reply) : std::nullopt;
+  }
 
  private:
   using Node::Node;
