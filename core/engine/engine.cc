@@ -106,6 +106,11 @@ void Engine::set_consumer_lag(bool lags) {
   impls_.front()->view().logs.consumer_lags.store(lags, std::memory_order_relaxed);
 }
 
+void Engine::pause_peer_logs(bool paused) {
+  // Pairs with the load in deliver_log().
+  impls_.front()->view().logs.peers_paused.store(paused, std::memory_order_relaxed);
+}
+
 ClusterTime Engine::cluster_time(Instant now, std::uint64_t wall_us) const {
   return has_wall_clock_ ? impls_.front()->view().clock.read(now, wall_us) : ClusterTime{wall_us};
 }

@@ -69,6 +69,9 @@ class Engine {
   // most halves their rate. Delivery continues. It is for an application that buffers events for
   // several consumers, of which one is behind. Any thread may call it.
   void set_consumer_lag(bool lags);
+  // Like EventReader::pause_logs(), but this member's own events continue, and so do those that are
+  // already in the log rings. Any thread may call it.
+  void pause_peer_logs(bool paused);
   // Returns the time before which the events of sender logs are not delivered. It is final once the
   // node has a peer. Any thread may call it.
   Instant joined_at() const;

@@ -170,7 +170,10 @@ Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
   }
   if (!std::exchange(log.started, true) && ++state.runs_version == 0) ++state.runs_version;
 
-  bool written = !ends_in_gap || write_gap(state, now, log, log.head);
+  // Pairs with the store in Engine::pause_peer_logs().
+  const bool paused = log.id.sender != state.own_id.sender &&
+                      state.shared().peers_paused.load(std::memory_order_relaxed);
+  bool written = !paused && (!ends_in_gap || write_gap(state, now, log, log.head));
   const std::uint64_t first = log.delivered;
   while (written && log.delivered < log.complete) {
     if (log.delivered - first == delivered_packets_max) return now;

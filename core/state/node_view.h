@@ -76,6 +76,7 @@ struct alignas(cache_line_bytes) SharedLogView {
   std::atomic<std::uint64_t> position{0};  // this node's TreePosition
   std::atomic<std::int32_t> busy_logs{0};
   std::atomic<bool> consumer_lags{false};  // written by Engine::set_consumer_lag()
+  std::atomic<bool> peers_paused{false};   // written by Engine::pause_peer_logs()
   // See core/events/custody.h.
   std::atomic<std::uint32_t> logs_in_custody{0};
   std::atomic<bool> departing{false};

@@ -34,7 +34,8 @@ constexpr std::size_t events_per_poll = 1'024, events_per_step = 128;
 // An application that reads nothing for this long no longer slows down senders.
 constexpr Duration stall_timeout = std::chrono::seconds(1);
 // With the KV store or ordering the logs never pause, so the queue must hold the events that arrive
-// while an active reader waits for a CPU.
+// while an active reader waits for a CPU. With separate replies, it must hold the content of the
+// log rings.
 constexpr std::size_t unpaused_queue_bytes_min = 16u << 20;
 
 std::unexpected<Failure> system_failure(std::string text) {
@@ -67,10 +68,6 @@ class ManagedNode final : public starling_node {
   }
 
   // The caller holds the lock.
-  void hold_senders(Duration time) {
-    held_until_ = now() + time;
-    work_.ring();
-  }
   int event_descriptor() const { return readable_.descriptor(); }
   int reply_descriptor() const { return replied_.descriptor(); }
   int next_reply(starling_event& event);
@@ -93,6 +90,11 @@ class ManagedNode final : public starling_node {
   void on_shard_events();
   bool wait_for_events(Duration at_most);
   bool reader_is_behind() const;
+  // The logs that must wait for an active reader.
+  struct Pause {
+    bool all = false, peers = false;
+  };
+  Pause needed_pause();
   void limit_queue();
   Instant senders_wait_until();
   void wake_shards();
@@ -129,10 +131,9 @@ class ManagedNode final : public starling_node {
   std::optional<io::AddressWatch> address_watch_;
   std::vector<io::Thread> threads_;
 
-  bool polling_ = false, was_readable_ = false, had_replies_ = false, was_behind_ = false,
-       out_of_memory_ = false;
+  bool polling_ = false, was_readable_ = false, had_replies_ = false, out_of_memory_ = false;
+  Pause pause_;             // as of the last unlock(), or of the reader's last drain
   Instant unread_since_{};  // the last read, or the arrival of an event in an empty queue
-  Instant held_until_{};    // see starling_hold_senders()
   std::optional<std::string> join_error_;  // empty after a successful "start_join"
   std::optional<Error> leave_result_;
   std::uint64_t restored_ = 0;  // the events in the file of the earlier run, until all are read
@@ -274,7 +275,7 @@ Result<void> ManagedNode::join_at_start() {
 
 int ManagedNode::leave_within(Duration timeout) {
   std::unique_lock guard(shared_->mutex);
-  unread_since_ = held_until_ = {};  // the application reads no more events
+  unread_since_ = {};  // the application reads no more events
   resumes_from_peers_ = storage_ && members().mirror().living() > 1;
   work_.ring();
   inner().leave({timeout / 2, drain_max}, [this](const Error& error) { leave_result_ = error; });
@@ -305,16 +306,25 @@ void ManagedNode::run_control() {
   }
 }
 
-// An application that waits for a reply reads no events, and its own broadcast may need the logs.
+// An application that waits for a reply reads no events, and its request may need the logs.
 bool ManagedNode::reader_is_behind() const {
   const bool awaits_reply = pending.replies() != nullptr && requests.size() > subscriptions;
   return pending.bytes() >= settings().event_queue_bytes / (awaits_reply ? 4 : 32);
 }
 
+// A broadcast completes only if this member's own log advances, and its caller may be the reader.
+// The backlog of the peers' events therefore pauses only their logs.
+ManagedNode::Pause ManagedNode::needed_pause() {
+  if (!reader_is_behind()) return {};
+  if (pending.replies() == nullptr || kv || ordering) return {.all = true};
+  const std::size_t share = settings().event_queue_bytes / 8;
+  return {.all = member().user_events().drained() || pending.own_bytes() >= share,
+          .peers = pending.bytes() - pending.own_bytes() >= share};
+}
+
 // Returns the end of the backpressure on user events, or Instant::max() if there is none.
 Instant ManagedNode::senders_wait_until() {
   const Instant at = now();
-  if (at < held_until_) return held_until_;
   if (!reader_is_behind()) return Instant::max();
   // The logs keep the events that the queue would drop, unless that blocks the last broadcasts.
   if (resumes_from_peers_ && member().user_events().drained()) return at + stall_timeout;
@@ -325,15 +335,17 @@ Instant ManagedNode::senders_wait_until() {
 }
 
 void ManagedNode::limit_queue() {
-  const std::size_t bytes_min = kv || ordering ? unpaused_queue_bytes_min : 0;
-  if (pending.bytes() >= std::max(settings().event_queue_bytes, bytes_min)) pending.enforce_limit();
+  const bool unpaused = kv || ordering || pending.replies() != nullptr;
+  if (pending.bytes() >=
+      std::max(settings().event_queue_bytes, unpaused ? unpaused_queue_bytes_min : 0))
+    pending.enforce_limit();
 }
 
 // Within a step, large events must not pass the limit before the backpressure applies.
 void ManagedNode::on_event(const Event& event) {
   limit_queue();
   starling_node::on_event(event);
-  if (reader_is_behind() && !kv && !ordering) engine().events().pause_logs(true);
+  if (needed_pause().all && !kv && !ordering) engine().events().pause_logs(true);
 }
 
 // Returns when to call it again. Key changes, votes and member events never wait for the
@@ -345,8 +357,9 @@ Instant ManagedNode::drain_member() {
     limit_queue();
     resume_at = senders_wait_until();
     // The retained logs can be the application's backlog only if it is their only reader.
-    const bool waits = resume_at != Instant::max();
-    kv || ordering ? engine().set_consumer_lag(waits) : engine().events().pause_logs(waits);
+    const Pause pause = resume_at != Instant::max() ? needed_pause() : Pause();
+    kv || ordering ? engine().set_consumer_lag(pause.all) : engine().events().pause_logs(pause.all);
+    if (pending.replies() != nullptr) engine().pause_peer_logs(pause.peers);
     step = member().drain(events_per_step);
   }
   return drained >= events_per_poll ? now() : resume_at;
@@ -397,10 +410,10 @@ void ManagedNode::unlock() {
       pending.replies() != nullptr && (!pending.replies()->empty() || out_of_memory_);
   if (std::exchange(had_replies_, replied) != replied)
     replied ? replied_.ring() : replied_.acknowledge();
-  if (std::exchange(was_behind_, reader_is_behind()) && !was_behind_) work_.ring();
+  const Pause before = std::exchange(pause_, needed_pause());
+  if ((before.all && !pause_.all) || (before.peers && !pause_.peers)) work_.ring();
   // Read by MessageInbox. A message that the engine has acked must not be dropped later.
-  const bool full = pending.bytes() >= settings().event_queue_bytes / 2 ||
-                    (held_until_ != Instant{} && now() < held_until_);
+  const bool full = pending.bytes() >= settings().event_queue_bytes / 2;
   messages_paused_.store(full, std::memory_order_relaxed);
   shared_->mutex.unlock();
 }
@@ -432,6 +445,7 @@ int ManagedNode::next_events(std::span<starling_event> events, int timeout_ms) {
         const int code = guarded([&]() -> int {
           drained = drain_member() == Instant::max();
           if (!drained) work_.ring();
+          pause_ = needed_pause();
           report_readiness();
           return STARLING_OK;
         });
@@ -443,8 +457,11 @@ int ManagedNode::next_events(std::span<starling_event> events, int timeout_ms) {
         const bool ended = stopped_ || (has_left && drained && requests.size() == subscriptions);
         return ended && timeout_ms < 0 ? fail(STARLING_ESTOPPED) : 0;
       }
-      was_behind_ |= reader_is_behind();  // after a drain in this call
-      const std::size_t count = pending.pop(events);
+      // Otherwise a worker's results would accumulate behind its jobs, until its broadcasts wait. A
+      // caller that reads during a broadcast cannot block itself.
+      const bool own_first = pending.own_bytes() >= settings().event_queue_bytes / 32 &&
+                             member().user_events().drained();
+      const std::size_t count = own_first ? pending.pop_own_first(events) : pending.pop(events);
       unread_since_ = at;
       if (restored_ > 0 && pending.progress().passed >= restored_) {
         restored_ = 0;
@@ -520,7 +537,10 @@ int start_node(starling_config& config, starling_node*& node) {
   engine.bind_port_or_zero = settings->bind.ends_with(":0") ? default_port : bound.port;
 
   auto managed = std::make_unique<ManagedNode>(std::move(*settings), std::move(*transports));
-  if (config.separates_replies) managed->pending.separate_replies();
+  if (config.separates_replies) {
+    managed->pending.separate_replies();
+    managed->pending.separate_own(managed->settings().engine.name);
+  }
   if (const auto made = managed->create(config, {}); !made) return fail(made.error());
   if (!advertised->warning.empty()) managed->member().context().log.warn("{}", advertised->warning);
   if (const auto started = managed->start_threads(); !started) return fail(started.error());
@@ -574,17 +594,6 @@ int starling_next_reply(starling_node* node, starling_event* event) {
 void starling_interrupt(starling_node* node) {
   if (node != nullptr && node->kind == NodeKind::managed && !node->forked())
     static_cast<ManagedNode*>(node)->interrupt();
-}
-
-int starling_hold_senders(starling_node* node, int milliseconds) {
-  if (const int code = check_managed(node)) return code;
-  const Duration time = std::chrono::milliseconds(milliseconds);
-  if (milliseconds < 0 || time > stall_timeout)
-    return fail(STARLING_EINVAL, "expected 0 to 1000 ms");
-  return call_node(node, [&] {
-    static_cast<ManagedNode*>(node)->hold_senders(time);
-    return STARLING_OK;
-  });
 }
 
 int starling_stop(starling_node* node, int leave_timeout_ms) {

@@ -42,7 +42,7 @@ std::size_t OwnedEvent::bytes() const {
 // The payload, the name and the sender of a plain event follow, each with a NUL. The payload is
 // aligned like heap memory.
 struct PendingEvents::Record {
-  enum class Kind : std::uint8_t { plain, success, owned };
+  enum class Kind : std::uint8_t { plain, success, owned, own_turn };
   std::uint64_t number = 0;  // the Lamport time, or the request id
   std::uint16_t name_bytes = 0, sender_bytes = 0, payload_bytes = 0;
   Kind kind = Kind::plain;
@@ -83,6 +83,14 @@ OwnedEvent& PendingEvents::append_owned(OwnedEvent event) {
   return stored;
 }
 
+void PendingEvents::append_own_turn() {
+  const Record record{.kind = Record::Kind::own_turn};
+  append(record);
+  bytes_ += record.bytes();
+  ++progress_.accepted;
+  overflow_ = nullptr;
+}
+
 void PendingEvents::drop() {
   if (overflow_ == nullptr) overflow_ = &append_owned({.fields = {.kind = STARLING_OVERFLOW}});
   ++overflow_->fields.count;
@@ -96,6 +104,10 @@ void PendingEvents::push(OwnedEvent event) {
   if (is_exempt(kind)) return void(append_owned(std::move(event)));
   const bool full = is_full();
   if (full && kind != STARLING_KEYS_CHANGED && kind != STARLING_MESSAGE) return drop();
+  if (own_ && is_resumed(kind) && event.sender == own_name_) {
+    own_->push(std::move(event));
+    return append_own_turn();
+  }
   bytes_ += event.bytes();
   if (full && kind == STARLING_KEYS_CHANGED && keyring_ != nullptr) {
     bytes_ -= std::exchange(*keyring_, std::move(event)).bytes();
@@ -108,6 +120,10 @@ void PendingEvents::push(OwnedEvent event) {
 
 void PendingEvents::push_plain(const PlainEvent& event) {
   if (is_full()) return drop();
+  if (own_ && event.sender == own_name_) {
+    own_->push_plain(event);
+    return append_own_turn();
+  }
   const Record record{.number = event.lamport_time,
                       .name_bytes = static_cast<std::uint16_t>(event.name.size()),
                       .sender_bytes = static_cast<std::uint16_t>(event.sender.size()),
@@ -144,6 +160,23 @@ inline void PendingEvents::release_read() {
 }
 
 std::size_t PendingEvents::pop(std::span<starling_event> out) {
+  while (true) {
+    begin_read();
+    const std::size_t count = take(out);  // 0 if the buffer had only turns of events that were read
+    if (count > 0 || empty() || out.empty()) return count;
+  }
+}
+
+std::size_t PendingEvents::pop_own_first(std::span<starling_event> out) {
+  if (!own_ || own_->progress_.accepted - own_->progress_.passed < 2 || out.empty())
+    return pop(out);
+  begin_read();
+  ++own_ahead_;
+  return own_->take(out.first(1));
+}
+
+void PendingEvents::begin_read() {
+  if (own_) own_->begin_read();
   enforced_ = false;
   release_read();
   if (read_ == reading_.used) {
@@ -153,12 +186,23 @@ std::size_t PendingEvents::pop(std::span<starling_event> out) {
     read_ = reading_.used = 0;
     std::swap(reading_, filling_);
   }
+}
+
+std::size_t PendingEvents::take(std::span<starling_event> out) {
   std::size_t count = 0;
-  for (; count < out.size() && read_ < reading_.used; ++count) {
+  while (count < out.size() && read_ < reading_.used) {
     const char* const at = reading_.data.get() + read_;
     const Record record = *std::launder(reinterpret_cast<const Record*>(at));
+    if (record.kind == Record::Kind::own_turn) {
+      if (own_ahead_ == 0 && own_->take(out.subspan(count, 1)) == 0) break;
+      own_ahead_ > 0 ? --own_ahead_ : ++count;
+      read_ += record.bytes();
+      bytes_ -= record.bytes();
+      ++progress_.passed;
+      continue;
+    }
     read_ += record.bytes();
-    starling_event& event = out[count];
+    starling_event& event = out[count++];
     std::memcpy(&event, &blank_event, sizeof event);
     if (record.kind == Record::Kind::plain) {
       event.kind = STARLING_USER_EVENT;

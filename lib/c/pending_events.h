@@ -51,6 +51,16 @@ class PendingEvents {
   void separate_replies() { replies_ = std::make_unique<PendingEvents>(SIZE_MAX); }
   PendingEvents* replies() const { return replies_.get(); }  // may be null
 
+  // From now on, the user events of the sender `name` can also be read ahead of their turn.
+  void separate_own(std::string name) {
+    own_name_ = std::move(name);
+    own_ = std::make_unique<PendingEvents>(SIZE_MAX);
+  }
+  std::size_t own_bytes() const { return own_ ? own_->bytes_ : 0; }
+  // Like pop(), but takes the oldest of those events, unless it is the only one. progress() counts
+  // it in its turn.
+  std::size_t pop_own_first(std::span<starling_event> out);
+
   // Queue the event. If bytes() is at an enforced limit, they count the event in a
   // STARLING_OVERFLOW event instead. The kinds that lib/include/starling/events.h guarantees are
   // never dropped; their sources bound them.
@@ -72,7 +82,7 @@ class PendingEvents {
 
   bool empty() const { return read_ == reading_.used && filling_.used == 0; }
   // Returns the size of the queued events that count towards the limit.
-  std::size_t bytes() const { return bytes_; }
+  std::size_t bytes() const { return bytes_ + own_bytes(); }
   std::size_t completions() const { return replies_ ? replies_->completions_ : completions_; }
   std::uint64_t dropped() const { return dropped_; }
   // Counts the user events and their gaps that were queued, and those that were removed.
@@ -89,16 +99,21 @@ class PendingEvents {
     std::vector<starling_pair> pairs = {};
   };
 
-  bool is_full() const { return enforced_ && bytes_ >= bytes_max_; }
+  bool is_full() const { return enforced_ && bytes() >= bytes_max_; }
   char* reserve(std::size_t bytes);
   char* append(const Record& record);
   OwnedEvent& append_owned(OwnedEvent event);
   void drop();
   void release_read();
+  void append_own_turn();
+  void begin_read();
+  std::size_t take(std::span<starling_event> out);
   starling_event take_owned();
 
   const std::size_t bytes_max_;
-  std::unique_ptr<PendingEvents> replies_;
+  std::unique_ptr<PendingEvents> replies_, own_;
+  std::string own_name_;
+  std::size_t own_ahead_ = 0;  // turns whose events were read; another turn follows them
   Buffer filling_, reading_;
   std::size_t read_ = 0;  // bytes of `reading_`
   std::deque<Stored> owned_;

@@ -24,7 +24,13 @@ STARLING_API int starling_event_fd(starling_node* node);
 /* Gives a managed node a second queue for its replies: the events with a `request_id`, and a copy
    of STARLING_READY. The application can then wait for a request while other events stay unread,
    so that they do not count as delivered. The state of starling_save_state() precedes them too.
-   No reply is dropped. Returns STARLING_OK or STARLING_EINVAL. */
+   No reply is dropped.
+
+   The reading thread may wait for its own broadcasts, up to a sixteenth of "event_queue_bytes"
+   between two reads. To that end, the node's own user events overtake the other events once they
+   fill a 32nd of it, and an active reader's limit is at least 16 MiB.
+
+   Returns STARLING_OK or STARLING_EINVAL. */
 STARLING_API int starling_config_separate_replies(starling_config* config);
 
 /* Like starling_event_fd() and starling_next_event() with a timeout of 0, for that queue. A reply
@@ -37,12 +43,6 @@ STARLING_API int starling_next_reply(starling_node* node, starling_event* event)
    thread and any signal handler may call it. A handler should, because its signal alone ends only a
    wait that has begun. Does nothing unless `node` is a managed node. */
 STARLING_API void starling_interrupt(starling_node* node);
-
-/* Slows down the senders of user events and rejects messages for the next `milliseconds`, 0 to
-   1000. Each call replaces the last. It is for an application that buffers events while it reads on
-   to find a completion, and whose own buffer is filling. See starling_next_event() for the limits
-   of this backpressure. Returns STARLING_OK or STARLING_EINVAL. */
-STARLING_API int starling_hold_senders(starling_node* node, int milliseconds);
 
 /* Leaves the cluster and frees `node`, which may be NULL. Blocks for at most `leave_timeout_ms`
    while sent events and the leave spread. With 0, the node stops at once, and peers report it as

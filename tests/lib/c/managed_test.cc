@@ -156,19 +156,28 @@ TEST(ManagedNode, SlowReaderWithAFullQueueStillTakesKeys) {
             2u);
 }
 
-TEST(ManagedNode, OrderingContinuesWhileTheApplicationHoldsTheSenders) {
-  const Managed slow("a", {}, true), b("b", {{"start_join", slow.address()}}, true);
+TEST(ManagedNode, OrderingContinuesWhileTheReaderIsBehind) {
+  const Managed slow("a", {{"event_queue_bytes", "65536"}}, true);
+  const Managed b("b", {{"start_join", slow.address()}}, true);
   slow.wait_for_peer();
   const starling_subscription all{.size = sizeof all};
   const starling_request subscription = starling_subscribe(slow.node, &all);
-  starling_hold_senders(slow.node, 1'000);
-  const std::jthread holder([&](std::stop_token stop) {
-    for (; !stop.stop_requested(); std::this_thread::sleep_for(std::chrono::milliseconds(10)))
-      starling_hold_senders(slow.node, 1'000);
-  });
+  // A new message replaces each one that is read, so that the backlog stays.
+  const std::string text(4'096, 'x');
+  const auto send = [&] {
+    b.next(STARLING_COMPLETE, starling_send(b.node, "a", text.data(), text.size(), 1));
+  };
+  for (int i = 0; i < 5; ++i) send();
   const starling_publish_options options{.size = sizeof options, .order = STARLING_ORDER_FIFO};
   starling_publish(b.node, "e", nullptr, 0, &options);
-  EXPECT_EQ(slow.next(STARLING_ORDERED_EVENT, subscription).name, "e");
+  starling_event event{.size = sizeof event};
+  for (int i = 0; i < 1'000 && event.kind != STARLING_ORDERED_EVENT; ++i) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    ASSERT_EQ(starling_next_event(slow.node, &event, wait_ms), 1);
+    if (event.kind == STARLING_MESSAGE) send();
+  }
+  EXPECT_EQ(event.request_id, subscription);
+  EXPECT_STREQ(event.name, "e");
 }
 
 // Reads without a timeout until that fails.
@@ -204,20 +213,20 @@ TEST(ManagedNode, HandledSignalEndsAWait) {
 }
 
 TEST(ManagedNode, WaitAfterALeaveEndsOnlyAfterTheBacklog) {
-  const Managed a("a", {});
+  const Managed a("a", {{"event_queue_bytes", "65536"}});
   a.next(STARLING_READY);
-  starling_hold_senders(a.node, 1'000);
-  const std::jthread holder([&](std::stop_token stop) {
-    for (int i = 0; i < 30 && !stop.stop_requested();
-         ++i, std::this_thread::sleep_for(std::chrono::milliseconds(100)))
-      starling_hold_senders(a.node, 1'000);
-  });
-  starling_broadcast(a.node, "held", nullptr, 0, nullptr);
-  starling_leave(a.node);
+  const std::string text(2'048, 'x');  // each event pauses the logs
+  for (int i = 0; i < 25; ++i)
+    ASSERT_GT(starling_broadcast(a.node, "held", text.data(), text.size(), nullptr), 0);
+  const starling_request leave = starling_leave(a.node);
   int received = 0;
-  for (starling_event event{.size = sizeof event}; starling_next_event(a.node, &event, -1) == 1;)
+  bool left = false;
+  for (starling_event event{.size = sizeof event}; starling_next_event(a.node, &event, -1) == 1;) {
     received += event.kind == STARLING_USER_EVENT;
-  EXPECT_EQ(received, 1);
+    left |= event.request_id == leave;
+    if (!left) std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+  EXPECT_EQ(received, 25);
 }
 
 starling_request broadcast_when_possible(const Managed& sender, const std::string& name) {

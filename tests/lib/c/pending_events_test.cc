@@ -30,6 +30,28 @@ TEST(PendingEvents, FullQueueCountsDropsAndKeepsCompletionsAndTheNewestKeyring) 
   EXPECT_EQ(events.bytes(), 0u);
 }
 
+TEST(PendingEvents, OwnEventsOvertakeOnRequestAndCountInTheirTurn) {
+  capi::PendingEvents events(1);
+  events.separate_own("me");
+  events.push_plain({"a", "peer"});
+  events.push_plain({"1", "me"});
+  events.push({.fields = {.kind = STARLING_USER_EVENT}, .name = "2", .sender = "me"});
+  std::array<starling_event, 4> out{};
+  ASSERT_EQ(events.pop_own_first(out), 1u);
+  EXPECT_STREQ(out[0].name, "1");
+  events.push_plain({"b", "peer"});
+  events.push_plain({"3", "me"});
+  ASSERT_EQ(events.pop_own_first(out), 1u);
+  EXPECT_STREQ(out[0].name, "2");
+  EXPECT_EQ(events.progress().passed, 0u);
+  EXPECT_STREQ(pop_one(events).name, "a");
+  ASSERT_EQ(events.pop_own_first(out), 2u);
+  EXPECT_EQ(std::string(out[0].name) + out[1].name, "b3");
+  EXPECT_TRUE(events.empty());
+  EXPECT_EQ(events.bytes(), 0u);
+  EXPECT_EQ(events.progress().passed, 5u);
+}
+
 TEST(PendingEvents, BatchAboveTheLimitIsKeptForAnActiveReader) {
   capi::PendingEvents events(1);
   for (int i = 0; i < 3; ++i) events.push({.fields = {.kind = STARLING_USER_EVENT}});

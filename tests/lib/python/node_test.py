@@ -396,6 +396,24 @@ class NodeTest(unittest.TestCase):
             time.sleep(0.01)
         sent.result(SECONDS)
 
+    def test_worker_whose_results_exceed_its_queue_loses_no_event(self):
+        for job_bytes in (10, 50_000):
+            worker = self.node("worker", event_queue_bytes=4 << 20)
+            sender = self.node("sender", start_join=worker.address)
+            next_of(worker, starling.MemberJoin, lambda event: event.member.name == "sender")
+            read = self.pool.submit(next_of, sender, starling.UserEvent, lambda event: event.name == "end")
+            sent = self.pool.submit(sender.broadcast_burst, [(str(number), bytes(job_bytes)) for number in range(200)])
+            counts = {"sender": 0, "worker": 0}
+            while counts["worker"] < 200:
+                event = next_of(worker, starling.UserEvent)
+                self.assertEqual(event.name, str(counts[event.sender]))
+                counts[event.sender] += 1
+                if event.sender == "sender":
+                    worker.broadcast(event.name, bytes(150_000))
+            worker.broadcast("end")
+            sent.result(SECONDS)
+            read.result(SECONDS)
+
     def test_unreferenced_node_releases_its_port(self):
         address = starling.Node(**OPTIONS).address
         gc.collect()
