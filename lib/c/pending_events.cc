@@ -43,11 +43,12 @@ std::size_t OwnedEvent::bytes() const {
 // aligned like heap memory.
 struct PendingEvents::Record {
   enum class Kind : std::uint8_t { plain, success, owned, own_turn };
-  std::uint64_t number = 0;  // the Lamport time, or the request id
+  std::uint64_t number = 0;  // the Lamport time, the request id, or the number of turns
   std::uint16_t name_bytes = 0, sender_bytes = 0, payload_bytes = 0;
   Kind kind = Kind::plain;
   bool coalesce = false;
 
+  static Record& at(char* place) { return *std::launder(reinterpret_cast<Record*>(place)); }
   std::size_t bytes() const {
     return round_up(sizeof *this + payload_bytes + name_bytes + sender_bytes + 3,
                     alignof(std::max_align_t));
@@ -83,17 +84,26 @@ OwnedEvent& PendingEvents::append_owned(OwnedEvent event) {
   return stored;
 }
 
+// Consecutive turns share a record, because they outlast the events that overtake.
 void PendingEvents::append_own_turn() {
   const Record record{.kind = Record::Kind::own_turn};
-  append(record);
-  bytes_ += record.bytes();
+  if (filling_.used == 0 || filling_.used != turns_end_) {
+    append(record);
+    bytes_ += record.bytes();
+    turns_end_ = filling_.used;
+  }
+  ++Record::at(filling_.data.get() + turns_end_ - record.bytes()).number;
   ++progress_.accepted;
-  overflow_ = nullptr;
 }
 
-void PendingEvents::drop() {
-  if (overflow_ == nullptr) overflow_ = &append_owned({.fields = {.kind = STARLING_OVERFLOW}});
-  ++overflow_->fields.count;
+// Own events have a separate STARLING_OVERFLOW, so that later ones cannot overtake it.
+void PendingEvents::drop(bool own) {
+  PendingEvents& queue = own ? *own_ : *this;
+  if (queue.overflow_ == nullptr) {
+    queue.overflow_ = &queue.append_owned({.fields = {.kind = STARLING_OVERFLOW}});
+    if (own) append_own_turn();
+  }
+  ++queue.overflow_->fields.count;
   ++dropped_;
 }
 
@@ -103,8 +113,10 @@ void PendingEvents::push(OwnedEvent event) {
   if (replies_ && kind == STARLING_READY) replies_->push(event);
   if (is_exempt(kind)) return void(append_owned(std::move(event)));
   const bool full = is_full();
-  if (full && kind != STARLING_KEYS_CHANGED && kind != STARLING_MESSAGE) return drop();
-  if (own_ && is_resumed(kind) && event.sender == own_name_) {
+  const bool own = own_ && is_resumed(kind) && event.fields.order == STARLING_ORDER_NONE &&
+                   event.sender == own_name_;
+  if (full && kind != STARLING_KEYS_CHANGED && kind != STARLING_MESSAGE) return drop(own);
+  if (own) {
     own_->push(std::move(event));
     return append_own_turn();
   }
@@ -119,8 +131,9 @@ void PendingEvents::push(OwnedEvent event) {
 }
 
 void PendingEvents::push_plain(const PlainEvent& event) {
-  if (is_full()) return drop();
-  if (own_ && event.sender == own_name_) {
+  const bool own = own_ && event.sender == own_name_;
+  if (is_full()) return drop(own);
+  if (own) {
     own_->push_plain(event);
     return append_own_turn();
   }
@@ -160,6 +173,7 @@ inline void PendingEvents::release_read() {
 }
 
 std::size_t PendingEvents::pop(std::span<starling_event> out) {
+  run_end_ = 0;
   while (true) {
     begin_read();
     const std::size_t count = take(out);  // 0 if the buffer had only turns of events that were read
@@ -168,8 +182,10 @@ std::size_t PendingEvents::pop(std::span<starling_event> out) {
 }
 
 std::size_t PendingEvents::pop_own_first(std::span<starling_event> out) {
-  if (!own_ || own_->progress_.accepted - own_->progress_.passed < 2 || out.empty())
-    return pop(out);
+  if (!own_ || own_->empty() || out.empty()) return pop(out);
+  const auto [accepted, passed] = own_->progress_;
+  if (run_end_ == 0) run_end_ = accepted;
+  if (passed == run_end_ || passed + 1 == accepted) return pop(out);
   begin_read();
   ++own_ahead_;
   return own_->take(out.first(1));
@@ -183,7 +199,7 @@ void PendingEvents::begin_read() {
     // A large buffer is freed once the backlog that it was for has ended.
     if (reading_.capacity > kept_buffer_bytes && filling_.used < reading_.capacity / 16)
       reading_ = {};
-    read_ = reading_.used = 0;
+    read_ = reading_.used = turns_end_ = 0;
     std::swap(reading_, filling_);
   }
 }
@@ -191,14 +207,20 @@ void PendingEvents::begin_read() {
 std::size_t PendingEvents::take(std::span<starling_event> out) {
   std::size_t count = 0;
   while (count < out.size() && read_ < reading_.used) {
-    const char* const at = reading_.data.get() + read_;
-    const Record record = *std::launder(reinterpret_cast<const Record*>(at));
+    char* const at = reading_.data.get() + read_;
+    const Record record = Record::at(at);
     if (record.kind == Record::Kind::own_turn) {
-      if (own_ahead_ == 0 && own_->take(out.subspan(count, 1)) == 0) break;
-      own_ahead_ > 0 ? --own_ahead_ : ++count;
+      const auto turns = static_cast<std::size_t>(record.number);
+      const std::size_t skipped = std::min(own_ahead_, turns);
+      const std::size_t taken =
+          own_->take(out.subspan(count, std::min(turns - skipped, out.size() - count)));
+      own_ahead_ -= skipped;
+      count += taken;
+      progress_.passed += skipped + taken;
+      Record::at(at).number -= skipped + taken;
+      if (skipped + taken < turns) break;
       read_ += record.bytes();
       bytes_ -= record.bytes();
-      ++progress_.passed;
       continue;
     }
     read_ += record.bytes();

@@ -51,14 +51,15 @@ class PendingEvents {
   void separate_replies() { replies_ = std::make_unique<PendingEvents>(SIZE_MAX); }
   PendingEvents* replies() const { return replies_.get(); }  // may be null
 
-  // From now on, the user events of the sender `name` can also be read ahead of their turn.
+  // From now on, the unordered user events of the sender `name` can be read ahead of their turn.
   void separate_own(std::string name) {
     own_name_ = std::move(name);
     own_ = std::make_unique<PendingEvents>(SIZE_MAX);
   }
   std::size_t own_bytes() const { return own_ ? own_->bytes_ : 0; }
   // Like pop(), but takes the oldest of those events, unless it is the only one. progress() counts
-  // it in its turn.
+  // it in its turn. So that other events do not starve, a run of calls takes only the events that
+  // were queued at its start, and ends with a pop().
   std::size_t pop_own_first(std::span<starling_event> out);
 
   // Queue the event. If bytes() is at an enforced limit, they count the event in a
@@ -103,7 +104,7 @@ class PendingEvents {
   char* reserve(std::size_t bytes);
   char* append(const Record& record);
   OwnedEvent& append_owned(OwnedEvent event);
-  void drop();
+  void drop(bool own);
   void release_read();
   void append_own_turn();
   void begin_read();
@@ -114,6 +115,8 @@ class PendingEvents {
   std::unique_ptr<PendingEvents> replies_, own_;
   std::string own_name_;
   std::size_t own_ahead_ = 0;  // turns whose events were read; another turn follows them
+  std::size_t turns_end_ = 0;  // the end of the last record of turns in `filling_`
+  std::uint64_t run_end_ = 0;  // see pop_own_first(); in the progress of `own_`, or 0
   Buffer filling_, reading_;
   std::size_t read_ = 0;  // bytes of `reading_`
   std::deque<Stored> owned_;
@@ -123,7 +126,7 @@ class PendingEvents {
   bool enforced_ = false, releases_in_steps_ = false;
   std::uint64_t dropped_ = 0;
   node::Checkpoints::Progress progress_;
-  OwnedEvent* overflow_ = nullptr;  // queued, and followed only by events that are never dropped
+  OwnedEvent* overflow_ = nullptr;  // queued, and followed by no event that it could count
   OwnedEvent* keyring_ = nullptr;   // the newest queued STARLING_KEYS_CHANGED
 };
 

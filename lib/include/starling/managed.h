@@ -27,8 +27,8 @@ STARLING_API int starling_event_fd(starling_node* node);
    No reply is dropped.
 
    The reading thread may wait for its own broadcasts, up to a sixteenth of "event_queue_bytes"
-   between two reads. To that end, the node's own user events overtake the other events once they
-   fill a 32nd of it, and an active reader's limit is at least 16 MiB.
+   between two reads. To that end, the node's own unordered user events overtake the others once
+   they fill a 32nd of it, and an active reader's limit is at least 16 MiB.
 
    Returns STARLING_OK or STARLING_EINVAL. */
 STARLING_API int starling_config_separate_replies(starling_config* config);

@@ -1,5 +1,8 @@
 #include "lib/c/pending_events.h"
 
+#include <map>
+#include <random>
+
 #include <gtest/gtest.h>
 
 namespace starling::test {
@@ -50,6 +53,66 @@ TEST(PendingEvents, OwnEventsOvertakeOnRequestAndCountInTheirTurn) {
   EXPECT_TRUE(events.empty());
   EXPECT_EQ(events.bytes(), 0u);
   EXPECT_EQ(events.progress().passed, 5u);
+}
+
+TEST(PendingEvents, OwnEventDoesNotOvertakeTheOverflowOfEarlierOnes) {
+  capi::PendingEvents events(1);
+  events.separate_own("me");
+  events.push_plain({"a", "peer"});
+  events.push_plain({"b", "peer"});
+  events.enforce_limit();
+  for (const char* sender : {"peer", "me", "peer", "me", "peer"})
+    events.push_plain({"lost", sender});
+  EXPECT_STREQ(pop_one(events).name, "a");
+  events.push_plain({"1", "me"});
+  events.push_plain({"2", "me"});
+  std::string read;
+  for (starling_event event{}; events.pop_own_first({&event, 1}) == 1;)
+    read += event.kind == STARLING_OVERFLOW ? std::string(event.count, '-') : event.name;
+  EXPECT_EQ(read, "--1b---2");
+  EXPECT_EQ(events.dropped(), 5u);
+}
+
+TEST(PendingEvents, OwnEventsThatHaveOvertakenTakeNoSpace) {
+  capi::PendingEvents events(1);
+  events.separate_own("me");
+  events.push_plain({"job", "peer"});
+  events.push_plain({"result", "me"});
+  for (int i = 0; i < 1'000; ++i) events.push_plain({"result", "me"});
+  starling_event event{};
+  for (int i = 0; i < 1'000; ++i) events.pop_own_first({&event, 1});
+  EXPECT_LT(events.bytes(), 200u);
+}
+
+TEST(PendingEvents, RandomOvertakingKeepsEachSendersOrderAndPassesNoUnreadEvent) {
+  capi::PendingEvents events(1);
+  events.separate_own("me");
+  std::map<std::string, std::deque<std::uint64_t>> unread;
+  std::mt19937 random(1);
+  std::array<starling_event, 4> out{};
+  for (int step = 0; step < 20'000; ++step) {
+    const auto space = std::span(out).first(1 + random() % out.size());
+    const bool was_empty = events.empty();
+    const std::size_t count = random() % 2 == 0 ? events.pop(space) : events.pop_own_first(space);
+    ASSERT_EQ(count == 0, was_empty);
+    for (auto left = random() % 4; left > 0; --left) {  // must not invalidate `out`
+      const std::string sender = random() % 2 == 0 ? "me" : "peer";
+      const std::string name =
+          std::to_string(unread[sender].emplace_back(events.progress().accepted));
+      random() % 2 == 0
+          ? events.push_plain({name, sender})
+          : events.push({.fields = {.kind = STARLING_USER_EVENT}, .name = name, .sender = sender});
+    }
+    for (const starling_event& event : space.first(count)) {
+      ASSERT_EQ(event.name, std::to_string(unread[event.sender].at(0)));
+      unread[event.sender].pop_front();
+    }
+    for (const auto& [sender, numbers] : unread)
+      ASSERT_TRUE(numbers.empty() || events.progress().passed <= numbers.front());
+    ASSERT_EQ(events.empty(), unread["me"].empty() && unread["peer"].empty());
+    ASSERT_EQ(events.empty(), events.bytes() == 0);
+    ASSERT_EQ(events.empty(), events.progress().passed == events.progress().accepted);
+  }
 }
 
 TEST(PendingEvents, BatchAboveTheLimitIsKeptForAnActiveReader) {

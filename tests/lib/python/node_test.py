@@ -414,6 +414,24 @@ class NodeTest(unittest.TestCase):
             sent.result(SECONDS)
             read.result(SECONDS)
 
+    def test_own_causal_events_stay_behind_their_unread_cause(self):
+        one, two = self.pair(ordering=True, event_queue_bytes=64 << 10)
+        with one.subscribe("t") as subscription:
+            delivered = (delivery.event.name for delivery in subscription if delivery.event)
+            for node, name in zip((two, one, one, one), "abcd"):
+                node.publish(name, bytes(2000), order=Order.CAUSAL, topic="t")
+                self.assertEqual(next(delivered), name)
+        self.assertEqual([next_of(one, starling.UserEvent).name for _ in range(4)], list("abcd"))
+
+    def test_publisher_with_a_window_of_own_events_takes_other_events(self):
+        one, two = self.pair(event_queue_bytes=1 << 20)
+        two.send("one", "waiting", reliable=True)
+        for number in range(200):
+            one.broadcast("own", bytes(8000))
+            if number >= 10 and isinstance(one.next_event(SECONDS), starling.Message):
+                return
+        self.fail("the node's own events have starved the message")
+
     def test_unreferenced_node_releases_its_port(self):
         address = starling.Node(**OPTIONS).address
         gc.collect()
