@@ -30,7 +30,7 @@ constexpr std::uint32_t pause_intervals_max = 16;
 constexpr std::uint32_t pause_intervals_empty = 30;
 // A cold start asks this many replicas per round.
 constexpr std::size_t holders_asked_max = 64;
-// One loaded holder suffices, so the first rounds list only a sample. A round cannot ask all of it.
+// One loaded holder suffices, so the first rounds list only a sample.
 constexpr std::size_t holders_sampled = 2 * holders_asked_max, sampled_rounds_max = 8;
 // A page may hold a single entry. The responses to a window must fit in the peer's burst.
 constexpr std::uint32_t map_paged_entries_max = 32, map_pull_window = 32;
@@ -530,7 +530,8 @@ void KvReplica::apply(const ReplyTo& from, const MapProbe& probe, Time time) {
   MapState state{summary(probe.token)};
   // For other cells, a bridge stands for its own cell, so it must have pulled that first.
   if (from.fleet && state.awaits == Awaits::cells) {
-    if (loading_->clock_is_behind || !std::ranges::all_of(loading_->missing, &ReplyTo::fleet)) {
+    if (loading_->clock_is_behind || loading_->sampled ||
+        !std::ranges::all_of(loading_->missing, &ReplyTo::fleet)) {
       state.awaits = Awaits::members;
     } else if (file_ || loading_->awaits_next() == Awaits::cell_file) {
       state.awaits = Awaits::cell_file;

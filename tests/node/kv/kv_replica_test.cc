@@ -413,6 +413,34 @@ TEST_F(MapSyncAlone, UnverifiedSenderGetsNoMoreBytesThanItSent) {
   }
 }
 
+TEST_F(MapSyncAlone, BridgeThatHasPulledOnlyASampleDoesNotStandForItsCell) {
+  const ReplyTo remote{.at = {IpAddress::v4(10, 0, 1, 1), 1}, .proven = true, .fleet = true};
+  holders_ = {.remote = {remote.at}};
+  for (std::uint16_t port = 1; port <= 128; ++port)
+    holders_->local.push_back({IpAddress::v4(10, 0, 0, 1), port});
+  // The responses to all probes, including those of an earlier run, arrive within one round.
+  std::optional<KvReplica> bridge;
+  for (std::uint64_t run = 0; run < 20; ++run) {
+    KvReplica::Options options{.name = "b", .expects_join = true};
+    options.seed = run;
+    bridge.emplace(options, *this, *this, std::nullopt, time_).set_members(200, time_.now);
+    bridge->poll(after(seconds(2)));
+  }
+  const auto receive = [&](const ReplyTo& from, const KvMessage& message) {
+    bridge->take(from, as_bytes(encode_fields(message)), after(seconds(2)));
+  };
+  for (const auto& sent : std::exchange(answers_, {})) {
+    const std::uint32_t token = std::get<MapProbe>(read_message<KvMessage>(sent)->body).token;
+    receive({.proven = true}, {MapState{{.awaits = Awaits::peers, .token = token}}});
+  }
+  ASSERT_FALSE(bridge->awaited_peer());
+  receive(remote, {MapProbe{}});
+  EXPECT_EQ(std::get<MapState>(read_message<KvMessage>(answers_.back())->body).awaits,
+            Awaits::members);
+  bridge->poll(after(seconds(3)));
+  EXPECT_FALSE(bridge->ready());
+}
+
 TEST_F(MapSyncAlone, SlowPeerCannotKeepThePullByItsInvitations) {
   const ReplyTo slow{.at = {IpAddress::v4(10, 0, 0, 1), 1}, .proven = true};
   const ReplyTo honest{.at = {IpAddress::v4(10, 0, 0, 2), 1}, .proven = true};
