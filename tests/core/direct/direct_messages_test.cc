@@ -1,6 +1,8 @@
 // Sending and receiving direct messages through a node.
 #include "core/direct/direct_messages.h"
 
+#include <map>
+
 #include <gtest/gtest.h>
 
 #include "tests/support/message_json.h"
@@ -75,6 +77,54 @@ TEST(DirectMessages, RandomRecipientIsOneOfTheFewPeersWithTheService) {
     EXPECT_EQ(recipients(DirectMessageKind::kv_probe), (std::set{1, 2}));
     EXPECT_EQ(recipients(DirectMessageKind::failed_request), (std::set{3}));
     EXPECT_GT(recipients(DirectMessageKind::path_request).size(), 100u);
+  }
+}
+
+TEST(DirectMessages, RandomRecipientIsUniformAfterServicesChangeAndSlotsAreReused) {
+  for (const std::uint32_t shards : {1u, 4u}) {
+    EngineOptions options = NodePair::options_at("me", 1);
+    options.swim.gossip_to_the_dead_time = 1ms;
+    options.swim.probe_interval = 1s;
+    ShardedNode node(options, shards);
+    std::uint32_t incarnation = 0;
+    const auto announce = [&](int port, bool has_kv) {
+      const std::string name = std::to_string(port);
+      const Peer peer{.name = name};
+      Alive alive = peer.alive(++incarnation);
+      alive.port = static_cast<std::uint16_t>(port);
+      alive.abilities = ability_extensions;
+      if (!has_kv) alive.abilities |= ability_lacks_kv;
+      node.receive_message(0, alive);
+    };
+    const auto leave = [&](int port) {
+      const std::string name = std::to_string(port);
+      node.receive_message(0, dead(name, incarnation, name));
+      node.command({.what = commands::ForceLeave{.name = name, .prune = true}});
+    };
+    const auto expect_recipients = [&](const std::vector<int>& ports) {
+      const std::array content{static_cast<std::byte>(DirectMessageKind::kv_probe)};
+      node.take_packets();
+      for (std::size_t i = 0; i < 200 * ports.size(); ++i)
+        node.command({.what = commands::DirectMessage{.content = content}});
+      std::map<int, int> counts;
+      for (const SentPacket& packet : node.take_packets()) ++counts[packet.to.port];
+      EXPECT_EQ(counts.size(), ports.size());
+      for (const int port : ports) EXPECT_NEAR(counts[port], 200, 55) << port;
+    };
+    for (int port = 2'001; port <= 2'020; ++port) announce(port, true);
+    for (int port = 2'001; port <= 2'020; ++port) leave(port);
+    node.advance(60s);  // frees their slots
+    for (int port = 1; port <= 900; ++port) announce(port, port <= 3 || port % 300 == 0);
+    std::set<std::uint32_t> rows;
+    for (const CapturedEvent& event : node.take_events()) {
+      if (const auto* member = event.as<events::Member>()) rows.insert(member->number);
+    }
+    ASSERT_LT(rows.size(), 910u) << "most of the 20 slots must have been reused";
+    expect_recipients({1, 2, 3, 300, 600, 900});
+    announce(2, false);
+    announce(64, true);
+    leave(600);
+    expect_recipients({1, 3, 64, 300, 900});
   }
 }
 
