@@ -55,13 +55,13 @@ Connection::~Connection() {
   budget_.reserved -= reserved_;
 }
 
-void Connection::write(Bytes header, Bytes body) {
+[[gnu::flatten]] void Connection::write(Bytes header, Bytes body) {
   std::array<std::byte, length_bytes> length;
   Writer(length).u32(static_cast<std::uint32_t>(header.size() + body.size()));
   for (const Bytes part : {Bytes(length), header, body}) output_.push(part);
 }
 
-std::optional<Bytes> Connection::read() {
+[[gnu::flatten]] std::optional<Bytes> Connection::read() {
   Reader in(input_.bytes());
   const std::uint32_t length = in.u32();
   broken_ |= length > budget_.message_bytes_max;
@@ -88,9 +88,12 @@ bool Connection::receive(Instant now, const ReplyTo& from, const Frame& frame) {
   open_ = true;
   heard_at_ = now;
   apply_ack(now, frame);
+  const bool may_wait = !ack_due_ && early_.empty() && frame.position == received_ &&
+                        !frame.data.empty() && frame.data.size() < Frame::data_bytes_max;
   if (frame.transmission == 0 || !accept_data(frame)) return true;
   arrivals_.add(frame.transmission);
   ack_due_ = true;
+  ack_at_ = may_wait ? now + budget_.ack_delay : now;
   // More frames can arrive between two flushes than one ack covers.
   if (++unacked_frames_ % (TransportAck::span / 4) == 0 && unacked_frames_ <= Path::window_max)
     earlier_acks_.emplace_back(arrivals_, received_);
@@ -161,7 +164,10 @@ void Connection::update_window() {
   const std::size_t window = budget_.window_bytes();
   const std::uint64_t limit = received_ - input_.bytes().size() + reserved_ + window;
   if (limit <= receive_limit_) return;
-  ack_due_ |= limit >= receive_limit_ + window / 4 || received_ == receive_limit_;
+  if (limit >= receive_limit_ + window / 4 || received_ == receive_limit_) {
+    ack_due_ = true;
+    ack_at_ = Instant::min();
+  }
   if (ack_due_) receive_limit_ = limit;
 }
 
@@ -219,7 +225,11 @@ Instant Connection::send_probe(Instant now, const SendFrame& send) {
       !open_ || (flight_.empty() && (acked_ < written() || (!is_server_ && !flight_.has_ack())));
   const auto due = [&] {
     if (is_server_ && !open_ && retried_at_ != Instant::min()) return Instant::max();
-    if (!retries) return flight_.probe_time(path_, round_trip_estimate);
+    if (!retries) {
+      const Instant at = flight_.probe_time(path_, round_trip_estimate);
+      return at != Instant::max() && sent_ - acked_ < Frame::data_bytes_max ? at + budget_.ack_delay
+                                                                            : at;
+    }
     return retried_at_ + path_.round_trip({}) +
            connection_retries.delay(std::max(retries_, 1U) - 1);
   };
@@ -248,15 +258,17 @@ Instant Connection::flush(Instant now, const SendFrame& send) {
   output_.compact();
   reserve(now);
   if (nonce_ != 0) update_window();
-  for (const auto& [arrivals, received] : std::exchange(earlier_acks_, {})) {
+  for (const auto& [arrivals, received] : earlier_acks_) {
     Arrivals::Buffer buffer;
     transmit(now, send, {.ack = arrivals.ack(buffer), .received = received});
   }
+  earlier_acks_.clear();
   unacked_frames_ = 0;
   Instant due = flight_.detect_losses(now, path_);
   due = std::min(due, send_data(now, send));
   due = std::min(due, send_probe(now, send));
-  if (ack_due_ && open_) transmit(now, send, {});
+  if (ack_due_ && open_ && now >= ack_at_) transmit(now, send, {});
+  if (ack_due_ && open_) due = std::min(due, ack_at_);
   return std::min(due, check_stall(now));
 }
 

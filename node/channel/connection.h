@@ -29,6 +29,9 @@ struct Budget {
   std::size_t window_bytes_max = 0;
   std::size_t message_bytes_max = 0;           // a larger message breaks its connection
   Duration delay_ceiling = Path::ceiling_max;  // see EngineOptions::delay_ceiling()
+  // How long the ack of a single short frame may wait for data to travel with (RFC 1122, 4.2.3.2).
+  // Both ends should have the same value.
+  Duration ack_delay{};
   std::size_t connections = 0, reserved = 0;
 
   std::size_t window_bytes() const {
@@ -147,6 +150,7 @@ class Connection {
   Arrivals arrivals_;
   std::uint32_t unacked_frames_ = 0;
   bool ack_due_ = false;
+  Instant ack_at_ = Instant::min();  // when a due ack needs a frame of its own
   std::vector<std::pair<Arrivals, std::uint64_t>> earlier_acks_;  // with received_; see receive()
 };
 

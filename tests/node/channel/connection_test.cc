@@ -70,6 +70,24 @@ TEST_F(ConnectionTest, DeliversInOrderDespiteLossDuplicationAndReordering) {
   }
 }
 
+TEST_F(ConnectionTest, DelayedAckTravelsWithTheResponseOrFollowsWithoutAProbe) {
+  budget.ack_delay = 20ms;
+  pair.run(1s);
+  int frames = 0;
+  pair.passes = [&](auto&&...) { return ++frames > 0; };
+  for (Connection* end : {&client, &server, &client, &server}) {
+    end->write({}, as_bytes("x"));
+    pair.run(3ms);
+  }
+  EXPECT_EQ(frames, 4);
+  pair.run(1s);
+  EXPECT_EQ(frames, 5);
+  EXPECT_EQ(server.acked(), server.written());
+  client.write({}, as_bytes(std::string(Frame::data_bytes_max, 'x')));
+  pair.run(3ms);
+  EXPECT_EQ(client.acked(), client.written());
+}
+
 TEST_F(ConnectionTest, ReaderThatStopsHoldsTheWriterBackAndSurvivesALostWindowUpdate) {
   pair.reads = false;
   for (int i = 0; i < 100; ++i) client.write({}, as_bytes(std::string(1'000, 'x')));
