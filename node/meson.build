@@ -45,6 +45,7 @@ node_sources = files(
   'options.cc',
   'order/api.cc',
   'order/archive.cc',
+  'order/block_cache.cc',
   'order/client.cc',
   'order/cursor.cc',
   'order/directory.cc',

@@ -28,8 +28,9 @@ std::expected<order::Publication, std::string> publication_of(const PublishReque
                             .optimistic = request.optimistic};
 }
 
-PublishResult result_of(const order::Outcome& outcome) {
-  PublishResult result;
+PublishResult result_of(const order::Outcome& outcome, std::string buffer) {
+  buffer.clear();
+  PublishResult result{.published = {.id = std::move(buffer)}};
   Published& published = result.published;
   if (!outcome.error.empty()) {
     result.error = outcome.error;
@@ -43,7 +44,7 @@ PublishResult result_of(const order::Outcome& outcome) {
   if (published.verified) {
     order::append_id(outcome.group, outcome.position, published.id);
   } else {
-    published.id = std::to_string(outcome.timestamp);
+    order::append_decimal(outcome.timestamp, published.id);
   }
   if (outcome.serf_members_missed > 0) {
     result.warning = fmt::format("Serf members will not receive the event: members={}",

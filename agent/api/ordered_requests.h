@@ -39,7 +39,8 @@ struct PublishResult {
   std::string error = {};    // empty on success
   std::string warning = {};  // not empty if Serf members will not receive the event
 };
-PublishResult result_of(const order::Outcome& outcome);
+// Published::id reuses the capacity of `buffer`.
+PublishResult result_of(const order::Outcome& outcome, std::string buffer = {});
 
 // See order::Subscription for the fields.
 struct FollowRequest {

@@ -115,13 +115,13 @@ void sign_event(const member::CommandSigner& signer, EventFlags& options, EventR
   const std::string_view payload = view_of(request).payload;
   for (const Order order : {Order::fifo, Order::causal, Order::time, Order::total}) {
     if (options.order != to_text(order)) continue;
-    auto event = member::sign_publication(signer, {.order = order,
-                                                   .topic = options.topic,
-                                                   .name = request.name,
-                                                   .payload = as_bytes(payload),
-                                                   .client_id = options.id});
-    options.id = std::move(event.client_id);
-    request.payload = std::move(event.payload);
+    const auto event = member::sign_publication(signer, {.order = order,
+                                                         .topic = options.topic,
+                                                         .name = request.name,
+                                                         .payload = as_bytes(payload),
+                                                         .client_id = options.id});
+    options.id = event.client_id;
+    request.payload = event.payload;
     return;
   }
   request.payload = signer.sign({member::CommandKind::event, request.name, {}, payload});

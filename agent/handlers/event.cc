@@ -83,9 +83,9 @@ HandlerEvent::Kind handler_kind_of(order::Delivery::Kind kind) {
   std::unreachable();
 }
 
-// Consecutive events share most texts, and comparing is cheaper than assigning.
-[[gnu::flatten]] void update_text(std::string& text, std::string_view value) {
-  if (text != value) text = value;
+// Consecutive events have texts of the same sizes, and assigning is slower than overwriting.
+void update_text(std::string& text, std::string_view value) {
+  text.size() == value.size() ? void(value.copy(text.data(), value.size())) : void(text = value);
 }
 
 }  // namespace
@@ -96,11 +96,12 @@ order::Now order_now() {
           .wall_us = static_cast<std::uint64_t>(wall / std::chrono::microseconds(1))};
 }
 
-void assign(const order::Delivery& delivery, const order::Consumer* consumer, HandlerEvent& out) {
+[[gnu::flatten]] void assign(const order::Delivery& delivery, const order::Consumer* consumer,
+                             HandlerEvent& out) {
   out.kind = handler_kind_of(delivery.kind);
   update_text(out.name, delivery.name);
   out.time = delivery.time;
-  out.payload = as_text(delivery.payload);
+  update_text(out.payload, as_text(delivery.payload));
   update_text(out.signer, delivery.signer);
   out.missed = 0;
   EventPosition& position = out.position ? *out.position : out.position.emplace();
@@ -114,7 +115,7 @@ void assign(const order::Delivery& delivery, const order::Consumer* consumer, Ha
     if (gap) order::append_id(delivery.group, delivery.after, position.after);
   }
   if (consumer != nullptr && (position.id.empty() || !consumer->cursor_is_id())) {
-    position.cursor = order::to_text(consumer->cursor());
+    consumer->append_cursor(position.cursor);
   }
   position.timestamp = delivery.timestamp;
   position.tentative_id = delivery.tentative_id;

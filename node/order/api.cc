@@ -7,7 +7,7 @@ namespace starling::order {
 
 void append_id(const Delivery& delivery, std::string& out) {
   if (delivery.sequenced()) return append_id(delivery.group, delivery.position, out);
-  if (delivery.timestamp != 0) out += std::to_string(delivery.timestamp);
+  if (delivery.timestamp != 0) append_decimal(delivery.timestamp, out);
 }
 
 std::string_view to_text(SequencerState state) {

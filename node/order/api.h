@@ -29,7 +29,7 @@ struct Publication {
   Bytes payload;
   bool starling_only = false;  // accept an event that is too large for Serf members
 
-  // The remaining fields apply to total order only.
+  // The next four fields apply to total order only.
   // An idempotency key of at most client_id_bytes_max bytes. While the journal retains an event
   // with this key and topic, a further one is not sequenced and gets the first one's position.
   std::string_view client_id;
@@ -38,6 +38,9 @@ struct Publication {
   Duration timeout{};
   bool fallback = false;    // after the timeout, send the event in FIFO order instead of failing
   bool optimistic = false;  // also deliver the event as tentative; timeout at most a minute
+
+  // The payload stays valid until the outcome, so the other orders need not copy it. Not in cells.
+  bool borrowed = false;
 };
 
 // The result of a publication or a commit.
@@ -97,6 +100,8 @@ struct Delivery {
   bool late = false;  // an event that may have to follow this one has been delivered first
   bool already_delivered = false;  // this member has delivered a copy as an ordinary user event
   std::string_view signer = {};    // set by OrderOptions::authorize; valid as long as the Ordering
+  // If not null, a copy of this pointer keeps `payload` valid; see Host::take_buffer().
+  const std::shared_ptr<const void>* payload_owner = nullptr;
 
   bool sequenced() const {
     return order == Order::total && (kind == Kind::event || kind == Kind::gap);
@@ -163,6 +168,8 @@ class Consumer {
   virtual bool cursor_is_id() const = 0;
   // The number of events, of all topics, between the cursor and the newest known event.
   virtual std::uint64_t lag() const = 0;
+  // Appends the text of cursor() to `out`, without an allocation of its own.
+  virtual void append_cursor(std::string& out) const = 0;
 };
 
 // What a member needs to continue its own deliveries in another run.

@@ -33,7 +33,10 @@ void forget_old_epochs(std::map<std::uint64_t, std::uint64_t>& epochs) {
 template <class Visit>
 void for_each_entry(const Batch& batch, Visit&& visit) {
   Reader in(batch.entries);
+  const std::size_t ahead = 8 * batch.entries.size() / std::max(batch.count, 1U);
   for (std::uint32_t i = 1; i <= batch.count; ++i) {
+    // An old record is not in the processor's cache. Entries tend to have similar sizes.
+    __builtin_prefetch(in.rest().data() + std::min(in.left(), ahead));
     visit(read_entry(in), Position{batch.epoch, batch.previous.counter + i});
   }
 }
@@ -77,6 +80,18 @@ const StoredBatch* Archive::last_events() const {
   const auto last = std::find_if(records_.rbegin(), records_.rend(),
                                  [](const auto& record) { return record.stored.batch.count > 0; });
   return last == records_.rend() ? nullptr : &last->stored;
+}
+
+const StoredBatch* Archive::find_batch(Bytes bytes) const {
+  Reader in(bytes);
+  const Position previous{in.u64(), in.u64()};
+  const auto next = std::ranges::upper_bound(
+      records_, previous, {},
+      [](const JournalRecord& record) { return record.stored.batch.end(); });
+  return next != records_.end() && next->stored.batch.count > 0 &&
+                 as_text(next->stored.bytes) == as_text(bytes)
+             ? &next->stored
+             : nullptr;
 }
 
 bool Archive::has_passed(const BatchEntry& entry) const {
@@ -196,8 +211,12 @@ DroppedMarks Archive::marks_before(std::uint64_t needed) const {
         raise_mark(marks.epochs[epoch], counter);
     }
     const Batch& batch = records_[index].stored.batch;
+    std::string_view topic;
+    std::uint64_t* mark = nullptr;
     for_each_entry(batch, [&](const BatchEntry& entry, Position position) {
-      raise_mark(marks.topics[hash_topic(entry.topic)], position.counter);
+      if (std::exchange(topic, entry.topic) != entry.topic || mark == nullptr)
+        mark = &marks.topics[hash_topic(topic)];
+      raise_mark(*mark, position.counter);
     });
     raise_mark(marks.epochs[batch.epoch], batch.end().counter);
   }

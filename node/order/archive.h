@@ -36,6 +36,9 @@ class Archive {
   // Returns the newest batch that has events, or nullptr.
   const StoredBatch* last_events() const;
 
+  // Returns the retained batch that has events and equals `bytes`, or nullptr.
+  const StoredBatch* find_batch(Bytes bytes) const;
+
   // Returns the response to an event that must not be sequenced (again), or nullopt.
   std::optional<Response> find(const BatchEntry& entry, std::optional<Position> retry_after) const;
   // Returns true if this number of the entry's run, or a later one, is retained.

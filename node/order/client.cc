@@ -29,6 +29,11 @@ void Client::add(std::uint64_t number, Call call) {
   calls_.emplace_hint(calls_.end(), number, std::move(call));
 }
 
+// Most responses arrive in order.
+Client::Calls::iterator Client::find(std::uint64_t number) {
+  return !calls_.empty() && calls_.begin()->first == number ? calls_.begin() : calls_.find(number);
+}
+
 Client::Call Client::extract(Calls::iterator call) {
   last_ended_ = std::max(last_ended_, call->first);
   if (call->first <= written_) written_bytes_ -= call->second.body.size();
@@ -36,7 +41,7 @@ Client::Call Client::extract(Calls::iterator call) {
 }
 
 void Client::cancel(std::uint64_t number) {
-  if (const auto found = calls_.find(number); found != calls_.end()) extract(found);
+  if (const auto found = find(number); found != calls_.end()) extract(found);
 }
 
 void Client::on_frame(const ReplyTo& from, const Frame& frame) {
@@ -58,11 +63,11 @@ void Client::note_progress() {
 
 void Client::finish_calls(const OnEnd& on_end) {
   while (const std::optional<Bytes> message = connection_ ? connection_->read() : std::nullopt) {
-    const Decoded<Response> response = read_message<Response>(*message);
+    const Decoded<Response> response = decode_response(*message);
     if (response) progress_at_ = state_.now.at;
     if (!response) {
       state_.reject("response", "malformed");
-    } else if (const auto found = calls_.find(response->number); found != calls_.end()) {
+    } else if (const auto found = find(response->number); found != calls_.end()) {
       Call call = extract(found);
       on_end(group_, response->number, call, &*response);
     }
@@ -87,7 +92,7 @@ void Client::finish_calls(const OnEnd& on_end) {
   }
 }
 
-void Client::write_calls(const Group& group) {
+[[gnu::flatten]] void Client::write_calls(const Group& group) {
   for (auto at = calls_.upper_bound(written_); at != calls_.end(); ++at) {
     Call& call = at->second;
     if (written_bytes_ >= window_bytes || connection_->unsent_bytes() >= unsent_calls_bytes_max)
@@ -97,7 +102,7 @@ void Client::write_calls(const Group& group) {
     const Duration age = state_.now.at - call.age_from.value_or(state_.now.at);
     const auto age_us = static_cast<std::uint64_t>(age / std::chrono::microseconds(1));
     write_fields(Request{call.kind, at->first, group.head, call.sent_after, age_us}, header);
-    connection_->write(header.written(), call.body);
+    connection_->write(header.written(), as_bytes(call.body));
     call.stream_end = connection_->written();
     call.sent_after = call.sent_after.value_or(group.head);
     written_ = at->first;

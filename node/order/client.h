@@ -15,7 +15,7 @@ class Client {
 
   struct Call {
     Request::Kind kind = Request::Kind::submit;
-    Buffer body = {};
+    std::pmr::string body = {};
     Instant deadline = Instant::max();
     // The call also lasts this long after each progress of the queue, so a slow path or a busy
     // sequencer only delays it.
@@ -56,7 +56,8 @@ class Client {
   Instant flush();
 
  private:
-  using Calls = std::map<std::uint64_t, Call>;
+  using Calls = std::pmr::map<std::uint64_t, Call>;
+  Calls::iterator find(std::uint64_t number);
   Call extract(Calls::iterator call);
   void write_calls(const Group& group);
   void disconnect();
@@ -64,7 +65,7 @@ class Client {
 
   OrderState& state_;
   const GroupId group_;
-  Calls calls_;
+  Calls calls_{&state_.memory};
   std::uint64_t last_ended_ = 0;            // the highest number
   Instant next_deadline_ = Instant::max();  // may be too early
 

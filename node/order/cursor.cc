@@ -13,11 +13,6 @@ namespace {
 
 constexpr std::size_t cursor_groups_max = 257;  // OrderState::groups_max, and the local log
 
-void append_number(std::uint64_t number, std::string& out) {
-  std::array<char, 20> digits;
-  out.append(digits.data(), std::to_chars(digits.begin(), digits.end(), number).ptr);
-}
-
 template <class Number>
 bool parse_number(std::string_view text, int base, Number& number) {
   const auto [end, error] = std::from_chars(text.begin(), text.end(), number, base);
@@ -53,10 +48,12 @@ GroupId group_of(std::string_view topics) {
   return {in.u64(), in.u64()};
 }
 
-void append_id(GroupId group, Position position, std::string& out) {
-  append_number(position.epoch, out);
-  out += '-';
-  append_number(position.counter, out);
+[[gnu::flatten]] void append_id(GroupId group, Position position, std::string& out) {
+  constexpr std::size_t digits_max = 20;
+  std::array<char, 2 * digits_max + 1> text;
+  char* at = std::to_chars(text.data(), text.data() + digits_max, position.epoch).ptr;
+  *at++ = '-';
+  out += std::string_view(text.data(), std::to_chars(at, at + digits_max, position.counter).ptr);
   if (group == GroupId::local) {
     out += "@local";
   } else if (group != GroupId::all) {
@@ -69,11 +66,8 @@ void append_id(GroupId group, Position position, std::string& out) {
 
 std::string to_text(const Cursor& cursor) {
   std::string text;
-  for (const auto& [group, position] : cursor) {
-    if (!text.empty()) text += ',';
-    append_id(group, position, text);
-  }
-  return text.empty() ? "0-0" : text;
+  append_cursor(cursor, text);
+  return text;
 }
 
 std::expected<Cursor, std::string> parse_cursor(std::string_view text) {

@@ -7,6 +7,8 @@
 // Values and pure functions.
 #pragma once
 
+#include <array>
+#include <charconv>
 #include <expected>
 #include <map>
 #include <string>
@@ -43,7 +45,19 @@ using Cursor = std::map<GroupId, Position>;
 
 // Appends the id of the event at `position` to `out`.
 void append_id(GroupId group, Position position, std::string& out);
-// An empty cursor is written `0-0`.
+// Appends a number to a text that has `+=`.
+void append_decimal(std::uint64_t number, auto& out) {
+  std::array<char, 20> digits;
+  out += std::string_view(digits.data(), std::to_chars(digits.begin(), digits.end(), number).ptr);
+}
+// Appends the text of a Cursor with any allocator. An empty cursor is written `0-0`.
+void append_cursor(const auto& cursor, std::string& out) {
+  if (cursor.empty()) out += "0-0";
+  for (const auto& [group, position] : cursor) {
+    if (group != cursor.begin()->first) out += ',';
+    append_id(group, position, out);
+  }
+}
 std::string to_text(const Cursor& cursor);
 // Parses an id or a cursor. The error is for the user.
 std::expected<Cursor, std::string> parse_cursor(std::string_view text);

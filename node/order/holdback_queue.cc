@@ -79,13 +79,14 @@ std::uint64_t HoldbackQueue::next_timestamp() {
   return timestamp_ = std::max(state_.now.wall_us, timestamp_ + 1);
 }
 
-Buffer HoldbackQueue::take_dependencies() {
-  std::vector<Dependency> all;
-  for (const auto& [run, newest] : std::exchange(frontier_, {})) {
+std::pmr::string HoldbackQueue::take_dependencies() {
+  std::pmr::vector<Dependency> all(&state_.memory);
+  for (const auto& [run, newest] : frontier_) {
     const auto age = std::max(state_.now.at - newest.second, Duration::zero()) / milliseconds(1);
     note_change(run);
     all.push_back({run, newest.first, static_cast<std::uint64_t>(age)});
   }
+  frontier_.clear();
   if (all.size() > dependencies_max) {
     state_.host.log(Host::Severity::warning, "order-dependencies",
                     "Causal event omits its oldest dependencies: senders=" +
@@ -93,7 +94,7 @@ Buffer HoldbackQueue::take_dependencies() {
     std::ranges::sort(all, {}, &Dependency::age_ms);
     all.resize(dependencies_max);
   }
-  Buffer buffer;
+  std::pmr::string buffer(&state_.memory);
   for (const Dependency& dependency : all) append_fields(dependency, buffer);
   return buffer;
 }
@@ -103,15 +104,16 @@ void HoldbackQueue::add(const Stamp& stamp, const events::User& event) {
     timestamp_ = std::max(timestamp_, stamp.timestamp);
   }
   auto local =
-      std::make_shared<LocalEvent>(Delivery{.order = Order{std::to_underlying(stamp.kind)},
-                                            .topic = stamp.topic,
-                                            .sender = stamp.sender,
-                                            .name = event.name,
-                                            .payload = event.payload,
-                                            .time = event.time,
-                                            .timestamp = stamp.timestamp,
-                                            .tentative_id = stamp.fallback ? stamp.timestamp : 0,
-                                            .already_delivered = event.repeated});
+      state_.make_shared<LocalEvent>(Delivery{.order = Order{std::to_underlying(stamp.kind)},
+                                              .topic = stamp.topic,
+                                              .sender = stamp.sender,
+                                              .name = event.name,
+                                              .payload = event.payload,
+                                              .time = event.time,
+                                              .timestamp = stamp.timestamp,
+                                              .tentative_id = stamp.fallback ? stamp.timestamp : 0,
+                                              .already_delivered = event.repeated},
+                                     &state_.memory, state_.take_payload(event.payload));
   local->run = stamp.run;
   if (stamp.kind == StampKind::time) {
     const TimeKey key{stamp.timestamp, stamp.run};
@@ -121,8 +123,11 @@ void HoldbackQueue::add(const Stamp& stamp, const events::User& event) {
     time_due_.emplace_back(state_.now.at + state_.options.time_delay, key, ++accepted_);
     return;
   }
-  Held held{.event = std::move(local), .number = stamp.number, .received_at = state_.now.at};
-  held.dependencies = stamp.dependencies.to_vector();
+  Held held{.event = std::move(local),
+            .number = stamp.number,
+            .received_at = state_.now.at,
+            .dependencies = std::pmr::vector<Dependency>(&state_.memory)};
+  stamp.dependencies.for_each([&](const Dependency& each) { held.dependencies.push_back(each); });
   hold(event.sender, std::move(held));
 }
 
@@ -275,7 +280,7 @@ void HoldbackQueue::deliver(const Held& held) {
   log_.append(held.event);
 }
 
-Instant HoldbackQueue::drain(std::deque<Held>& queue) {
+Instant HoldbackQueue::drain(std::pmr::deque<Held>& queue) {
   for (; !queue.empty(); queue.pop_front()) {
     Held& held = queue.front();
     if (held.number != 0) pass_earlier(held);

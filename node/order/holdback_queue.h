@@ -47,14 +47,14 @@ class HoldbackQueue {
   // all received events, unless the wall clocks differ by more than ten seconds.
   std::uint64_t next_timestamp();
   // Returns the encoded dependencies of the next causal event, which must be sent.
-  Buffer take_dependencies();
+  std::pmr::string take_dependencies();
 
  private:
   struct Held {
     LocalEventPtr event;
     std::uint64_t number = 0;  // 0 for a gap
     Instant received_at{};
-    std::vector<Dependency> dependencies = {};
+    std::pmr::vector<Dependency> dependencies = {};
     std::uint64_t arrival = 0;  // see accepted()
     std::size_t satisfied = 0;  // the leading dependencies that need no further check
     std::optional<TopicsRequest> request = {};  // for a gap, until its sender responds
@@ -82,7 +82,7 @@ class HoldbackQueue {
   void deliver(const Held& held);
   void pass_earlier(const Held& held);
   void raise_timestamp(std::uint64_t& highest, const Held& held) const;
-  Instant drain(std::deque<Held>& queue);
+  Instant drain(std::pmr::deque<Held>& queue);
   void hold(std::uint64_t sender, Held held);
   Instant release_by_time();
   bool is_full() const { return released_ || held_bytes_ > state_.options.retention_bytes; }
@@ -102,15 +102,17 @@ class HoldbackQueue {
   std::set<std::uint64_t> changed_, saved_;
   std::size_t held_bytes_ = 0, held_count_ = 0;
 
-  std::map<std::uint64_t, std::deque<Held>> queues_;  // by sender; none is empty
+  std::pmr::map<std::uint64_t, std::pmr::deque<Held>> queues_{
+      &state_.memory};  // by sender; none is empty
   std::map<std::uint64_t, Run> runs_;
   std::map<RunSender, Loss> losses_;  // at most runs_max
   // By run, the newest delivered event that no other one follows, and the time of its delivery.
-  std::map<std::uint64_t, std::pair<std::uint64_t, Instant>> frontier_;
+  std::pmr::map<std::uint64_t, std::pair<std::uint64_t, Instant>> frontier_{&state_.memory};
 
   using TimeKey = std::pair<std::uint64_t, std::uint64_t>;  // timestamp and run
-  std::multimap<TimeKey, LocalEventPtr> by_time_;
-  std::deque<std::tuple<Instant, TimeKey, std::uint64_t>> time_due_;  // and the arrival
+  std::pmr::multimap<TimeKey, LocalEventPtr> by_time_{&state_.memory};
+  std::pmr::deque<std::tuple<Instant, TimeKey, std::uint64_t>> time_due_{
+      &state_.memory};  // and the arrival
   TopicMarks released_timestamps_;
 };
 

@@ -19,7 +19,7 @@ class Host : public DirectSender {
  public:
   // Copies the event and passes it to the engine, in order and without loss, however full the
   // engine's ring is. The host must pass each completion to Ordering::on_broadcast_done(), in
-  // order. Ordering bounds the bytes that are outstanding.
+  // order. Ordering bounds the bytes that are outstanding. A borrowed payload is valid until then.
   virtual void broadcast(const commands::UserEvent& event) = 0;
   // Returns why the member accepts no publication or commit, or success.
   virtual Error admit() { return {}; }
@@ -47,6 +47,9 @@ class Host : public DirectSender {
   virtual void log(Severity severity, const char* key, std::string_view text) = 0;
   // Reports a problem of a connection to the sequencer `leader`, or from a client if that is empty.
   virtual void warn(std::string_view /*leader*/, const channel::Connection::Warning&) {}
+
+  // Hands over the buffer of the event in Ordering::on_event(), like EventReader::take_buffer().
+  virtual std::vector<std::byte> take_buffer(Bytes /*payload*/) { return {}; }
 };
 
 }  // namespace starling::order

@@ -2,9 +2,14 @@
 
 namespace starling::order {
 
-LocalEvent::LocalEvent(const Delivery& source) : delivery(source) {
+LocalEvent::LocalEvent(const Delivery& source, std::pmr::memory_resource* memory,
+                       std::shared_ptr<const void> owner)
+    : storage(memory),
+      payload_owner(std::move(owner)),
+      owned_bytes(payload_owner ? source.payload.size() : 0),
+      delivery(source) {
   storage.reserve(source.topic.size() + source.sender.size() + source.name.size() +
-                  source.payload.size());
+                  source.payload.size() - owned_bytes);
   const auto store = [this](std::string_view text) {
     storage += text;
     return std::string_view(storage).substr(storage.size() - text.size());
@@ -12,7 +17,8 @@ LocalEvent::LocalEvent(const Delivery& source) : delivery(source) {
   delivery.topic = store(source.topic);
   delivery.sender = store(source.sender);
   delivery.name = store(source.name);
-  delivery.payload = as_bytes(store(as_text(source.payload)));
+  delivery.payload_owner = payload_owner ? &payload_owner : nullptr;
+  if (!payload_owner) delivery.payload = as_bytes(store(as_text(source.payload)));
 }
 
 bool LocalEvent::concerns(std::string_view topic) const {

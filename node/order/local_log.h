@@ -17,18 +17,22 @@ inline constexpr Duration optimistic_time_max = std::chrono::minutes(1);
 
 // A delivery that owns its data.
 struct LocalEvent {
-  // Copies the views of `source`.
-  explicit LocalEvent(const Delivery& source);
+  // Copies the views of `source` to `memory`, except for a payload that `owner` keeps valid.
+  explicit LocalEvent(const Delivery& source,
+                      std::pmr::memory_resource* memory = std::pmr::new_delete_resource(),
+                      std::shared_ptr<const void> owner = {});
   LocalEvent(const LocalEvent&) = delete;
   LocalEvent& operator=(const LocalEvent&) = delete;
   std::size_t bytes() const {
-    return sizeof(LocalEvent) + storage.size() +
+    return sizeof(LocalEvent) + storage.size() + owned_bytes +
            (lost_topics ? lost_topics->size() * sizeof(TopicHash) : 0);
   }
   // Returns true if a subscription to `topic` receives this delivery; see Subscription::topic.
   bool concerns(std::string_view topic) const;
 
-  std::string storage;
+  std::pmr::string storage;
+  const std::shared_ptr<const void> payload_owner;
+  const std::size_t owned_bytes;
   Delivery delivery;
   std::uint64_t arrival = 0;  // set by LocalLog
   std::uint64_t run = 0;      // of the sender
@@ -86,13 +90,13 @@ class LocalLog {
   void push(LocalEventPtr event);
 
   OrderState& state_;
-  std::deque<LocalEventPtr> entries_;
+  std::pmr::deque<LocalEventPtr> entries_{&state_.memory};
   std::uint64_t begin_ = 0;
   std::size_t bytes_ = 0, tentative_bytes_ = 0;
   TopicMarks dropped_, had_;
 
-  std::map<CopyKey, Copy> copies_;
-  std::deque<std::pair<Instant, CopyKey>> expiries_;
+  std::pmr::map<CopyKey, Copy> copies_{&state_.memory};
+  std::pmr::deque<std::pair<Instant, CopyKey>> expiries_{&state_.memory};
 };
 
 }  // namespace starling::order

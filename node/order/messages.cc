@@ -4,6 +4,14 @@
 
 namespace starling::order {
 
+[[gnu::flatten]] Decoded<Request> decode_request(Bytes message) {
+  return read_message<Request>(message);
+}
+
+[[gnu::flatten]] Decoded<Response> decode_response(Bytes message) {
+  return read_message<Response>(message);
+}
+
 Decoded<JournalRecord> decode_record(Journal::Content content) {
   Reader in(*content, "journal record");
   const Bytes bytes = in.take(in.u32());

@@ -187,6 +187,9 @@ struct Response {
     field("body", self.body, field::Items{});
   }
 };
+// Like read_message(), but inlined, because they run once per event.
+Decoded<Request> decode_request(Bytes message);
+Decoded<Response> decode_response(Bytes message);
 // The size of a Request or Response without its body.
 inline constexpr std::size_t message_header_bytes_max = 72;
 

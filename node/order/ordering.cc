@@ -14,8 +14,8 @@ namespace {
 
 constexpr std::size_t publication_bytes_max = 4u << 20;
 constexpr std::size_t topics_max = 4'096;
-// The memory that a recent batch needs beyond its content.
-constexpr std::size_t recent_overhead_bytes = 256;
+// The memory that a recent batch needs beyond its entries.
+constexpr std::size_t recent_overhead_bytes = batch_header_bytes + 256;
 constexpr Duration leader_silence_max = 3 * OrderState::heartbeat_interval;
 // About this many members inform a leader whose epoch is too low.
 constexpr std::uint32_t notice_senders = 16;
@@ -73,6 +73,7 @@ class Ordering::Impl {
   }
 
   void count_peer(const events::Member& member);
+  std::expected<ReceivedBatch, std::string_view> verify_batch(const BatchStamp& stamp, Bytes bytes);
   void on_batch(const events::User& event);
   void on_stamped(const events::User& event);
   void dispatch(const ReplyTo& from, Bytes message);
@@ -128,6 +129,24 @@ void Ordering::Impl::count_peer(const events::Member& member) {
   if (sequencer && kind == Peer::live && before != kind) sequencer->on_peer_joined();
 }
 
+// Returns the batch in storage of its own, or why it is invalid.
+std::expected<ReceivedBatch, std::string_view> Ordering::Impl::verify_batch(const BatchStamp& stamp,
+                                                                            Bytes bytes) {
+  // The leader's own journal is as good as an HMAC, but a policy may distrust the leader.
+  if (sequencer && !state.options.sequencer_trust && state.options.signing_key.empty()) {
+    if (const StoredBatch* const stored = sequencer->own_batch(stamp, bytes))
+      return ReceivedBatch{stored->storage, stored->batch};
+  }
+  if (!state.has_valid_token(TokenKeys::Purpose::broadcast, stamp, bytes))
+    return std::unexpected("invalid token");
+  Decoded<Batch> batch = decode_batch(bytes);
+  if (!batch) return std::unexpected("malformed");
+  if (auto owner = state.take_payload(bytes)) return ReceivedBatch{std::move(owner), *batch};
+  auto copy = state.make_shared<std::pmr::string>(as_text(batch->entries));
+  batch->entries = as_bytes(*copy);
+  return ReceivedBatch{std::move(copy), *batch};
+}
+
 // A rejected batch is not lost: the next valid one shows the hole, and the member fetches it.
 void Ordering::Impl::on_batch(const events::User& event) {
   const Decoded<BatchStamp> stamp = read_message<BatchStamp>(event.stamp);
@@ -136,12 +155,9 @@ void Ordering::Impl::on_batch(const events::User& event) {
     state.reject("sequencer=" + in_quotes(stamp->leader) + " topics=" + in_quotes(stamp->topics),
                  why);
   };
-  if (!state.has_valid_token(TokenKeys::Purpose::broadcast, *stamp, event.payload)) {
-    return reject("invalid token");
-  }
-  const auto storage = std::make_shared<const Buffer>(event.payload.begin(), event.payload.end());
-  const Decoded<Batch> batch = decode_batch(*storage);
-  if (!batch) return reject("malformed");
+  auto received = verify_batch(*stamp, event.payload);
+  if (!received) return reject(received.error());
+  const Batch* const batch = &received->batch;
   if (batch->epoch > state.epoch_limit()) return reject("epoch above the limit");
   const GroupId id = group_of(stamp->topics);
   if (!state.groups.contains(id)) {
@@ -154,7 +170,9 @@ void Ordering::Impl::on_batch(const events::User& event) {
     TopicList list = parse_topic_list(stamp->topics);
     // Another spelling of the list would have another id.
     if (list_text(list) != stamp->topics) return reject("malformed");
-    state.groups[id] = {.topics = std::move(list), .first = batch->previous};
+    state.groups.emplace(id, Group{.topics = std::move(list),
+                                   .first = batch->previous,
+                                   .recent = decltype(Group::recent)(&state.memory)});
   }
   Group& group = state.groups.at(id);
   if (stamp->repeated) {
@@ -179,10 +197,11 @@ void Ordering::Impl::on_batch(const events::User& event) {
     }
   }
   group.head = std::max(group.head, batch->end());
-  const ReceivedBatch received{{storage, *storage, *batch}, ++state.arrivals, event.time};
-  if (batch->end() == batch->previous || !group.recent.emplace(batch->end(), received).second)
+  received->arrival = ++state.arrivals;
+  received->time = event.time;
+  if (batch->end() == batch->previous || !group.recent.emplace(batch->end(), *received).second)
     return;
-  group.recent_bytes += storage->size() + recent_overhead_bytes;
+  group.recent_bytes += batch->entries.size() + recent_overhead_bytes;
   for (Reader in(batch->entries); batch->has_copies && in.left() > 0;) {
     if (const BatchEntry entry = read_entry(in); entry.copy_timestamp != 0) log.settle(entry);
   }
@@ -250,10 +269,11 @@ void Ordering::Impl::deliver_to_member() {
         }
       }
       ++topics.front().events;
-      topics.front().last = {.order = delivery->order,
-                             .group = delivery->group,
-                             .position = delivery->position,
-                             .timestamp = delivery->timestamp};
+      Delivery& last = topics.front().last;
+      last.order = delivery->order;
+      last.group = delivery->group;
+      last.position = delivery->position;
+      last.timestamp = delivery->timestamp;
     } else if (delivery->sequenced()) {
       std::string line = "Ordered events lost: after=";
       append_id(delivery->group, delivery->after, line);
@@ -272,15 +292,16 @@ void Ordering::Impl::trim() {
   log.trim();
   for (auto& [id, group] : state.groups) {
     while (group.recent_bytes > state.options.retention_bytes && group.recent.size() > 1) {
-      group.recent_bytes -= group.recent.begin()->second.bytes.size() + recent_overhead_bytes;
+      group.recent_bytes -=
+          group.recent.begin()->second.batch.entries.size() + recent_overhead_bytes;
       group.recent.erase(group.recent.begin());
     }
   }
 }
 
 Instant Ordering::Impl::poll_parts() {
-  for (const Buffer& message : std::exchange(state.loopback, {})) {
-    dispatch({.at = {}, .proven = true}, message);
+  for (std::size_t left = state.loopback.size(); left > 0; --left, state.loopback.pop_front()) {
+    dispatch({.at = {}, .proven = true}, as_bytes(state.loopback.front()));
   }
   Instant due = publisher.poll();
   if (state.publication_bytes < publication_bytes_max / 2 &&

@@ -19,8 +19,20 @@ std::uint64_t nanoseconds_of(Instant time) {
 }
 
 BatchEntry entry_of(const Client::Call& call) {
-  Reader in(call.body);
+  Reader in(as_bytes(call.body));
   return read_entry(in);
+}
+
+std::pmr::string body_of(const BatchEntry& entry, BlockCache& memory) {
+  std::pmr::string body(&memory);
+  const std::size_t bytes_max = entry_bytes_max(entry);
+  body.resize_and_overwrite(bytes_max, [&](char* data, std::size_t) {
+    Writer out(std::as_writable_bytes(std::span(data, bytes_max)));
+    put_entry(entry, out);
+    CHECK(out.ok());
+    return out.size();
+  });
+  return body;
 }
 
 // Combines the outcomes of one commit's calls, one for each group.
@@ -84,14 +96,16 @@ std::expected<void, std::string> Publisher::publish(Publication event,
   if (event.topic == "@") event.topic = state_.options.self;
   if (std::string error = check(event); !error.empty()) return std::unexpected(std::move(error));
   if (event.order != Order::total) {
-    const Buffer dependencies =
-        event.order == Order::causal ? holdback_.take_dependencies() : Buffer();
+    const std::pmr::string dependencies =
+        event.order == Order::causal ? holdback_.take_dependencies() : std::pmr::string();
     const std::uint64_t timestamp = holdback_.next_timestamp();
+    commands::UserEvent command{.name = event.name};
+    (event.borrowed ? command.borrowed_payload : command.payload) = event.payload;
     broadcast({.kind = StampKind{std::to_underlying(event.order)},
                .topic = event.topic,
                .timestamp = timestamp,
-               .dependencies = {dependencies}},
-              event.name, event.payload,
+               .dependencies = {as_bytes(dependencies)}},
+              command,
               {.listener = std::move(listener),
                .tag = tag,
                .outcome = {.order = event.order, .timestamp = timestamp}});
@@ -100,7 +114,8 @@ std::expected<void, std::string> Publisher::publish(Publication event,
   const std::optional<GroupId> owner = state_.directory.owner(event.topic, state_.now.at);
   const Duration timeout =
       event.timeout > Duration::zero() ? std::min(event.timeout, timeout_max) : default_timeout;
-  Client::Call call{.deadline = state_.now.at + timeout,
+  Client::Call call{.body = std::pmr::string(&state_.memory),
+                    .deadline = state_.now.at + timeout,
                     .patience = event.optimistic || event.fallback ? Duration::zero() : timeout,
                     .listener = std::move(listener),
                     .tag = tag,
@@ -118,7 +133,7 @@ std::expected<void, std::string> Publisher::publish(Publication event,
       .client_id = event.client_id,
       .copy_timestamp = call.fallback || call.optimistic ? holdback_.next_timestamp() : 0,
       .payload = event.payload};
-  append_encoded(call.body, entry_bytes_max(entry), [&](Writer& out) { put_entry(entry, out); });
+  call.body = body_of(entry, state_.memory);
   if (call.optimistic) broadcast_copy(StampKind::tentative, entry, {});
   add_call(owner, entry.number, std::move(call));
   return {};
@@ -160,8 +175,7 @@ std::expected<void, std::string> Publisher::commit(std::string_view name,
   return {};
 }
 
-void Publisher::broadcast(Stamp stamp, std::string_view name, Bytes payload,
-                          OrderState::Broadcast pending) {
+void Publisher::broadcast(Stamp stamp, commands::UserEvent event, OrderState::Broadcast pending) {
   stamp.sender = state_.options.self;
   // A tentative event and its withdrawal have the run of their submission.
   if (stamp.kind <= StampKind::time) {
@@ -171,11 +185,9 @@ void Publisher::broadcast(Stamp stamp, std::string_view name, Bytes payload,
   if (stamp.kind <= StampKind::causal) stamp.number = ++last_fifo_number_;
   stamp_.clear();
   append_fields(stamp, stamp_);
-  state_.broadcast({.name = name,
-                    .payload = payload,
-                    .stamp = stamp_,
-                    .auxiliary = stamp.kind > StampKind::time},
-                   std::move(pending));
+  event.stamp = stamp_;
+  event.auxiliary = stamp.kind > StampKind::time;
+  state_.broadcast(event, std::move(pending));
 }
 
 void Publisher::broadcast_copy(StampKind kind, const BatchEntry& entry,
@@ -185,7 +197,8 @@ void Publisher::broadcast_copy(StampKind kind, const BatchEntry& entry,
              .run = entry.run,
              .timestamp = entry.copy_timestamp,
              .fallback = kind == StampKind::fifo},
-            entry.name, kind == StampKind::withdrawn ? Bytes() : entry.payload, std::move(pending));
+            {.name = entry.name, .payload = kind == StampKind::withdrawn ? Bytes() : entry.payload},
+            std::move(pending));
 }
 
 void Publisher::on_broadcast_done(const events::Done& done) {
@@ -243,9 +256,7 @@ void Publisher::submit_again(GroupId group, Client::Call call) {
   if (call.optimistic) broadcast_copy(StampKind::withdrawn, entry, {});
   entry.run = state_.run;
   entry.number = ++last_number_;
-  Buffer body;
-  append_encoded(body, entry_bytes_max(entry), [&](Writer& out) { put_entry(entry, out); });
-  call.body = std::move(body);
+  call.body = body_of(entry, state_.memory);
   call.sent_after.reset();
   call.stream_end = UINT64_MAX;
   call.transferred_in = 0;

@@ -36,6 +36,10 @@ constexpr std::uint64_t age_max_us = std::uint64_t{1} << 50;
 constexpr Duration head_sample_interval = milliseconds(100);
 constexpr std::size_t head_samples_max = 36'000;
 
+[[gnu::flatten]] void put_response(const Response& response, Writer& out) {
+  write_fields(response, out);
+}
+
 }  // namespace
 
 Sequencer::Sequencer(OrderState& state)
@@ -113,7 +117,7 @@ void Sequencer::on_lost(std::string_view why) {
 void Sequencer::begin_epoch_above(std::uint64_t epoch) {
   const std::uint64_t next =
       std::max(epoch, state_.now.wall_us / 1'000) + 1 + state_.rng.next() % epoch_step_max;
-  pending_.push_back({.batch = {.previous = last_, .epoch = next, .entries = {}}});
+  add_pending(next);
   last_.epoch = next;
 }
 
@@ -129,6 +133,14 @@ void Sequencer::on_revert() {
   if (last_.epoch != 0) begin_epoch_above(last_.epoch);
 }
 
+void Sequencer::add_pending(std::uint64_t epoch) {
+  spare_record_.resize(record_header_bytes);
+  spare_replies_.clear();
+  pending_.push_back({.batch = {.previous = last_, .epoch = epoch, .entries = {}},
+                      .record = std::exchange(spare_record_, {}),
+                      .replies = std::exchange(spare_replies_, {})});
+}
+
 Sequencer::Pending& Sequencer::pending_with_space(std::size_t bytes) {
   const auto fits = [&](const Pending& last) {
     return !last.content && last.names.size() < batch_names_max &&
@@ -136,9 +148,7 @@ Sequencer::Pending& Sequencer::pending_with_space(std::size_t bytes) {
            (last.batch.count == 0 || bytes == 0 ||
             last.record.size() + bytes <= batch_bytes_target);
   };
-  if (pending_.empty() || !fits(pending_.back())) {
-    pending_.push_back({.batch = {.previous = last_, .epoch = last_.epoch, .entries = {}}});
-  }
+  if (pending_.empty() || !fits(pending_.back())) add_pending(last_.epoch);
   return pending_.back();
 }
 
@@ -151,8 +161,9 @@ void Sequencer::start_append() {
     put_batch_header(next.batch, header);
     next.needed = archive_->complete_record(next.record, std::move(next.names),
                                             state_.options.journal_retention_bytes);
-    next.record.shrink_to_fit();
-    next.content = std::make_shared<const Buffer>(std::move(next.record));
+    next.content = std::make_shared<const Buffer>(next.record);
+    spare_record_ = std::move(next.record);
+    if (spare_record_.capacity() > 2 * batch_bytes_target) spare_record_ = Buffer();
   }
   append_ = Append::running;
   append_at_ = state_.now.at;
@@ -187,6 +198,7 @@ void Sequencer::finish_append() {
         ? send_reply(reply)
         : durable_.push_back({state_.now.at + copy_wait_max, std::move(reply)});
   }
+  spare_replies_ = std::move(done.replies);
 }
 
 void Sequencer::on_copied(Position event, const events::Done& done) {
@@ -346,7 +358,7 @@ void Sequencer::read_requests() {
 
 // Returns false if the request is malformed.
 bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
-  const Decoded<Request> request = read_message<Request>(message);
+  const Decoded<Request> request = decode_request(message);
   if (!request) return false;
   if (has_space()) witness(request->head);
   Reply reply{.connection = connection, .response = {}};
@@ -501,7 +513,7 @@ void Sequencer::send_reply(const Reply& reply) {
   Response response = reply.response;
   if (reply.repeated && response.position <= last_missed_by_serf_)
     response.serf_members_missed = state_.live_serf_peers;
-  write_fields(response, header);
+  put_response(response, header);
   found->second.connection.write(header.written(), body);
 }
 

@@ -34,6 +34,13 @@ class Sequencer final : private Journal::User {
   const TopicList& topics() const { return topics_; }
   const std::string& topics_text() const { return topics_text_; }
 
+  // Returns the journal's copy of a batch that this sequencer has broadcast, or nullptr.
+  const StoredBatch* own_batch(const BatchStamp& stamp, Bytes bytes) const {
+    const bool own =
+        is_serving() && stamp.leader == state_.options.self && stamp.topics == topics_text_;
+    return own ? archive_->find_batch(bytes) : nullptr;
+  }
+
   void on_frame(const ReplyTo& from, const Frame& frame);
   void on_head_notice(const HeadNotice& notice);
   // Begins a new epoch, because members may know other events under the next ids of this one.
@@ -69,7 +76,7 @@ class Sequencer final : private Journal::User {
   // A record that is not durable yet, and the replies that wait for it.
   struct Pending {
     Batch batch;
-    Buffer record = Buffer(record_header_bytes);
+    Buffer record;
     Archive::Names names = {};
     std::vector<Reply> replies = {};
     Journal::Content content = {};  // set when the record is complete
@@ -86,6 +93,7 @@ class Sequencer final : private Journal::User {
   void set_error(std::string_view error);
   void begin_epoch_above(std::uint64_t epoch);
   void witness(Position head);
+  void add_pending(std::uint64_t epoch);
   Pending& pending_with_space(std::size_t bytes);
   bool evict_for(const std::string& address);
   Peers::iterator disconnect(Peers::iterator peer);
@@ -121,6 +129,9 @@ class Sequencer final : private Journal::User {
   std::deque<std::pair<Instant, Position>> heads_;
   std::uint64_t inherited_timestamp_ = 0;  // of the last events before the opening
   std::deque<Pending> pending_;
+  // The buffers of an earlier Pending, so that the next one need not grow its own.
+  Buffer spare_record_;
+  std::vector<Reply> spare_replies_;
   // While the cluster has Serf members, the reply to a durable event waits until the engine has
   // reported how many of them miss it. The later replies wait too, to keep their order.
   std::deque<std::pair<Instant, Reply>> durable_;  // with the end of the wait

@@ -25,12 +25,12 @@ OrderState::OrderState(OrderOptions given, const Keyring& keyring, Host& given_h
 
 void OrderState::send(std::string_view member, Bytes message) {
   if (member != options.self) return host.send(member, message);
-  loopback.emplace_back(message.begin(), message.end());
+  loopback.emplace_back(as_text(message));
 }
 
 void OrderState::reply(const ReplyTo& to, Bytes message) {
   if (to.at.port != 0) return host.reply(to, message);
-  loopback.emplace_back(message.begin(), message.end());
+  loopback.emplace_back(as_text(message));
 }
 
 void OrderState::send_frame(const ReplyTo& to, const Frame& frame, std::string_view leader) {
@@ -43,10 +43,17 @@ void OrderState::send_frame(const ReplyTo& to, const Frame& frame, std::string_v
 void OrderState::broadcast(commands::UserEvent event, Broadcast pending) {
   event.starling_only = true;  // Ordering::publish() has applied Serf's limit
   pending.bytes =
-      event.name.size() + event.payload.size() + event.stamp.size() + broadcast_overhead_bytes;
+      event.name.size() + event.content().size() + event.stamp.size() + broadcast_overhead_bytes;
   (pending.of_sequencer ? sequencer_bytes : publication_bytes) += pending.bytes;
   broadcasts.push_back(std::move(pending));
   host.broadcast(event);
+}
+
+std::shared_ptr<const void> OrderState::take_payload(Bytes payload) {
+  if (payload.size() <= BlockCache::block_bytes_max) return nullptr;
+  Buffer buffer = host.take_buffer(payload);
+  // Not in `memory`, because the application may keep it longer.
+  return buffer.empty() ? nullptr : std::make_shared<Buffer>(std::move(buffer));
 }
 
 void OrderState::request_poll() {

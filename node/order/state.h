@@ -5,6 +5,7 @@
 #include <map>
 
 #include "core/base/rng.h"
+#include "node/order/block_cache.h"
 #include "node/order/messages.h"
 #include "node/order/ordering.h"
 #include "node/order/token.h"
@@ -12,7 +13,9 @@
 namespace starling::order {
 
 // A batch as a member has received it.
-struct ReceivedBatch : StoredBatch {
+struct ReceivedBatch {
+  std::shared_ptr<const void> storage;
+  Batch batch;
   std::uint64_t arrival = 0;  // see OrderState::arrivals
   LamportTime time{};
 };
@@ -24,7 +27,7 @@ struct Group {
   Instant heard_at{};  // the leader's last broadcast
   Position first;      // the start of the first batch received
   Position head;
-  std::map<Position, ReceivedBatch> recent = {};  // by end; may have holes
+  std::pmr::map<Position, ReceivedBatch> recent = {};  // by end; may have holes
   std::size_t recent_bytes = 0;
   Instant next_notice{};
   std::uint64_t reverts = 0;  // batches that were dropped because they reuse ids
@@ -67,6 +70,16 @@ struct OrderState {
   // Counts and logs input that is malformed or not authentic.
   void reject(std::string_view what, std::string_view why);
 
+  // Returns the owner of the payload in Ordering::on_event(), or nullptr if it has to be copied.
+  std::shared_ptr<const void> take_payload(Bytes payload);
+  // Like std::make_shared, with a block of `memory`.
+  template <class Value>
+  std::shared_ptr<Value> make_shared(auto&&... arguments) {
+    return std::allocate_shared<Value>(std::pmr::polymorphic_allocator<>(&memory),
+                                       std::forward<decltype(arguments)>(arguments)...);
+  }
+
+  BlockCache memory;  // for all that is allocated per event
   const OrderOptions options;
   Host& host;
   Now now;
@@ -78,7 +91,8 @@ struct OrderState {
   channel::Budget client_budget{.bytes = 64u << 20,
                                 .window_bytes_max = 4u << 20,
                                 .message_bytes_max = 10u << 20,
-                                .delay_ceiling = options.delay_ceiling};
+                                .delay_ceiling = options.delay_ceiling,
+                                .ack_delay = std::chrono::milliseconds(5)};
   channel::Budget server_budget = client_budget;
 
   Directory directory;
@@ -89,8 +103,8 @@ struct OrderState {
   std::uint64_t arrivals = 0;
 
   bool polling = false, poll_requested = false;
-  std::vector<Buffer> loopback;
-  std::deque<Broadcast> broadcasts;
+  std::pmr::deque<std::pmr::string> loopback{&memory};
+  std::pmr::deque<Broadcast> broadcasts{&memory};
   std::size_t publication_bytes = 0;  // of requests and broadcasts without an outcome
   std::size_t sequencer_bytes = 0;    // of the sequencer's broadcasts
 };

@@ -68,7 +68,7 @@ void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::
     const Decoded<Batch> batch = decode_batch(bytes);
     if (!batch || !batch->contains(position)) return state_.reject("response", "malformed");
     position = batch->end();
-    batches.push_back({{storage, bytes, *batch}, arrival});
+    batches.push_back({storage, *batch, arrival});
   }
   if (std::max(position, fetched->head).epoch > state_.epoch_limit())
     return state_.reject("response", "epoch above the limit");
@@ -409,7 +409,7 @@ const Delivery* Subscriber::read_place(GroupId id, Place& place) {
   if (!matches(entry.topic)) return nullptr;
   if (role_ == Role::client && entry.name == events::benchmark_name) return nullptr;
   // A sequencer is trusted only for the topics of its group.
-  if (!matched_prefix_length(state_.groups.at(id).topics, entry.topic)) {
+  if (id != GroupId::all && !matched_prefix_length(state_.groups.at(id).topics, entry.topic)) {
     state_.reject("topic=" + in_quotes(entry.topic), "outside the sequencer's topics");
     return nullptr;
   }
@@ -430,7 +430,7 @@ const Delivery* Subscriber::read_place(GroupId id, Place& place) {
       return nullptr;
     }
   }
-  unresolved_.erase({entry.run, entry.copy_timestamp});
+  if (entry.copy_timestamp != 0) unresolved_.erase({entry.run, entry.copy_timestamp});
   if (role_ == Role::member && entry.copy_timestamp != 0) {
     delivery_.already_delivered = owner_.log_.settle(entry);
   }
@@ -574,9 +574,9 @@ const Delivery* Subscriber::next_local() {
   return nullptr;
 }
 
-Cursor Subscriber::cursor() const {
+void Subscriber::fill_cursor(auto& cursor) const {
   // Keeps the positions in groups that this member has not heard of yet.
-  Cursor cursor = subscription_.after.value_or(Cursor());
+  if (subscription_.after) cursor.insert(subscription_.after->begin(), subscription_.after->end());
   std::erase_if(cursor, [this](const auto& entry) {
     const GroupId id = entry.first;
     return id != GroupId::local && !state_.groups.contains(id) && !unknown_.contains(id);
@@ -589,7 +589,18 @@ Cursor Subscriber::cursor() const {
   } else if (!local_lost_) {
     cursor[GroupId::local] = {owner_.local_epoch(), local_index_};
   }
+}
+
+Cursor Subscriber::cursor() const {
+  Cursor cursor;
+  fill_cursor(cursor);
   return cursor;
+}
+
+void Subscriber::append_cursor(std::string& out) const {
+  std::pmr::map<GroupId, Position> cursor(&state_.memory);
+  fill_cursor(cursor);
+  order::append_cursor(cursor, out);
 }
 
 bool Subscriber::cursor_is_id() const {

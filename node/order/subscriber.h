@@ -58,6 +58,7 @@ class Subscriber final : public Consumer {
   const Delivery* next_local() override;
   std::uint64_t local_read() override;
   Cursor cursor() const override;
+  void append_cursor(std::string& out) const override;
   bool cursor_is_id() const override;
   std::uint64_t lag() const override;
 
@@ -84,6 +85,7 @@ class Subscriber final : public Consumer {
     Instant fetch_at{};         // the earliest time of the next fetch
   };
 
+  void fill_cursor(auto& cursor) const;
   void add_places(bool at_start);
   bool prepare(GroupId id, Place& place);
   void settle_name(GroupId id, Place& place);

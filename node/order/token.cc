@@ -66,32 +66,29 @@ TokenDigest hmac_of(evp_mac_ctx_st* context, Bytes message) {
   return digest;
 }
 
-struct FreeDigest {
-  void operator()(EVP_MD_CTX* context) const { EVP_MD_CTX_free(context); }
-};
-using DigestContext = std::unique_ptr<EVP_MD_CTX, FreeDigest>;
-
-TokenDigest digest_of(TokenKeys::Purpose purpose, const BatchStamp& stamp, Bytes content) {
+TokenDigest digest_of(EVP_MD_CTX* context, TokenKeys::Purpose purpose, const BatchStamp& stamp,
+                      Bytes content) {
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer prefix(buffer);
   prefix.u8(std::to_underlying(purpose));
   put_sized(as_bytes(stamp.leader), prefix);
   put_sized(as_bytes(stamp.topics), prefix);
-  const DigestContext context(EVP_MD_CTX_new());
   TokenDigest digest;
-  CHECK(prefix.ok() && context != nullptr);
-  CHECK(EVP_DigestInit_ex(context.get(), EVP_sha256(), nullptr) == 1);
+  CHECK(prefix.ok());
+  CHECK(EVP_DigestInit_ex2(context, nullptr, nullptr) == 1);  // saves looking up the algorithm
   for (const Bytes part : {prefix.written(), content}) {
-    CHECK(EVP_DigestUpdate(context.get(), part.data(), part.size()) == 1);
+    CHECK(EVP_DigestUpdate(context, part.data(), part.size()) == 1);
   }
-  CHECK(EVP_DigestFinal_ex(context.get(), reinterpret_cast<unsigned char*>(digest.data()),
-                           nullptr) == 1);
+  CHECK(EVP_DigestFinal_ex(context, reinterpret_cast<unsigned char*>(digest.data()), nullptr) == 1);
   return digest;
 }
 
 }  // namespace
 
-void TokenKeys::FreeMac::operator()(evp_mac_ctx_st* context) const {
+void TokenKeys::Free::operator()(evp_md_ctx_st* context) const {
+  EVP_MD_CTX_free(context);
+}
+void TokenKeys::Free::operator()(evp_mac_ctx_st* context) const {
   EVP_MAC_CTX_free(context);  // wipes the key
 }
 
@@ -107,7 +104,8 @@ SigningKey SigningKey::generate() {
   return generated;
 }
 
-TokenKeys::TokenKeys(const Keyring& keyring) {
+TokenKeys::TokenKeys(const Keyring& keyring) : digest_(EVP_MD_CTX_new()) {
+  CHECK(digest_ != nullptr && EVP_DigestInit_ex2(digest_.get(), EVP_sha256(), nullptr) == 1);
   rekey(keyring);
 }
 TokenKeys::~TokenKeys() = default;
@@ -132,7 +130,7 @@ bool TokenKeys::sign_with(Bytes secret) {
 }
 
 Token TokenKeys::make(Purpose purpose, const BatchStamp& stamp, Bytes content) {
-  const TokenDigest message = digest_of(purpose, stamp, content);
+  const TokenDigest message = digest_of(digest_.get(), purpose, stamp, content);
   Token token;
   if (!signer_) {
     const TokenDigest digest = hmac_of(secrets_[0].mac.get(), message);
@@ -149,7 +147,7 @@ Token TokenKeys::make(Purpose purpose, const BatchStamp& stamp, Bytes content) {
 
 bool TokenKeys::check(Purpose purpose, const BatchStamp& stamp, Bytes content,
                       const SequencerTrust& trust) {
-  const TokenDigest message = digest_of(purpose, stamp, content);
+  const TokenDigest message = digest_of(digest_.get(), purpose, stamp, content);
   if (stamp.token.size() == signature_bytes) {
     return std::ranges::any_of(trust.keys, [&](const Ed25519Key* key) {
       return name_of(key->public_key()) == stamp.key && key->verifies(message, stamp.token);

@@ -19,6 +19,7 @@
 #include "wire/stamp.h"
 
 struct evp_mac_ctx_st;
+struct evp_md_ctx_st;
 
 namespace starling::order {
 
@@ -70,18 +71,20 @@ class TokenKeys {
              const SequencerTrust& trust = {});
 
  private:
-  struct FreeMac {
+  struct Free {
     void operator()(evp_mac_ctx_st* context) const;
+    void operator()(evp_md_ctx_st* context) const;
   };
   struct Secret {
     std::uint8_t name = 0;
-    std::unique_ptr<evp_mac_ctx_st, FreeMac> mac;  // already keyed
+    std::unique_ptr<evp_mac_ctx_st, Free> mac;  // already keyed
   };
   struct Signer {
     std::uint8_t name = 0;
     Ed25519Key key;
   };
 
+  std::unique_ptr<evp_md_ctx_st, Free> digest_;
   std::vector<Secret> secrets_;  // the first creates tokens
   std::optional<Signer> signer_;
 };

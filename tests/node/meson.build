@@ -27,6 +27,7 @@ node_tests = files(
   'member/base/go_text_test.cc',
   'member/base/hash_index_test.cc',
   'member/base/serial_queue_test.cc',
+  'member/base/short_text_test.cc',
   'member/base/tag_expression_test.cc',
   'member/commands/command_error_test.cc',
   'member/commands/command_queue_test.cc',
@@ -62,6 +63,7 @@ node_tests = files(
   'node_test.cc',
   'order/api_test.cc',
   'order/archive_test.cc',
+  'order/block_cache_test.cc',
   'order/client_test.cc',
   'channel/connection_test.cc',
   'order/cursor_test.cc',
@@ -86,7 +88,7 @@ node_tests = files(
   'time_test.cc',
 )
 test_programs += {
-  'program': executable('node_test', node_tests, dependencies: [sim, regex, test_support, gtest]),
+  'program': executable('node_test', node_tests, dependencies: [sim, regex, test_support, alloc_counter, gtest]),
   'suite': 'batch',
   'shards': 2,
 }

@@ -4,15 +4,6 @@
 
 namespace starling::agent {
 
-namespace {
-
-// Inlining turns the copies of the keys into stores of constants.
-[[gnu::flatten]] void append_inlined(std::string& out, const OrderedEventRecord& record) {
-  append(out, record);
-}
-
-}  // namespace
-
 void TimestampId::read(Reader& in, std::uint64_t& value) {
   const std::string_view text = msgpack::read_text(in);
   const char* const end = text.data() + text.size();

@@ -126,6 +126,11 @@ inline constexpr auto form_of<ProgressRecord> = form("progress",
                                                            OnlyWritten{}),
                                                      field("Cursor", &ProgressRecord::cursor));
 
+// Like append(). Inlining turns the copies of the keys into stores of constants.
+[[gnu::flatten]] void append_inlined(std::string& out, const auto& message) {
+  append(out, message);
+}
+
 // Appends a header with the Seq `stream` and the record for `event`, which assign() has filled.
 void append_order_record(std::string& out, std::uint64_t stream, const HandlerEvent& event);
 

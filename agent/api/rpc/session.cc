@@ -762,13 +762,15 @@ void RpcSession::Outcomes::on_outcome(std::uint64_t sequence, const order::Outco
   --pending;
   if (session == nullptr) return;
   if (of_commits) return session->respond_to_commit(sequence, outcome.error);
-  session->respond_to_publish(sequence, result_of(outcome));
+  PublishResult result = result_of(outcome, std::move(id_buffer));
+  session->respond_to_publish(sequence, result);
+  id_buffer = std::move(result.published.id);
 }
 
 void RpcSession::respond_to_publish(std::uint64_t sequence, const PublishResult& result) {
   const bool was_empty = output().empty();
   append_response(record_output(), sequence, result.error, result.warning);
-  append(record_output(), result.published);
+  append_inlined(record_output(), result.published);
   if (was_empty) on_output_();
 }
 

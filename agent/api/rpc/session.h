@@ -163,6 +163,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
 
     RpcSession* session;  // nullptr once the session is destroyed
     const bool of_commits;
+    std::string id_buffer;
     std::size_t pending = 0;
   };
 

@@ -10,7 +10,7 @@ namespace {
 // No UTF-8 text or msgpack value starts with 0xc1.
 constexpr std::string_view signed_magic = "\xc1SG1";
 
-void append_big_endian(std::uint64_t value, std::string& out) {
+void append_big_endian(std::uint64_t value, auto& out) {
   for (int shift = 56; shift >= 0; shift -= 8) out += static_cast<char>(value >> shift);
 }
 
@@ -20,17 +20,27 @@ std::uint64_t big_endian_at(std::string_view bytes, std::size_t offset) {
   return value;
 }
 
-void append_validity(const CommandValidity& validity, std::string& out) {
+void append_validity(const CommandValidity& validity, auto& out) {
   for (const std::uint64_t field : {validity.issued_us, validity.expires_us, validity.id}) {
     append_big_endian(field, out);
   }
 }
 
+void append_signed(const Ed25519Key& key, std::string_view domain, const CommandParts& command,
+                   const CommandValidity& validity, auto& out) {
+  out += signed_magic;
+  out += as_text(Bytes(key.public_key()).first(SignedPayload::key_id_bytes));
+  append_validity(validity, out);
+  out += as_text(key.sign(as_bytes(signed_message(domain, command, validity))));
+  out += command.payload;
+}
+
 }  // namespace
 
-std::string signed_message(std::string_view domain, const CommandParts& command,
-                           const CommandValidity& validity) {
-  std::string message = "starling signed command 1";
+ShortText signed_message(std::string_view domain, const CommandParts& command,
+                         const CommandValidity& validity) {
+  ShortText message;
+  message += "starling signed command 1";
   message += static_cast<char>(command.kind);
   append_validity(validity, message);
   for (const std::string_view part : {domain, command.name, command.filters, command.payload}) {
@@ -42,11 +52,8 @@ std::string signed_message(std::string_view domain, const CommandParts& command,
 
 std::string sign_command(const Ed25519Key& key, std::string_view domain,
                          const CommandParts& command, const CommandValidity& validity) {
-  std::string out(signed_magic);
-  out += as_text(Bytes(key.public_key()).first(SignedPayload::key_id_bytes));
-  append_validity(validity, out);
-  out += as_text(key.sign(as_bytes(signed_message(domain, command, validity))));
-  out += command.payload;
+  std::string out;
+  append_signed(key, domain, command, validity, out);
   return out;
 }
 
@@ -62,11 +69,13 @@ std::optional<SignedPayload> decode_signed_payload(std::string_view bytes) {
                        .payload = bytes.substr(SignedPayload::header_bytes)};
 }
 
-std::string ordered_attributes(std::uint8_t order, std::string_view client_id,
-                               std::string_view name) {
-  std::string out(1, static_cast<char>(order));
+ShortText ordered_attributes(std::uint8_t order, std::string_view client_id,
+                             std::string_view name) {
+  ShortText out;
+  out += static_cast<char>(order);
   append_big_endian(client_id.size(), out);
-  return out.append(client_id).append(name);
+  (out += client_id) += name;
+  return out;
 }
 
 std::string kv_value_hash(std::string_view value) {
@@ -78,6 +87,10 @@ std::string kv_value_hash(std::string_view value) {
 
 std::string CommandSigner::sign(const CommandParts& command) const {
   return sign_command(key, domain, command, {now_us, now_us + lifetime_us, id});
+}
+
+void CommandSigner::sign(const CommandParts& command, ShortText& out) const {
+  append_signed(key, domain, command, {now_us, now_us + lifetime_us, id}, out);
 }
 
 std::string CommandSigner::sign_kv(const CommandParts& command, std::uint64_t ttl_us) const {

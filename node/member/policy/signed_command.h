@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "node/member/base/short_text.h"
 #include "wire/ed25519.h"
 
 namespace starling::member {
@@ -51,12 +52,11 @@ std::string sign_command(const Ed25519Key& key, std::string_view domain,
 // Returns nullopt if `bytes` do not start with a complete header. Does not verify.
 std::optional<SignedPayload> decode_signed_payload(std::string_view bytes);
 // Returns the message that the signature covers. `command.payload` has no header.
-std::string signed_message(std::string_view domain, const CommandParts& command,
-                           const CommandValidity& validity);
+ShortText signed_message(std::string_view domain, const CommandParts& command,
+                         const CommandValidity& validity);
 
 // Returns the CommandParts::filters of an ordered event. `order` is the value of its Order.
-std::string ordered_attributes(std::uint8_t order, std::string_view client_id,
-                               std::string_view name);
+ShortText ordered_attributes(std::uint8_t order, std::string_view client_id, std::string_view name);
 // Returns the SHA-256 hash of a KV value. The signature covers the hash, so that the tombstone of
 // an expired value remains verifiable.
 std::string kv_value_hash(std::string_view value);
@@ -72,6 +72,8 @@ struct CommandSigner {
 
   // Returns the signed payload, which is valid for lifetime_us.
   std::string sign(const CommandParts& command) const;
+  // The same, appended to `out`.
+  void sign(const CommandParts& command, ShortText& out) const;
   // Returns the value of a signed kv_set or kv_delete request. A `ttl_us` of 0 means no expiry.
   std::string sign_kv(const CommandParts& command, std::uint64_t ttl_us) const;
 };

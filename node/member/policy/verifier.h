@@ -5,6 +5,7 @@
 
 #include <functional>
 #include <map>
+#include <memory_resource>
 #include <set>
 
 #include "node/member/policy/policy.h"
@@ -86,7 +87,8 @@ class Verifier {
 
  private:
   struct SeenIds {
-    std::set<std::pair<std::uint64_t, std::uint64_t>> ids;  // expiry and id
+    std::pmr::unsynchronized_pool_resource nodes;
+    std::pmr::set<std::pair<std::uint64_t, std::uint64_t>> ids{&nodes};  // expiry and id
     // The latest expiry of an erased id. It prevents replays after the clock is set back.
     std::uint64_t erased_us = 0;
   };

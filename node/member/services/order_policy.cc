@@ -14,7 +14,7 @@ namespace {
 constexpr std::uint64_t sequencer_skew_us_max = 5'000'000;
 
 // Like a batch's token, a claim has no domain.
-std::string claim_message(const SequencerClaim& claim) {
+ShortText claim_message(const SequencerClaim& claim) {
   return signed_message({}, {CommandKind::sequencer, claim.topics, claim.since, claim.member}, {});
 }
 
@@ -58,7 +58,7 @@ bool allows_sequencer_tags(const Policy& policy, std::string_view member, Bytes 
   });
   if (!topics) return true;
   const order::SequencerTrust trust = sequencer_trust(policy, *topics);
-  const std::string message = claim_message({member, *topics, since});
+  const ShortText message = claim_message({member, *topics, since});
   const std::string signature = base64_decode(proof).value_or("");
   return trust.hmac || std::ranges::any_of(trust.keys, [&](const Ed25519Key* key) {
            return key->verifies(as_bytes(message), as_bytes(signature));
@@ -69,7 +69,7 @@ std::string authorize_ordered(Gate& gate, std::uint64_t now_us, const order::Aut
                               order::Delivery& event) {
   using Stage = order::Authorization::Stage;
   Verifier& verifier = gate.verifier();
-  const std::string attributes =
+  const ShortText attributes =
       ordered_attributes(std::to_underlying(event.order), at.client_id, event.name);
   const CommandParts command{CommandKind::topic, event.topic, attributes, as_text(event.payload)};
   const bool total = event.order == Order::total;
@@ -107,12 +107,13 @@ std::string authorize_ordered(Gate& gate, std::uint64_t now_us, const order::Aut
 }
 
 SignedPublication sign_publication(const CommandSigner& signer, const order::Publication& event) {
-  SignedPublication out{.client_id = std::string(event.client_id), .payload = {}};
-  if (event.order == Order::total && out.client_id.empty())
-    out.client_id = std::to_string(signer.id);
-  const std::string attributes =
+  SignedPublication out;
+  out.client_id += event.client_id;
+  if (event.order == Order::total && event.client_id.empty())
+    order::append_decimal(signer.id, out.client_id);
+  const ShortText attributes =
       ordered_attributes(std::to_underlying(event.order), out.client_id, event.name);
-  out.payload = signer.sign({CommandKind::topic, event.topic, attributes, as_text(event.payload)});
+  signer.sign({CommandKind::topic, event.topic, attributes, as_text(event.payload)}, out.payload);
   return out;
 }
 

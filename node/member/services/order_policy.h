@@ -29,7 +29,7 @@ std::string authorize_ordered(Gate& gate, std::uint64_t now_us, const order::Aut
 
 // The fields that replace those of a publication.
 struct SignedPublication {
-  std::string client_id, payload;
+  ShortText client_id, payload;
 };
 // Generates a client id for a total order event that has none.
 SignedPublication sign_publication(const CommandSigner& signer, const order::Publication& event);

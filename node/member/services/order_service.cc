@@ -136,8 +136,14 @@ void OrderService::deliver(const order::Delivery& delivery) {
 }
 
 void OrderService::broadcast(const commands::UserEvent& event) {
-  outbox_->send(event);
+  outbox_->send_borrowed(event);
   request_poll();  // which wakes the shard
+}
+
+// In a fleet, the relay also reads the event.
+std::vector<std::byte> OrderService::take_buffer(Bytes payload) {
+  if (context_.fleet != nullptr) return {};
+  return member_.engine().events().take_buffer(payload);
 }
 
 void OrderService::request_poll() {

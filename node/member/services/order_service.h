@@ -93,6 +93,7 @@ class OrderService final : private Service, private order::Host {
   void deliver(const order::Delivery& delivery) override;
   void warn(std::string_view leader, const channel::Connection::Warning& warning) override;
   void on_space() override;
+  std::vector<std::byte> take_buffer(Bytes payload) override;
   void log(Severity severity, const char* key, std::string_view text) override;
 
   Member& member_;

@@ -20,6 +20,10 @@ class Outbox final : public EventSender, public std::enable_shared_from_this<Out
   void send(commands::UserEvent event) {
     event.payload = event.content();
     event.borrowed_payload = {};
+    send_borrowed(event);
+  }
+  // Like send(), but a borrowed payload is not copied, and must stay valid until its result.
+  void send_borrowed(const commands::UserEvent& event) {
     if (!waiting_.empty() || !submit(event)) waiting_.push_back(record_of({.what = event}));
   }
   // Stops reporting results. The queue may keep this object longer than the service exists.

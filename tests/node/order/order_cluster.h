@@ -14,6 +14,7 @@
 #include "core/swim/versions.h"
 #include "node/order/ordering.h"
 #include "tests/node/order/memory_journal.h"
+#include "tests/support/alloc_counter.h"
 #include "wire/tags.h"
 
 namespace starling::order {
@@ -28,6 +29,12 @@ inline std::string sequencer_meta(std::string_view topics, std::uint64_t since) 
   Writer out(buffer);
   encode_meta(std::span(tags).first(topics.empty() ? 0 : since == 0 ? 1 : 2), out);
   return std::string(as_text(out.written()));
+}
+
+std::size_t allocations_of(const auto& work) {
+  const test::AllocationCounter counter;
+  work();
+  return counter.count();
 }
 
 // Records deliveries: an event as its name, a gap as `gap`, and the others as `?NAME` and `!NAME`.
@@ -80,7 +87,8 @@ class OrderCluster : public testing::Test {
 
     std::shared_ptr<TestOutcome> publish(const Publication& event) {
       auto outcome = std::make_shared<TestOutcome>();
-      EXPECT_TRUE(ordering->publish(now(), event, outcome, 0));
+      allocations +=
+          allocations_of([&] { EXPECT_TRUE(ordering->publish(now(), event, outcome, 0)); });
       return outcome;
     }
     std::shared_ptr<TestOutcome> total(std::string_view event, std::string_view topic = "t") {
@@ -109,7 +117,8 @@ class OrderCluster : public testing::Test {
       if (&to != this) cluster.transmit(*this, to, message, false);
     }
     void reply(const ReplyTo& to, Bytes message) override {
-      cluster.transmit(*this, cluster.nodes[to.at.port - 1u], message, true);
+      allocations -= allocations_of(
+          [&] { cluster.transmit(*this, cluster.nodes[to.at.port - 1u], message, true); });
     }
     void broadcast(const commands::UserEvent& event) override {
       for (Node& to : cluster.nodes) {
@@ -124,7 +133,9 @@ class OrderCluster : public testing::Test {
       cluster.tasks.push_back([this] { cluster.report(*this, MemberStatus::alive); });
     }
     void request_poll() override { due = {}; }
-    void deliver(const Delivery& delivery) override { got.add(delivery); }
+    void deliver(const Delivery& delivery) override {
+      allocations -= allocations_of([&] { got.add(delivery); });
+    }
     void on_space() override { ++space_reports; }
     void log(Severity, const char*, std::string_view text) override { (logged += text) += '\n'; }
 
@@ -146,6 +157,7 @@ class OrderCluster : public testing::Test {
     Received got;
     std::string logged, meta;
     int space_reports = 0;
+    std::size_t allocations = 0;  // without those of reply() and deliver()
 
     std::map<std::uint16_t, std::deque<Broadcast>> inbox;
     int incomplete = 0;
@@ -203,7 +215,7 @@ class OrderCluster : public testing::Test {
       while (!messages.empty() && messages.begin()->first <= time) {
         messages.extract(messages.begin()).mapped()();
       }
-      for (Node& node : nodes) step(node);
+      for (Node& node : nodes) node.allocations += allocations_of([&] { step(node); });
     }
   }
 
@@ -224,11 +236,12 @@ class OrderCluster : public testing::Test {
     ReplyTo address{.at = from.endpoint, .proven = is_reply};
     address.at.port = static_cast<std::uint16_t>(from.number + 1);
     for (int copies = 1 + chance(); copies > 0; --copies) {
-      messages.emplace(time + (chance() ? 5 : 1) * latency,
-                       [this, &to, address, text = std::string(as_text(message))] {
-                         if (to.intercept) return to.intercept(as_bytes(text));
-                         to.ordering->on_direct_message(time, address, as_bytes(text));
-                       });
+      messages.emplace(time + (chance() ? 5 : 1) * latency, [this, &to, address,
+                                                             text = std::string(as_text(message))] {
+        if (to.intercept) return to.intercept(as_bytes(text));
+        to.allocations +=
+            allocations_of([&] { to.ordering->on_direct_message(time, address, as_bytes(text)); });
+      });
     }
   }
   void step(Node& node) {
