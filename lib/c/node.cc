@@ -51,9 +51,15 @@ class Node::Broadcasts final : public member::EventSender {
     if (++done_ < burst.events) return true;
     done_ = 0;
     bursts_.pop_front();
-    completion_ ? node_.requests.complete(burst.id, std::move(*completion_))
-                : node_.requests.succeed(burst.id);
-    completion_.reset();
+    if (failure_) {
+      node_.requests.complete(burst.id, std::move(*failure_));
+    } else if (missed_ != 0) {
+      node_.requests.succeed(burst.id, {.fields = {.count = missed_}, .name = warning_});
+    } else {
+      node_.requests.succeed(burst.id);
+    }
+    failure_.reset();
+    missed_ = 0;
     return true;
   }
   void on_done(const Error&, std::string_view) override {}
@@ -67,13 +73,14 @@ class Node::Broadcasts final : public member::EventSender {
 
   // Records a failure or a warning.
   void note(const events::Done& done) {
-    const Error error = member::command_error(done, to_text(done.result));
-    if (!completion_ || completion_->fields.result == STARLING_OK) {
-      completion_ = {
-          .fields = {.result = code_of(error.code), .count = error.empty() ? done.number : 0},
-          .name = error.empty() ? std::string(done.text) : error.text};
+    if (done.result == CommandResult::ok) {
+      missed_ = done.number;
+      warning_ = done.text;
+      return;
     }
-    if (!error.empty()) completion_->pairs.emplace_back(std::to_string(done_), "");
+    const Error error = member::command_error(done, to_text(done.result));
+    if (!failure_) failure_ = {.fields = {.result = code_of(error.code)}, .name = error.text};
+    failure_->pairs.emplace_back(std::to_string(done_), "");
   }
 
   Node& node_;
@@ -81,7 +88,9 @@ class Node::Broadcasts final : public member::EventSender {
   std::pmr::deque<Burst> bursts_{&blocks_};
   // Of the first burst.
   std::size_t done_ = 0;
-  std::optional<OwnedEvent> completion_;
+  std::optional<OwnedEvent> failure_;
+  std::uint64_t missed_ = 0;  // Serf members
+  std::string warning_;
 };
 
 Node::Node(NodeKind its_kind, Settings settings)
@@ -219,12 +228,15 @@ int Node::admit() const {
 // ---- requests -----------------------------------------------------------------------------------
 
 int Node::broadcast(starling_request id, commands::UserEvent& event) {
-  std::string signed_payload;
-  if (settings_.sign_key) {
-    signed_payload =
-        signer()->sign({member::CommandKind::event, event.name, {}, as_text(event.payload)});
-    event.payload = as_bytes(signed_payload);
-  }
+  if (!settings_.sign_key) return submit(id, event);
+  member::ShortText payload;
+  signer()->sign({member::CommandKind::event, event.name, {}, as_text(event.payload)}, payload);
+  commands::UserEvent signed_event = event;
+  signed_event.payload = as_bytes(payload);
+  return submit(id, signed_event);
+}
+
+int Node::submit(starling_request id, const commands::UserEvent& event) {
   using enum member::EventAdmission::Status;
   const member::EventAdmission admission =
       node_->submit_event(event, node::Scope::fleet, broadcasts_);
@@ -383,25 +395,25 @@ void Node::on_user_event(const events::User& user) {
     return pending.push_plain(
         {user.name, sender, as_text(user.payload), to_number(user.time), user.coalesce});
   }
-  OwnedEvent event{.fields = {.kind = STARLING_USER_EVENT,
-                              .payload = as_text(user.payload).data(),
-                              .payload_bytes = user.payload.size(),
-                              .lamport_time = to_number(user.time)},
-                   .name = std::string(user.name),
-                   .sender = std::string(sender)};
-  if (user.payload.size() > PlainEvent::bytes_max)
-    event.buffer = engine().events().take_buffer(user.payload);
-  if (event.buffer.empty()) event.payload = as_text(user.payload);
-  event.set_signer(member_->context().gate.signer());
+  EventView event{.fields = {.kind = STARLING_USER_EVENT, .lamport_time = to_number(user.time)},
+                  .name = user.name,
+                  .sender = sender,
+                  .payload = as_text(user.payload),
+                  .signer = member_->context().gate.signer()};
   if (user.coalesce) event.fields.flags |= STARLING_EVENT_COALESCE;
   if (const auto stamp = read_message<Stamp>(user.stamp); stamp && stamp->kind <= StampKind::time) {
     event.fields.flags |= STARLING_EVENT_UNORDERED;
     event.fields.order = static_cast<starling_order>(stamp->kind);
     event.fields.timestamp_us = stamp->timestamp;
     event.topic = stamp->topic;
-    event.id = std::to_string(stamp->timestamp);
+    event_id_.clear();
+    order::append_decimal(stamp->timestamp, event_id_);
+    event.id = event_id_;
   }
-  report(std::move(event));
+  std::vector<std::byte> buffer;
+  if (user.payload.size() > PlainEvent::bytes_max)
+    buffer = engine().events().take_buffer(user.payload);
+  buffer.empty() ? pending.push_view(event) : report(event.to_owned(std::move(buffer)));
 }
 
 void Node::report_batch(const events::User& user) {
@@ -410,21 +422,23 @@ void Node::report_batch(const events::User& user) {
   if (!stamp || !batch) {
     return member_->context().log.refused("batch").warn("Dropped a malformed batch of events");
   }
+  const order::GroupId group = order::group_of(stamp->topics);
   Reader in(batch->entries);
   for (Position at{batch->epoch, batch->previous.counter + 1}; in.left() > 0; ++at.counter) {
     const BatchEntry entry = read_entry(in);
     if (entry.name == events::benchmark_name) continue;
-    OwnedEvent event{.fields = {.kind = STARLING_USER_EVENT,
-                                .lamport_time = to_number(user.time),
-                                .flags = STARLING_EVENT_UNORDERED,
-                                .order = STARLING_ORDER_TOTAL,
-                                .timestamp_us = batch->timestamp},
-                     .name = std::string(entry.name),
-                     .sender = std::string(entry.sender),
-                     .payload = std::string(as_text(entry.payload)),
-                     .topic = std::string(entry.topic)};
-    order::append_id(order::group_of(stamp->topics), at, event.id);
-    report(std::move(event));
+    event_id_.clear();
+    order::append_id(group, at, event_id_);
+    pending.push_view({.fields = {.kind = STARLING_USER_EVENT,
+                                  .lamport_time = to_number(user.time),
+                                  .flags = STARLING_EVENT_UNORDERED,
+                                  .order = STARLING_ORDER_TOTAL,
+                                  .timestamp_us = batch->timestamp},
+                       .name = entry.name,
+                       .sender = entry.sender,
+                       .payload = as_text(entry.payload),
+                       .topic = entry.topic,
+                       .id = event_id_});
   }
 }
 

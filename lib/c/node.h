@@ -121,10 +121,12 @@ class Node : public member::Host {
   TraceSet wanted_traces() const;
   void on_trace(const events::Trace& trace);
   void on_user_event(const events::User& user);
+  int submit(starling_request id, const commands::UserEvent& event);
   void report_batch(const events::User& user);
   void log_suppressed_later();
 
   Settings settings_;
+  std::string event_id_;         // reused for each event
   std::uint64_t signed_us_ = 0;  // the last issue time
   Callbacks callbacks_;
   const unsigned generation_ = fork_generation();

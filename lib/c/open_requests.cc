@@ -25,6 +25,13 @@ void OpenRequests::succeed(starling_request id) {
   if (close(id)) events_.push_success(id);
 }
 
+void OpenRequests::succeed(starling_request id, EventView event) {
+  if (!close(id)) return;
+  event.fields.kind = STARLING_COMPLETE;
+  event.fields.request_id = id;
+  events_.push_view(event);
+}
+
 void OpenRequests::complete(starling_request id, OwnedEvent event) {
   if (!close(id)) return;
   event.fields.kind = STARLING_COMPLETE;

@@ -27,6 +27,7 @@ class OpenRequests {
 
   // Report the completion, unless the request has ended.
   void succeed(starling_request id);
+  void succeed(starling_request id, EventView event);
   void complete(starling_request id, OwnedEvent event);
   void complete(starling_request id, const events::Done& done);
   void complete(starling_request id, const Error& error, OwnedEvent event = {});

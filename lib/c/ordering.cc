@@ -13,32 +13,32 @@ static_assert(std::to_underlying(Order::total) == STARLING_ORDER_TOTAL);
 // How far a subscription reads ahead of the application.
 constexpr std::size_t read_ahead_bytes = 1u << 20;
 
-OwnedEvent event_of(const order::Delivery& delivery, starling_event_kind kind) {
-  OwnedEvent event{.fields = {.kind = kind,
-                              .count = delivery.missed,
-                              .lamport_time = to_number(delivery.time),
-                              .order = static_cast<starling_order>(delivery.order),
-                              .timestamp_us = delivery.timestamp,
-                              .tentative_id = delivery.tentative_id},
-                   .name = std::string(delivery.name),
-                   .sender = std::string(delivery.sender),
-                   .payload = std::string(as_text(delivery.payload)),
-                   .topic = std::string(delivery.topic)};
-  order::append_id(delivery, event.id);
-  event.set_signer(delivery.signer);
+std::size_t unread_bytes_of(std::string_view name, std::size_t payload_bytes,
+                            std::string_view cursor) {
+  return sizeof(OwnedEvent) + name.size() + payload_bytes + cursor.size();
+}
+
+// The result refers to `id`, which is overwritten.
+EventView event_of(const order::Delivery& delivery, starling_event_kind kind, std::string& id) {
+  id.clear();
+  order::append_id(delivery, id);
+  EventView event{.fields = {.kind = kind,
+                             .count = delivery.missed,
+                             .lamport_time = to_number(delivery.time),
+                             .order = static_cast<starling_order>(delivery.order),
+                             .timestamp_us = delivery.timestamp,
+                             .tentative_id = delivery.tentative_id},
+                  .name = delivery.name,
+                  .sender = delivery.sender,
+                  .payload = as_text(delivery.payload),
+                  .topic = delivery.topic,
+                  .id = id,
+                  .signer = delivery.signer,
+                  .payload_owner = delivery.payload_owner};
   if (delivery.late) event.fields.flags |= STARLING_EVENT_LATE;
   if (delivery.kind == Kind::tentative) event.fields.flags |= STARLING_EVENT_TENTATIVE;
   if (delivery.kind == Kind::voided) event.fields.flags |= STARLING_EVENT_VOID;
   return event;
-}
-
-// The node itself reports the gaps of sender logs.
-void report_as_user_event(Node* node, const order::Delivery& delivery) {
-  if (delivery.kind == Kind::event && !delivery.already_delivered) {
-    node->report(event_of(delivery, STARLING_USER_EVENT));
-  } else if (delivery.kind == Kind::gap && delivery.sequenced()) {
-    node->report(event_of(delivery, STARLING_USER_EVENT_GAP));
-  }
 }
 
 // Completes publications and commits, whose tags are their request ids.
@@ -47,24 +47,28 @@ class Outcomes final : public order::OutcomeListener {
   explicit Outcomes(Node& node) : node_(node) {}
 
   void on_outcome(std::uint64_t tag, const order::Outcome& outcome) override {
-    OwnedEvent event{.fields = {.count = outcome.serf_members_missed,
-                                .order = static_cast<starling_order>(outcome.order)}};
+    EventView event{.fields = {.count = outcome.serf_members_missed,
+                               .order = static_cast<starling_order>(outcome.order)}};
     if (outcome.duplicate) event.fields.flags = STARLING_EVENT_DUPLICATE;
     if (outcome.error.empty()) {
+      id_.clear();
       order::append_id({.order = outcome.order,
                         .group = outcome.group,
                         .position = outcome.position,
                         .timestamp = outcome.timestamp},
-                       event.id);
+                       id_);
+      event.id = id_;
+      return node_.requests.succeed(static_cast<starling_request>(tag), event);
     }
     node_.requests.complete(
         static_cast<starling_request>(tag),
         {outcome.uncertain ? ErrorCode::timeout : ErrorCode::failed, std::string(outcome.error)},
-        std::move(event));
+        event.to_owned());
   }
 
  private:
   Node& node_;
+  std::string id_;
 };
 
 // Each public function returns a code.
@@ -73,18 +77,26 @@ class OrderedEvents final : public OptionalService {
   explicit OrderedEvents(Node& node)
       : node_(node),
         events_(node.inner(), node.settings().engine, {},
-                std::bind_front(report_as_user_event, &node), node.random()) {}
+                std::bind_front(&OrderedEvents::report_as_user_event, this), node.random()) {
+    node_.pending.on_ordered_read = [this](const starling_event& event) {
+      read_ahead(event.request_id, unread_bytes_of(event.name, event.payload_bytes, event.cursor));
+    };
+  }
+  ~OrderedEvents() override { node_.pending.on_ordered_read = nullptr; }
 
   int publish(starling_request id, order::Publication publication) {
     if (const int code = check_space()) return code;
-    member::SignedPublication signed_event;
-    if (const auto signer = node_.signer()) {
-      signed_event = member::sign_publication(*signer, publication);
-      publication.client_id = signed_event.client_id;
-      publication.payload = as_bytes(signed_event.payload);
-    }
-    return accepted(service_.ordering().publish(service_.now(), publication, outcomes_,
-                                                static_cast<std::uint64_t>(id)));
+    const auto submit = [&] {
+      return accepted(service_.ordering().publish(service_.now(), publication, outcomes_,
+                                                  static_cast<std::uint64_t>(id)));
+    };
+    const auto signer = node_.signer();
+    if (!signer) return submit();
+    const member::SignedPublication signed_event = member::sign_publication(*signer, publication);
+    publication.client_id = signed_event.client_id;
+    publication.payload = as_bytes(signed_event.payload);
+    publication.borrowed = false;
+    return submit();
   }
   int commit(starling_request id, std::string_view name,
              const std::optional<order::Cursor>& cursor) {
@@ -114,6 +126,14 @@ class OrderedEvents final : public OptionalService {
     std::size_t unread_bytes = 0;
   };
 
+  // The node itself reports the gaps of sender logs.
+  void report_as_user_event(const order::Delivery& delivery) {
+    if (delivery.kind == Kind::event && !delivery.already_delivered) {
+      node_.pending.push_view(event_of(delivery, STARLING_USER_EVENT, id_));
+    } else if (delivery.kind == Kind::gap && delivery.sequenced()) {
+      node_.pending.push_view(event_of(delivery, STARLING_USER_EVENT_GAP, id_));
+    }
+  }
   int check_space() {
     if (const int code = node_.admit()) return code;
     return service_.ordering().has_space() ? STARLING_OK : fail(STARLING_EBUSY);
@@ -129,19 +149,21 @@ class OrderedEvents final : public OptionalService {
     for (unread_bytes -= read_bytes; unread_bytes < read_ahead_bytes;) {
       const order::Delivery* const delivery = consumer->next();
       if (delivery == nullptr) return;
-      OwnedEvent event = event_of(*delivery, STARLING_ORDERED_EVENT);
+      EventView event = event_of(*delivery, STARLING_ORDERED_EVENT, id_);
       if (delivery->kind == Kind::gap) event.fields.kind = STARLING_ORDERED_GAP;
       if (delivery->kind == Kind::progress) event.fields.kind = STARLING_ORDERED_PROGRESS;
       event.fields.request_id = id;
-      event.cursor = order::to_text(consumer->cursor());
-      event.on_read = [this, id, bytes = event.bytes()] { read_ahead(id, bytes); };
-      unread_bytes += event.bytes();
-      node_.report(std::move(event));
+      cursor_.clear();
+      consumer->append_cursor(cursor_);
+      event.cursor = cursor_;
+      unread_bytes += unread_bytes_of(event.name, event.payload.size(), event.cursor);
+      node_.pending.push_view(event);
     }
   }
 
   Node& node_;
   const std::shared_ptr<Outcomes> outcomes_ = std::make_shared<Outcomes>(node_);
+  std::string id_, cursor_;  // reused for each event
   node::OrderedEvents events_;
   member::OrderService& service_ = events_.service();
   std::map<starling_request, Subscribed> subscriptions_;
@@ -183,21 +205,22 @@ starling_request starling_publish(starling_node* node, const char* name, const v
   if (name == nullptr || options == nullptr) return fail_null();
   starling_publish_options given{};
   if (const int code = read_versioned(options, &given, sizeof given)) return code;
-  if (given.reserved != 0) return fail(STARLING_EUNSUPPORTED, "`reserved` is not 0");
   if (given.order < STARLING_ORDER_FIFO || given.order > STARLING_ORDER_TOTAL) {
     return fail(STARLING_EINVAL, "`order` must be FIFO, causal, time or total order");
   }
   return request_ordered(node, [&](OrderedEvents& ordered, starling_request id) {
     if (const int code = check_payload(payload, bytes, sequenced_bytes_max)) return code;
-    return ordered.publish(id, {.order = static_cast<Order>(given.order),
-                                .topic = text_or_empty(given.topic),
-                                .name = name,
-                                .payload = bytes_at(payload, bytes),
-                                .starling_only = given.starling_only != 0,
-                                .client_id = text_or_empty(given.client_id),
-                                .timeout = std::chrono::milliseconds(given.timeout_ms),
-                                .fallback = given.fallback != 0,
-                                .optimistic = given.optimistic != 0});
+    return ordered.publish(
+        id, {.order = static_cast<Order>(given.order),
+             .topic = text_or_empty(given.topic),
+             .name = name,
+             .payload = bytes_at(payload, bytes),
+             .starling_only = given.starling_only != 0,
+             .client_id = text_or_empty(given.client_id),
+             .timeout = std::chrono::milliseconds(given.timeout_ms),
+             .fallback = given.fallback != 0,
+             .optimistic = given.optimistic != 0,
+             .borrowed = given.borrow_payload != 0 && bytes > PlainEvent::bytes_max});
   });
 }
 

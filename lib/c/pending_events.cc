@@ -20,10 +20,13 @@ constexpr starling_event blank_event{.size = sizeof(starling_event),
                                      .id = "",
                                      .cursor = ""};
 
+bool is_of_subscription(starling_event_kind kind) {
+  return kind >= STARLING_ORDERED_EVENT && kind <= STARLING_ORDERED_PROGRESS;
+}
+
 bool is_exempt(starling_event_kind kind) {
   return kind == STARLING_COMPLETE || kind == STARLING_NAME_LOST || kind == STARLING_READY ||
-         kind == STARLING_OVERFLOW ||
-         (kind >= STARLING_ORDERED_EVENT && kind <= STARLING_ORDERED_PROGRESS);
+         kind == STARLING_OVERFLOW || is_of_subscription(kind);
 }
 
 }  // namespace
@@ -35,14 +38,37 @@ void OwnedEvent::set_signer(std::string_view signer) {
 std::size_t OwnedEvent::bytes() const {
   std::size_t sum =
       sizeof *this + name.size() + sender.size() + payload.size() + cursor.size() + buffer.size();
+  if (payload_owner) sum += fields.payload_bytes;
   for (const auto& pair : pairs) sum += sizeof pair + pair.first.size() + pair.second.size();
   return sum;
 }
 
+OwnedEvent EventView::to_owned(std::vector<std::byte> buffer) const {
+  OwnedEvent event{.fields = fields,
+                   .name = std::string(name),
+                   .sender = std::string(sender),
+                   .topic = std::string(topic),
+                   .id = std::string(id),
+                   .cursor = std::string(cursor),
+                   .buffer = std::move(buffer)};
+  event.fields.payload = payload.data();
+  event.fields.payload_bytes = payload.size();
+  if (payload_owner != nullptr) event.payload_owner = *payload_owner;
+  if (event.buffer.empty() && !event.payload_owner) event.payload = payload;
+  event.set_signer(signer);
+  return event;
+}
+
+// The payload of a detailed record. The event's payload and texts follow, each with a NUL.
+struct alignas(std::max_align_t) PendingEvents::Details {
+  starling_event fields;
+  starling_pair signer;
+};
+
 // The payload, the name and the sender of a plain event follow, each with a NUL. The payload is
 // aligned like heap memory.
 struct PendingEvents::Record {
-  enum class Kind : std::uint8_t { plain, success, owned, own_turn };
+  enum class Kind : std::uint8_t { plain, success, detailed, owned, own_turn };
   std::uint64_t number = 0;  // the Lamport time, the request id, or the number of turns
   std::uint16_t name_bytes = 0, sender_bytes = 0, payload_bytes = 0;
   Kind kind = Kind::plain;
@@ -54,6 +80,13 @@ struct PendingEvents::Record {
                     alignof(std::max_align_t));
   }
 };
+
+void PendingEvents::separate_replies() {
+  replies_ = std::make_unique<PendingEvents>(SIZE_MAX);
+  replies_->on_ordered_read = [this](const starling_event& event) {
+    if (on_ordered_read) on_ordered_read(event);
+  };
+}
 
 inline char* PendingEvents::reserve(std::size_t bytes) {
   if (filling_.used + bytes > filling_.capacity) [[unlikely]] {
@@ -128,6 +161,52 @@ void PendingEvents::push(OwnedEvent event) {
   OwnedEvent& stored = append_owned(std::move(event));
   if (!full) overflow_ = nullptr;
   if (kind == STARLING_KEYS_CHANGED) keyring_ = &stored;
+}
+
+void PendingEvents::push_view(const EventView& event) {
+  if (replies_ && event.fields.request_id != 0) return replies_->push_view(event);
+  const std::array texts{event.name, event.sender, event.topic,
+                         event.id,   event.cursor, event.signer};
+  std::size_t bytes = sizeof(Details) + event.payload.size() + 1;
+  for (const std::string_view text : texts) bytes += text.size() + 1;
+  if (bytes > PlainEvent::bytes_max) return push(event.to_owned());
+  const starling_event_kind kind = event.fields.kind;
+  const bool own = own_ && is_resumed(kind) && event.fields.order == STARLING_ORDER_NONE &&
+                   event.sender == own_name_;
+  if (!is_exempt(kind) && is_full()) return drop(own);
+  if (own) {
+    own_->push_view(event);
+    return append_own_turn();
+  }
+  const Record record{.payload_bytes = static_cast<std::uint16_t>(bytes),
+                      .kind = Record::Kind::detailed};
+  char* at = append(record);
+  auto* const details = new (at) Details{event.fields, {"signer", nullptr, event.signer.size()}};
+  details->fields.payload_bytes = event.payload.size();
+  at = std::copy_n(event.payload.data(), event.payload.size(), at + sizeof(Details));
+  for (const std::string_view text : texts) {
+    *at++ = '\0';
+    at = std::ranges::replace_copy(text, at, '\0', nul_substitute).out;
+  }
+  *at = '\0';
+  progress_.accepted += is_resumed(kind);
+  completions_ += kind == STARLING_COMPLETE;
+  if (is_exempt(kind)) return;
+  bytes_ += record.bytes();
+  overflow_ = nullptr;
+}
+
+starling_event PendingEvents::unpack(char* at) {
+  auto& [event, signer] = *std::launder(reinterpret_cast<Details*>(at));
+  event.size = sizeof event;
+  event.payload = at + sizeof(Details);
+  const char* next = event.payload + event.payload_bytes + 1;
+  for (const char** text :
+       {&event.name, &event.sender, &event.topic, &event.id, &event.cursor, &signer.value})
+    *text = std::exchange(next, next + std::strlen(next) + 1);
+  event.pairs = &signer;
+  event.pair_count = *signer.value == '\0' ? 0 : 1;
+  return event;
 }
 
 void PendingEvents::push_plain(const PlainEvent& event) {
@@ -238,9 +317,13 @@ std::size_t PendingEvents::take(std::span<starling_event> out) {
     } else if (record.kind == Record::Kind::success) {
       event.kind = STARLING_COMPLETE;
       event.request_id = static_cast<starling_request>(record.number);
+    } else if (record.kind == Record::Kind::detailed) {
+      event = unpack(at + sizeof record);
+      if (!is_exempt(event.kind)) bytes_ -= record.bytes();
     } else {
       event = take_owned();
     }
+    if (is_of_subscription(event.kind) && on_ordered_read) on_ordered_read(event);
     progress_.passed += is_resumed(event.kind);
     completions_ -= event.kind == STARLING_COMPLETE;
   }
@@ -252,7 +335,6 @@ starling_event PendingEvents::take_owned() {
   if (overflow_ == &owned) overflow_ = nullptr;
   if (keyring_ == &owned) keyring_ = nullptr;
   if (!is_exempt(owned.fields.kind)) bytes_ -= owned.bytes();
-  if (owned.on_read) owned.on_read();
 
   for (std::string* text : {&owned.name, &owned.sender, &owned.topic}) replace_nuls(*text);
   for (auto& [key, value] : owned.pairs) {
@@ -263,7 +345,7 @@ starling_event PendingEvents::take_owned() {
   event.size = sizeof event;
   event.name = owned.name.c_str();
   event.sender = owned.sender.c_str();
-  if (owned.buffer.empty()) {
+  if (owned.buffer.empty() && !owned.payload_owner) {
     event.payload = owned.payload.c_str();
     event.payload_bytes = owned.payload.size();
   }

@@ -17,12 +17,23 @@ struct OwnedEvent {
   starling_event fields{};  // the scalar fields
   std::string name, sender, payload, topic, id, cursor;
   Pairs pairs;
-  std::function<void()> on_read;  // may be empty, and may add events
   std::vector<std::byte> buffer;  // if not empty, holds `fields.payload`, which replaces `payload`
+  std::shared_ptr<const void> payload_owner;  // if set, does the same
 
   // Adds the pair "signer", unless `signer` is empty.
   void set_signer(std::string_view signer);
   std::size_t bytes() const;
+};
+
+// An event that refers to the caller's data.
+struct EventView {
+  starling_event fields{};  // the scalar fields
+  std::string_view name, sender, payload, topic, id, cursor, signer;
+  // If not null, keeps `payload` valid, which is aligned like heap memory and followed by a NUL.
+  const std::shared_ptr<const void>* payload_owner = nullptr;
+
+  // Copies the data. A `buffer` that is not empty holds the payload, like `payload_owner`.
+  OwnedEvent to_owned(std::vector<std::byte> buffer = {}) const;
 };
 
 // A user event without an order or a signer. `sender` must not contain a NUL.
@@ -48,7 +59,7 @@ class PendingEvents {
 
   // From now on, the events of requests and a copy of STARLING_READY go to replies(). The open
   // requests bound that queue.
-  void separate_replies() { replies_ = std::make_unique<PendingEvents>(SIZE_MAX); }
+  void separate_replies();
   PendingEvents* replies() const { return replies_.get(); }  // may be null
 
   // From now on, the unordered user events of the sender `name` can be read ahead of their turn.
@@ -66,16 +77,16 @@ class PendingEvents {
   // STARLING_OVERFLOW event instead. The kinds that lib/include/starling/events.h guarantees are
   // never dropped; their sources bound them.
   void push(OwnedEvent event);
+  void push_view(const EventView& event);  // not for STARLING_READY, keys or messages
   void push_plain(const PlainEvent& event);
   // Queues a successful completion that has no other fields.
   void push_success(starling_request id);
   // Moves the oldest events to `out` and returns their number, which is 0 only if the queue or
   // `out` is empty. Their data is valid until the next call.
   std::size_t pop(std::span<starling_event> out);
-  // Clears OwnedEvent::on_read of the queued events.
-  void cancel_callbacks() {
-    for (Stored& stored : owned_) stored.event.on_read = nullptr;
-  }
+  // If set, receives each STARLING_ORDERED_* event as it is popped, also from replies(). It may add
+  // events.
+  std::function<void(const starling_event&)> on_ordered_read;
 
   // Enforces the limit until the next pop(). Otherwise the node's backpressure bounds the queue,
   // and a whole batch of events may exceed the limit.
@@ -91,6 +102,7 @@ class PendingEvents {
 
  private:
   struct Record;
+  struct Details;
   struct Buffer {
     std::unique_ptr<char[]> data;
     std::size_t used = 0, capacity = 0;
@@ -110,6 +122,7 @@ class PendingEvents {
   void begin_read();
   std::size_t take(std::span<starling_event> out);
   starling_event take_owned();
+  static starling_event unpack(char* at);
 
   const std::size_t bytes_max_;
   std::unique_ptr<PendingEvents> replies_, own_;

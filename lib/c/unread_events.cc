@@ -39,27 +39,26 @@ void queue_unread(const UnreadEvent& saved, PendingEvents& pending) {
     return pending.push_plain({saved.name, saved.sender, saved.payload, saved.lamport_time,
                                (saved.flags & STARLING_EVENT_COALESCE) != 0});
   }
-  OwnedEvent event{.fields = {.kind = static_cast<starling_event_kind>(saved.kind),
-                              .count = saved.count,
-                              .lamport_time = saved.lamport_time,
-                              .flags = saved.flags,
-                              .order = static_cast<starling_order>(saved.order),
-                              .timestamp_us = saved.timestamp_us,
-                              .tentative_id = saved.tentative_id},
-                   .name = std::string(saved.name),
-                   .sender = std::string(saved.sender),
-                   .payload = std::string(saved.payload),
-                   .topic = std::string(saved.topic),
-                   .id = std::string(saved.id)};
-  event.set_signer(saved.signer);
-  pending.push(std::move(event));
+  pending.push_view({.fields = {.kind = static_cast<starling_event_kind>(saved.kind),
+                                .count = saved.count,
+                                .lamport_time = saved.lamport_time,
+                                .flags = saved.flags,
+                                .order = static_cast<starling_order>(saved.order),
+                                .timestamp_us = saved.timestamp_us,
+                                .tentative_id = saved.tentative_id},
+                     .name = saved.name,
+                     .sender = saved.sender,
+                     .payload = saved.payload,
+                     .topic = saved.topic,
+                     .id = saved.id,
+                     .signer = saved.signer});
 }
 
 }  // namespace
 
 std::string save_unread(PendingEvents& pending) {
   std::string content(1, char{unread_version});
-  pending.cancel_callbacks();
+  pending.on_ordered_read = nullptr;
   for (starling_event event{}; pending.pop({&event, 1}) == 1;) {
     if (!is_resumed(event.kind)) continue;
     append_fields(UnreadEvent{.kind = static_cast<std::uint8_t>(event.kind),

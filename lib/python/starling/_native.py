@@ -120,7 +120,7 @@ class PublishOptions(Structure):
         ("timeout_ms", c_uint32),
         ("fallback", c_int),
         ("optimistic", c_int),
-        ("reserved", c_int),
+        ("borrow_payload", c_int),
     ]
 
 

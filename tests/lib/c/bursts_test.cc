@@ -1,4 +1,6 @@
 #include "tests/lib/c/cluster.h"
+#include "tests/node/member/policy/signing.h"
+#include "tests/support/peer_messages.h"
 
 namespace starling::test {
 namespace {
@@ -77,6 +79,82 @@ TEST_F(Bursts, NeedNoAllocation) {
   exchange();
   EXPECT_EQ(allocations.count(), 0u);
   EXPECT_GT(received, 3'000);
+}
+
+class SteadyEvents : public Cluster {
+ protected:
+  static constexpr const char* name = "a name that needs the heap";
+  static constexpr int rounds = 300;
+
+  // Starts two members that subscribe to all topics.
+  void start_pair(Options options) {
+    options.emplace_back("order_retention", "65536");
+    for (std::uint16_t port = 1; port <= 2; ++port) {
+      const Config settings = config(std::to_string(port), port, options);
+      starling_config_enable_ordering(settings.get());
+      const starling_subscription topics{.size = sizeof topics};
+      starling_subscribe(start(port, settings).node, &topics);
+    }
+    finish(programs_[2], join(programs_[2], 1));
+    run(10'000);
+  }
+  // Each member sends one event per round. Returns the allocations after a warm-up.
+  std::size_t allocations_for(starling_order order) {
+    const starling_publish_options options{.size = sizeof options, .topic = name, .order = order};
+    for (int round = -2 * rounds; round < rounds; ++round, run(1)) {
+      if (round == 0) control_allocations_ = 0;
+      for (auto& [port, program] : programs_) {
+        if (round == 0) program.reported.clear();
+        const AllocationCounter allocations;
+        order == STARLING_ORDER_NONE
+            ? starling_broadcast(program.node, name, first_key, 20, nullptr)
+            : starling_publish(program.node, name, first_key, 20, &options);
+        control_allocations_ += allocations.count();
+        poll(port, program);
+      }
+    }
+    EXPECT_GT(all(programs_[1], STARLING_USER_EVENT).size(), programs_.size() * (rounds - 10));
+    return control_allocations_;
+  }
+};
+
+TEST_F(SteadyEvents, OrderedOnesNeedNoAllocation) {
+  start_pair({});
+  EXPECT_EQ(allocations_for(STARLING_ORDER_FIFO), 0u);
+  EXPECT_EQ(allocations_for(STARLING_ORDER_CAUSAL), 0u);
+}
+
+TEST_F(SteadyEvents, SignedOnesOnlyGrowTheSetOfIds) {
+  start_pair({{"policy", member::test_policy_text("allow ci event *\nallow ci topic *")},
+              {"sign_key", member::base64_encode(std::string(32, 'a'))}});
+  EXPECT_LE(allocations_for(STARLING_ORDER_NONE), 4u);
+  EXPECT_LE(allocations_for(STARLING_ORDER_FIFO), 4u);
+}
+
+TEST_F(SteadyEvents, WarningsAboutSerfMembersNeedNoAllocation) {
+  Program& a = start("a", 1);
+  std::array<std::byte, 256> buffer;
+  Writer out(buffer);
+  encode(Peer{.name = "serf"}.alive(1), out);
+  wire_[1].push_back({9, std::string(as_text(out.written()))});
+  EXPECT_EQ(allocations_for(STARLING_ORDER_NONE), 0u);
+  EXPECT_GT(std::ranges::count(all(a, STARLING_COMPLETE), 1u, &ReportedEvent::count), rounds / 2);
+}
+
+TEST_F(SteadyEvents, LargeOrderedOneIsBorrowedAndItsDeliveriesShareOneBuffer) {
+  start_pair({});
+  Program &a = programs_[1], &b = programs_[2];
+  std::string text(2 << 20, 'a');
+  const starling_publish_options options{
+      .size = sizeof options, .order = STARLING_ORDER_CAUSAL, .borrow_payload = 1};
+  const starling_request id = starling_publish(a.node, "e", text.data(), text.size(), &options);
+  std::ranges::fill(text, 'b');  // the shard has not been polled
+  EXPECT_EQ(finish(a, id).result, STARLING_OK);
+  std::ranges::fill(text, 'c');
+  run(2'000);
+  const ReportedEvent event = all(b, STARLING_ORDERED_EVENT).at(0);
+  EXPECT_TRUE(event.text == std::string(text.size(), 'b'));
+  EXPECT_TRUE(event.payload == all(b, STARLING_USER_EVENT).at(0).payload) << "the addresses differ";
 }
 
 TEST_F(Bursts, LargeEventIsReassembledOverSeveralReads) {

@@ -129,7 +129,12 @@ class Cluster : public testing::Test {
     } while (taken < rx.size() || result.tx_count == program.tx.size());
     starling_event event{};
     event.size = sizeof event;
-    while (starling_next_event(program.node, &event, 0) == 1) program.reported.emplace_back(event);
+    for (;; program.reported.emplace_back(event)) {
+      const AllocationCounter allocations;
+      const int read = starling_next_event(program.node, &event, 0);
+      control_allocations_ += allocations.count();
+      if (read != 1) return;
+    }
   }
 
   // One end of a simulated stream. Each connect creates an accepted end on the other node.
@@ -202,6 +207,7 @@ class Cluster : public testing::Test {
     std::string bytes;
   };
   const starling_budget* budget_ = nullptr;  // applied to every poll
+  std::size_t control_allocations_ = 0;      // while reading events
   std::uint64_t now_ = 5 * millisecond;
   std::map<std::uint16_t, Program> programs_;
   std::map<std::uint16_t, std::deque<Datagram>> wire_;

@@ -8,7 +8,8 @@ namespace {
 TEST(UnreadEvents, UserEventsAndLossesAreRestoredUnlessTheFileIsDamaged) {
   capi::PendingEvents before(1), after(1);
   before.push_plain({.name = "n", .sender = "s", .payload = {"a\0b", 3}, .coalesce = true});
-  before.push({.fields = {.kind = STARLING_ORDERED_EVENT}, .on_read = [] { ADD_FAILURE(); }});
+  before.push({.fields = {.kind = STARLING_ORDERED_EVENT}});
+  before.on_ordered_read = [](const starling_event&) { ADD_FAILURE(); };
   before.push({.fields = {.kind = STARLING_USER_EVENT, .order = STARLING_ORDER_TOTAL},
                .id = "1-2",
                .pairs = {{"signer", "ops"}}});
