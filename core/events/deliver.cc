@@ -14,6 +14,7 @@ using std::chrono::milliseconds;
 constexpr std::uint64_t delivered_packets_max = 128;
 constexpr Duration quiet_after_gap = std::chrono::seconds(30);
 constexpr Duration new_run_delay = milliseconds(50);
+constexpr Duration resume_time = std::chrono::seconds(10);
 constexpr int comparison_peer_draws = 16;
 constexpr Duration late_notice_interval = milliseconds(100);
 // A count instead of a timeout, because a paused member cannot receive the sender's new epoch.
@@ -123,7 +124,7 @@ bool waits_for_comparison(LogState& state, Instant now, SenderLog& log) {
   const std::optional<Endpoint> sender = state.sender_endpoint(log);
   for (int draws = 0; draws < comparison_peer_draws; ++draws) {
     const std::optional<Endpoint> peer = state.random_peer();
-    if (!peer || peer == sender) continue;
+    if (!peer || (peer == sender && draws + 1 < comparison_peer_draws)) continue;
     state.comparison.probe(*peer);
     log.ordering.compared_until =
         now + new_run_delay +
@@ -162,7 +163,12 @@ Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
     const RunOrder order = order_among_runs(state, log);
     if (order.superseded_by != nullptr && !own)
       return handle_late_log(state, now, log, *order.superseded_by);
-    if (order.has_earlier && !log.started && waits_for_comparison(state, now, log)) {
+    // A member that resumes has yet to learn of the runs of its downtime.
+    const bool resumes =
+        !own && state.shard.options.events.joined_at && now < state.shard.created + resume_time;
+    if (resumes && !log.started && !log.skipped && state.tree.occupied().empty())
+      return now + delivery_recheck_max;
+    if ((order.has_earlier || resumes) && !log.started && waits_for_comparison(state, now, log)) {
       return log.ordering.compared_until;
     }
     if (order.earlier_pending) return now + delivery_recheck_max;

@@ -22,14 +22,14 @@ Duration join_correction(const ShardState& shard, Instant now) {
   if (!shard.options.events.joined_at) return {};
   const Downtime& downtime = shard.options.events.downtime;
   const std::uint64_t now_us = time_us_at(now, shard.view->clock.lead());
-  const Duration deficit = downtime.deficit(now_us, now - shard.created),
-                 excess = downtime.excess(now_us, now - shard.created);
+  const Duration deficit = downtime.deficit(now_us, now - shard.created);
   // Even the cluster time precedes the last checkpoint.
   if (downtime.length == Duration::zero() && downtime.end_us != 0 &&
       downtime.deficit(now_us, now - shard.created - clock_tolerance) == Duration::zero())
     return unknown;
   // The cluster time follows small errors of the wall clock, before and after the downtime.
-  return clock_tolerance + deficit - (excess < downtime.length ? excess : Duration::zero());
+  // An excess does not count, because the cluster time itself may have stepped back.
+  return clock_tolerance + deficit;
 }
 
 // The stores still have the packets that a gap has made the log discard.

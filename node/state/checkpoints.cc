@@ -43,7 +43,6 @@ struct SavedTimeline {
   std::uint64_t now_ms = 0, saved_ms = 0, joined_ms = 0;
   Downtime downtime = {};
   std::uint64_t cluster_offset_ms = 0;
-  bool set_back = false;  // the wall clock precedes the last checkpoint
 };
 
 std::optional<SavedTimeline> saved_timeline(const Recovered& earlier, std::string_view name) {
@@ -60,8 +59,7 @@ std::optional<SavedTimeline> saved_timeline(const Recovered& earlier, std::strin
                        numbers[2],
                        numbers[3],
                        {milliseconds(down_ms), (numbers[4] + down_ms) * 1'000},
-                       numbers[4] - numbers[2],
-                       wall_ms < numbers[1]};
+                       numbers[4] - numbers[2]};
 }
 
 }  // namespace
@@ -107,13 +105,9 @@ Checkpoints::Checkpoints(member::Member& member, const Recovered& earlier, Snaps
   if (timeline) {
     has_had_peers_ = timeline->joined_ms != never_joined_ms;
     resumed_ = {.saved_at = from_timeline(timeline->saved_ms)};
-    // With a clock that was set back, the downtime may stay unknown, and cover any unknown log.
-    if (has_had_peers_)
-      resumed_->joined_at = timeline->set_back ? from_timeline(0) : member_.engine().joined_at();
-    if (!timeline->set_back) {
-      downtime_ = timeline->downtime;
-      cluster_offset_ms_ = timeline->cluster_offset_ms;
-    }
+    if (has_had_peers_) resumed_->joined_at = member_.engine().joined_at();
+    downtime_ = timeline->downtime;
+    cluster_offset_ms_ = timeline->cluster_offset_ms;
     if (has_had_peers_ && downtime_.length > log_head_lifetime) {
       member_.context()
           .log.refused("limit:partition_time")
@@ -180,14 +174,23 @@ Cursors Checkpoints::take_places() {
                                place.position.event, place.offset, place.taken, place.nonce,
                                place.old ? 1 : 0, to_timeline(place.appended_at));
   };
-  const auto has_start = [this](const std::string& key) {
-    if (!cursors().contains(key)) return false;
-    const std::vector<std::uint64_t> at = numbers_in(cursors().at(key), ' ');
-    return at.size() == 8 && at[6] == 0;
-  };
   Cursors starts, heads;
   for (const LogPlace& place : member_.engine().events().first_places()) {
-    if (const std::string key = key_of(place); !has_start(key)) starts[key] = value_of(place);
+    const std::string key = key_of(place);
+    std::vector<std::uint64_t> at =
+        numbers_in(cursors().contains(key) ? cursors().at(key) : "", ' ');
+    if (at.size() == 8 && at[6] == 0) continue;  // the log has its start
+    starts[key] = value_of(place);
+    const std::uint64_t known = at.size() == 8 ? at[2] : 0;
+    if (!resumed_ || !resumed_->joined_at || place.position.event <= known) continue;
+    member_.context()
+        .log.refused("unseen events")
+        .warn(
+            "agent: Skipped events that are older than this member's first join, but that its "
+            "earlier run had not seen: count={}; "
+            "if the cluster time was set back during the downtime, they may be newer, and should "
+            "be sent again",
+            place.position.event - known);
   }
   if (!starts.empty()) write(starts);
   for (const LogPlace& place : member_.engine().events().take_places()) {
@@ -258,6 +261,11 @@ void Checkpoints::correct_downtime() {
   const ClusterTime time = context.time();
   if (time.confirmed)
     deficit_until_ = std::min(deficit_until_, context.host.now() + Downtime::deficit_time);
+  // If even the cluster time precedes the last checkpoint, the downtime may cover any unknown log.
+  if (time.confirmed && context.host.now() < deficit_until_ && resumed_ && resumed_->joined_at &&
+      downtime_.length == Duration::zero() &&
+      downtime_.deficit(time.us, uptime - clock_tolerance) == Duration::zero())
+    resumed_->joined_at = from_timeline(0);
   Duration deficit = downtime_.deficit(time.us, uptime);
   if (context.host.now() >= deficit_until_ && deficit > clock_tolerance) deficit = {};
   const auto excess = std::chrono::floor<milliseconds>(downtime_.excess(time.us, uptime) - deficit);
@@ -266,7 +274,7 @@ void Checkpoints::correct_downtime() {
   const auto excess_ms = static_cast<std::uint64_t>(excess.count());
   downtime_ = {downtime_.length - excess, downtime_.end_us - excess_ms * 1'000};
   start_ms_ -= excess_ms;
-  if (resumed_->joined_at) *resumed_->joined_at += excess;
+  if (resumed_->joined_at) *resumed_->joined_at += std::min(excess, milliseconds(0));
   write_times();
 }
 

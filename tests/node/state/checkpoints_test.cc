@@ -304,13 +304,81 @@ TEST(Checkpoints, WrongClockAfterAnEarlyCrashReplaysNoEarlierEvent) {
     cluster.send(0, "old", 5'000);
     cluster.run_for(5min);
     cluster.start(2);
-    cluster.run_for(100ms);
+    cluster.run_for(error < 0s ? 100ms : 5s);  // a fast clock needs the saved place
     cluster.crash(2);
     cluster.run_for(5s);
     cluster.world.clock_error(sim::node_id(2)) = error;
     cluster.start(2);
     cluster.run_for(1min);
     EXPECT_EQ(cluster.seen, EventNames{});
+  }
+}
+
+TEST(Checkpoints, SlowClockOfTheOnlyPeerSkipsNoEvent) {
+  RestartedConsumer cluster;
+  for (const std::size_t machine : {0, 2}) {
+    cluster.start(machine);
+    cluster.run_for(10s);
+  }
+  cluster.exit(2);
+  cluster.world.clock_error(sim::node_id(0)) = -1min;
+  cluster.send(0, "new", 5'000);
+  cluster.run_for(2min);
+  cluster.start(2);
+  cluster.run_for(3min);
+  EXPECT_EQ(cluster.seen, EventNames{"new"});
+}
+
+TEST(Checkpoints, OneStartWithASlowClockKeepsTheJoin) {
+  RestartedConsumer cluster;
+  for (const std::size_t machine : {0, 1, 3}) cluster.start(machine);
+  cluster.run_for(10s);
+  cluster.isolate(3);
+  cluster.send(3, "old", 5'000);
+  cluster.run_for(5min);
+  for (const Duration error : {0s, -60s, 0s}) {
+    cluster.crash(2);
+    cluster.world.clock_error(sim::node_id(2)) = error;
+    cluster.start(2);
+    cluster.run_for(20s);
+  }
+  cluster.world.links().heal_all();
+  cluster.run_for(3min);
+  EXPECT_EQ(cluster.seen, EventNames{});
+}
+
+TEST(Checkpoints, EventThatAStepOfTheClusterTimeHidesIsReported) {
+  RestartedConsumer cluster;
+  ASSERT_TRUE(cluster.start_all());
+  cluster.exit(2);
+  cluster.send(0, "new", 5'000);
+  for (const std::size_t machine : {0, 1, 2})
+    cluster.world.clock_error(sim::node_id(machine)) = -1min;
+  cluster.run_for(2min);
+  cluster.start(2);
+  cluster.run_for(1min);
+  EXPECT_EQ(cluster.host(2)->logged("had not seen: count=1"), 1u);
+}
+
+TEST(Checkpoints, EventAtTheRestartFollowsTheSendersRunsOfTheDowntime) {
+  for (const std::uint32_t shards : {1u, 2u}) {
+    for (const Duration delay : {0s, 2s}) {
+      RestartedConsumer cluster(shards);
+      ASSERT_TRUE(cluster.start_all());
+      cluster.run_for(10s);
+      cluster.exit(2, Exit::stop);
+      for (const char* name : {"a", "b", "c"}) {
+        cluster.send(0, name, 5'000);
+        cluster.run_for(1s);
+        cluster.start(0);
+        ASSERT_TRUE(cluster.all_ready());
+      }
+      cluster.run_for(delay);
+      cluster.start(2);
+      cluster.send(0, "d", 5'000);
+      cluster.run_for(2min);
+      EXPECT_EQ(cluster.seen, (EventNames{"a", "b", "c", "d"}));
+    }
   }
 }
 
