@@ -33,12 +33,18 @@ void CellMajority::check() {
     if (std::ranges::count(siblings, row.endpoint) == 0) agents.push_back(row.endpoint);
   });
   const std::size_t enough = std::min(voters, RollCall::agents_max + 1) / 2;
-  const auto done = [this, enough, failed = unconfirmed_,
+  const auto done = [this, enough, voters, failed = unconfirmed_,
                      began = cell.context().host.now()](const std::vector<Endpoint>& present) {
     const auto is_present = [&](const Endpoint& at) { return std::ranges::count(present, at) > 0; };
+    const auto has_lowest_address = [&] {
+      return std::ranges::all_of(topology_.siblings(), [&](const Endpoint& at) {
+        return encode_fields(topology_.options().advertise) < encode_fields(at);
+      });
+    };
     if (present.size() >= enough) reached_at_ = began;
-    finish(failed,
-           present.size() >= enough || std::ranges::all_of(topology_.siblings(), is_present));
+    const bool wins_tie = 2 * (present.size() + 1) == voters && has_lowest_address();
+    finish(failed, present.size() >= enough || wins_tie ||
+                       std::ranges::all_of(topology_.siblings(), is_present));
   };
   call_ = std::make_unique<RollCall>(calls_, RollCall::Options{.cell = topology_.options().cell,
                                                                .agents = std::move(agents),

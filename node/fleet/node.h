@@ -21,8 +21,8 @@ class Node final : member::FleetLink {
 
   Topology topology;
   Channels channels;
-  Roster roster{topology, channels};
   RollCalls roll_calls{topology};
+  Roster roster{topology, channels, roll_calls};
   CellMajority majority{topology, roll_calls};
   View view{topology, channels, roster, roll_calls, majority};
   EventRelay events{topology, channels};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/swim/detect_time.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::fleet {
@@ -52,9 +53,14 @@ void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string req
   }
   ++fan_out.pending;
   const auto done = [this, id, name = cell.name,
+                     partial = cell.summary.alive > cell.candidates.size(),
                      request = std::move(request)](const std::vector<Endpoint>& present) {
     if (!present.empty()) {
       call(id, {.name = name, .bridges = present}, request);
+    } else if (open_.at(id).kind == ChannelKind::keys && partial) {
+      open_.at(id).on_failure(name,
+                              "it has no bridge, but may have live members; wait, or remove it "
+                              "with 'starling force-leave'");
     } else if (open_.at(id).kind == ChannelKind::keys) {
       channels_.context()
           .log.refused("failed cell")
@@ -64,8 +70,14 @@ void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string req
     }
     finish_step(id);
   };
+  member::Member& own = topology_.cell();
+  const bool detects = find_tag(own.mirror().find(own.name())->tags, detect_tag).has_value();
   fan_out.roll_calls.emplace_back(
-      roll_calls_, RollCall::Options{.cell = cell.name, .agents = cell.candidates, .done = done});
+      roll_calls_,
+      RollCall::Options{.cell = cell.name,
+                        .agents = cell.candidates,
+                        .interval = detects ? RollCall::fast_interval : RollCall::slow_interval,
+                        .done = done});
 }
 
 void Requests::call_other_cells(Id id, const std::vector<CellInfo>& cells,
@@ -135,6 +147,15 @@ void Requests::forget(member::QueryTicket ticket) {
 void Requests::request_keys(const CellKeyRequest& request, member::KeyManager::Done done) {
   cells_.fetch([this, request, done](const CellList::Result& cells) {
     if (!cells) return done({}, cells.error());
+    std::uint64_t reached = 0, lost = 0;
+    for (const CellInfo& cell : *cells)
+      (cell.bridges.empty() ? lost : reached) += cell.summary.alive;
+    const auto change = member::key_change_from(request.change);
+    if (lost >= reached && change && change != member::KeyChange::install) {
+      return done({},
+                  "no majority of the fleet is reachable, so no key was changed; wait, or "
+                  "remove the lost cells with 'starling force-leave'");
+    }
     fleet::request_keys(
         topology_.cell(), request,
         [this, request, all = *cells, done](const member::KeyOutcome& local, const Error& error) {

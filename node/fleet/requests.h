@@ -24,7 +24,8 @@ class Requests {
   member::QueryTicket send_query(const member::QueryParams& params,
                                  member::QueryCallbacks callbacks, Done asked);
   void forget(member::QueryTicket ticket);
-  // As in member::KeyManager.
+  // As in member::KeyManager. Without a majority of the fleet, `use` and `remove` fail without an
+  // effect, because they could split it permanently.
   void request_keys(const CellKeyRequest& request, member::KeyManager::Done done);
   // Marks a member of any cell as left. With cell_name_prefix, forgets a failed cell.
   void force_leave(const std::string& name, bool prune, Done done);

@@ -49,7 +49,8 @@ void RollCall::next_round() {
     return std::exchange(options_.done, {})(std::exchange(present_, {}));
   }
   timer_.after(options_.interval);
-  const std::size_t pings = std::min((2 * options_.enough - 1) << round_, agents_max);
+  const std::size_t pings =
+      std::min({(2 * options_.enough - 1) << round_, (round_ + 1) * agents.size(), agents_max});
   if (++round_ == rounds) return;
   for (std::size_t i = 0; i < pings; ++i) {
     const auto index = static_cast<std::uint16_t>(pings_++ % agents.size());

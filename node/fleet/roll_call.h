@@ -33,6 +33,9 @@ class RollCall {
   // Each round sends twice as many pings as the one before, and the last only waits.
   static constexpr unsigned rounds = 6;
   static constexpr std::size_t agents_max = 31;
+  // Members without a detection time may pause for as long as SWIM allows.
+  static constexpr Duration fast_interval = std::chrono::milliseconds(200),
+                            slow_interval = std::chrono::seconds(1);
 
   struct Options {
     std::string cell;
@@ -41,7 +44,7 @@ class RollCall {
     std::vector<Endpoint> agents;
     std::size_t preferred = 0;
     std::size_t enough = 1;  // acks that end the roll call early
-    Duration interval = std::chrono::milliseconds(200);
+    Duration interval = fast_interval;
     // Called once, never during the constructor. It may destroy the roll call.
     std::function<void(const std::vector<Endpoint>& present)> done;
   };

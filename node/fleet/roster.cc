@@ -12,9 +12,10 @@ constexpr std::size_t roster_bytes_max = Call::message_bytes_max - 4096;
 
 }  // namespace
 
-Roster::Roster(Topology& topology, Channels& channels)
+Roster::Roster(Topology& topology, Channels& channels, RollCalls& roll_calls)
     : topology_(topology),
       channels_(channels),
+      roll_calls_(roll_calls),
       server_(channels, {.kind = ChannelKind::roster,
                          .available = [this] { return topology_.connected(); },
                          .handler =
@@ -28,6 +29,7 @@ Roster::Roster(Topology& topology, Channels& channels)
   topology.cell().attach(*this);
   backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
     on_backbone_.clear();
+    doubted_.clear();
     if (backbone == nullptr) return;
     backbone_rows_ = backbone->mirror().changes().add(
         [this](const auto& change) { on_backbone_member(change.event); });
@@ -55,18 +57,43 @@ void Roster::on_backbone_member(const events::Member& event) {
   }
   const std::string name(event.name);
   if (event.change == MemberEventKind::failed) publish_.after({});  // it may be the first bridge
+  const auto row = topology_.backbone()->mirror().find(name);
+  if (!row && doubted_.contains(name)) return;
+  doubted_.erase(name);
   if (on_backbone_.erase(name) > 0) publish_.after({});
-  auto row = topology_.backbone()->mirror().find(name);
   if (!row || row->status == MemberStatus::left) return;
-  const bool directory = row->status == MemberStatus::alive && find_tag(row->tags, directory_tag);
-  if (!directory && !find_tag(row->tags, order::sequencer_tag)) return;
+  const auto directory = row->status != MemberStatus::leaving && find_tag(row->tags, directory_tag)
+                             ? contact_of(*row)
+                             : std::nullopt;
+  if (directory && row->status == MemberStatus::failed) call_directory(*directory);
+  list(*row, directory.has_value());
+}
+
+// Each roll call takes all its rounds, which paces the next one.
+void Roster::call_directory(const Contact& directory) {
+  const auto done = [this, directory](const std::vector<Endpoint>& present) {
+    doubted_.erase(directory.name);
+    if (!present.empty()) return call_directory(directory);
+    on_backbone_.erase(directory.name);
+    publish_.after({});
+    if (const auto row = topology_.backbone()->mirror().find(directory.name)) list(*row, false);
+  };
+  doubted_.try_emplace(
+      directory.name, roll_calls_,
+      RollCall::Options{
+          .cell = directory.cell, .agents = {directory.gossip}, .enough = 2, .done = done});
+}
+
+void Roster::list(member::MemberView row, bool directory) {
+  if (!directory && !find_tag(row.tags, order::sequencer_tag)) return;
   if (encode_fields(on_backbone_).size() > roster_bytes_max)
     return channels_.context().log.refused("limit:roster").warn("fleet: The roster is full");
-  member::Tags tags = member::decode_tags(row->tags);
+  member::Tags tags = member::decode_tags(row.tags);
   tags.erase(summary_tag);  // its changes must not reach every agent
+  if (!directory) tags.erase(directory_tag);
   const std::string encoded = member::encode_tags(tags);
-  row->tags = encoded;
-  on_backbone_[name] = encode_row(*row);
+  row.tags = encoded;
+  on_backbone_[std::string(row.name)] = encode_row(row);
   publish_.after({});
 }
 
@@ -144,17 +171,17 @@ void Roster::report(const std::string& encoded_row, MemberEventKind change) {
 
 void Roster::sort_directories() {
   const FleetOptions& options = topology_.options();
-  std::map<std::pair<bool, std::uint64_t>, Endpoint> sorted;
+  std::map<std::pair<bool, std::uint64_t>, Endpoint> live, failed;
   for (const auto& [name, encoded] : rows_) {
     const member::MemberView row = *read_message<FeedRow>(as_bytes(encoded));
     const auto contact = contact_of(row);
-    if (!contact || row.status != MemberStatus::alive || !find_tag(row.tags, directory_tag))
-      continue;
-    sorted[{find_tag(row.tags, zone_tag) != options.zone,
-            hash_bytes(as_bytes(name), options.seed)}] = contact->gossip;
+    if (!contact || !find_tag(row.tags, directory_tag)) continue;
+    (row.status == MemberStatus::alive ? live : failed)[{
+        find_tag(row.tags, zone_tag) != options.zone, hash_bytes(as_bytes(name), options.seed)}] =
+        contact->gossip;
   }
   directories_.clear();
-  for (const auto& [rank, gossip] : sorted) directories_.push_back(gossip);
+  for (const auto& [rank, gossip] : live.empty() ? failed : live) directories_.push_back(gossip);
 }
 
 }  // namespace starling::fleet

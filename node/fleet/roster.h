@@ -8,7 +8,7 @@
 #include <set>
 
 #include "node/fleet/calls.h"
-#include "node/fleet/topology.h"
+#include "node/fleet/roll_call.h"
 
 namespace starling::fleet {
 
@@ -16,12 +16,13 @@ class Roster final : member::Service {
  public:
   static constexpr Duration refresh_interval = std::chrono::minutes(5);
 
-  // Both arguments must outlive the roster.
-  Roster(Topology& topology, Channels& channels);
+  // The arguments must outlive the roster.
+  Roster(Topology& topology, Channels& channels, RollCalls& roll_calls);
   ~Roster() override { topology_.cell().detach(*this); }
 
   // Returns the gossip addresses of the live directories, those of the agent's zone first. Each
-  // agent has its own order, which spreads the load.
+  // agent has its own order, which spreads the load. Without any, returns those that have lost only
+  // the backbone.
   const std::vector<Endpoint>& directories() const { return directories_; }
   // Returns the gossip address of a listed member of another cell.
   std::optional<Endpoint> address_of(std::string_view name) const;
@@ -33,6 +34,8 @@ class Roster final : member::Service {
   bool take(const events::User& event) override;
   std::string loading() const override;
   void on_backbone_member(const events::Member& event);
+  void call_directory(const Contact& directory);
+  void list(member::MemberView row, bool directory);
   void publish();
   void fetch();
   void receive(Bytes encoded);
@@ -42,6 +45,8 @@ class Roster final : member::Service {
 
   Topology& topology_;
   Channels& channels_;
+  RollCalls& roll_calls_;
+  std::map<std::string, RollCall> doubted_;  // the listed directories that the backbone has failed
   Rows rows_, on_backbone_;
   std::vector<Endpoint> directories_;
   bool loaded_ = false;

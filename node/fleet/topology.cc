@@ -386,6 +386,11 @@ member::Tags Topology::backbone_tags() {
   for (const auto& [key, value] : member::decode_tags(cell_.mirror().find(cell_.name())->tags)) {
     if (key == detect_tag || key.starts_with(order::sequencer_tag)) tags[key] = value;
   }
+  auto summary = read_message<CellSummary>(as_bytes(summary_)).value_or(CellSummary{});
+  while (!summary.successors.empty() && !member::metadata_of(tags, Versions().delegate_max)) {
+    summary.successors.pop_back();
+    tags[summary_tag] = encode_fields(summary);
+  }
   return tags;
 }
 

@@ -214,9 +214,7 @@ void View::call_roll(Feed& feed) {
     options.agents.push_back(row.endpoint);
     detects = detects || find_tag(row.tags, detect_tag);
   }
-  // Members without a detection time may pause for as long as SWIM allows, but their bridges may
-  // not.
-  if (!detects) options.interval = std::chrono::seconds(1);
+  if (!detects) options.interval = RollCall::slow_interval;
   feed.state_at = context_.host.now();
   feed.roll_call = std::make_unique<RollCall>(roll_calls_, std::move(options));
   probe_.after(feed_probe_delay);

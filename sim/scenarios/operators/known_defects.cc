@@ -14,6 +14,8 @@ std::span<const KnownDefect> known_defects() {
        {cells, data_dir}, {handlers}, {events, rolling_restart}, 2},
       {"reverted-vm-in-cells-loses-events", Rule::event_lost,
        {cells}, {reverted_vm}, {events}, 1},
+      {"directory-starts-without-a-cell", Rule::ready_without_members,
+       {cells, lookups, steps_in_faults}, {backbone_blocked}, {rolling_restart}, 1},
       {"cells-reorder-events", Rule::out_of_order,
        {cells, events, steps_in_faults}, outages, {rolling_restart}, 215},
       {"cut-off-cell-leaves", Rule::event_lost,
