@@ -130,6 +130,7 @@ void accepted(DetectorState& detector, Instant now, OutboundLiveness& liveness) 
   liveness.stage = Stage::connected;
   liveness.held = true;
   liveness.held_since = now;
+  liveness.run = 0;
   std::array<std::byte, 1 + liveness_hello_bytes> buffer;
   Writer out(buffer);
   encode(LivenessHello{.target = to_number(liveness.member),
@@ -201,7 +202,8 @@ void choose_liveness_targets(DetectorState& detector, Instant now,
     targets[count++] = {.member = row.hash,
                         .at = shard.members.endpoint(row.slot),
                         .joined_at = is_new ? joined_at : Instant{},
-                        .has_exited = row.has_exited};
+                        .has_exited = row.has_exited,
+                        .run = row.run};
   }
   if (count == 0 && !detector.liveness.has_targets) return;
   const Bytes all = std::as_bytes(std::span(targets).first(count));
@@ -227,6 +229,12 @@ void request_liveness(DetectorState& detector, Instant now, ShardId observer, By
                    .member = target.member,
                    .at = target.at,
                    .due = now + Duration(static_cast<Duration::rep>(shard.rng.below(spread)))};
+    }
+    // A host that has rebooted between two heartbeats has not closed the connection.
+    if (const std::uint32_t run = std::exchange(liveness->run, target.run);
+        run != 0 && run != target.run && liveness->stage == Stage::connected) {
+      close_outbound_liveness(shard, *liveness);
+      pause_liveness(*liveness, now);
     }
     if (target.joined_at > liveness->joined_at && liveness->stage == Stage::waiting) {
       pause_liveness(*liveness, now);

@@ -27,6 +27,7 @@ struct LivenessTarget {
   Endpoint at;
   Instant joined_at{};      // if the member has just joined or returned; otherwise zero
   bool has_exited = false;  // see HeartbeatTarget
+  std::uint32_t run = 0;
 };
 
 // A connection from this node to a member that it observes. All zeros means unused.
@@ -48,7 +49,8 @@ struct OutboundLiveness {
   StreamId stream{};
   Instant due{};
   Instant dialed{}, held_since{};
-  Instant joined_at{};  // of the last LivenessTarget that had one
+  Instant joined_at{};    // of the last LivenessTarget that had one
+  std::uint32_t run = 0;  // of the process that has accepted the connection; 0 if unknown
 };
 
 // A connection from an observer of a hosted member. All zeros means unused.

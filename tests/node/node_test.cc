@@ -585,5 +585,17 @@ TEST(NodeLifecycle, SeedsThatAreReinstalledTogetherWaitForTheirCluster) {
   }
 }
 
+TEST(Node, ExitAfterAnUndetectedRebootIsReportedAtOnce) {
+  NodeCluster cluster;
+  const NodeSetup setup{.options = {.detect = "1s", .retry_join = {"n000"}}};
+  for (const std::size_t machine : {0, 1, 2}) cluster.start(machine, setup);
+  cluster.run_for(10s);
+  cluster.cut_power(2);
+  cluster.start(2, setup);
+  cluster.run_for(3s);
+  cluster.crash(2);
+  EXPECT_TRUE(cluster.within(100ms, [&] { return cluster.host(0)->mirror.living() == 2; }));
+}
+
 }  // namespace
 }  // namespace starling::node
