@@ -73,6 +73,8 @@ node_sources = files(
   'store.cc',
   'absences.cc',
   'table_limit.cc',
+  'member/large_events.cc',
+  'payload_digest.cc',
 )
 json = dependency('nlohmann_json')
 node_lib = static_library('starling_node', node_sources, include_directories: root,

@@ -406,6 +406,7 @@ void Node::start_snapshot(const Parts& parts) {
 void Node::end_delivery() {
   if (!checkpoints_) return;
   member_.engine().events().close_logs();
+  member_.large_events().flush();
   ending_delivery.notify();
 }
 

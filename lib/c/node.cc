@@ -9,6 +9,7 @@
 #include "node/member/base/go_text.h"
 #include "node/member/commands/command_error.h"
 #include "node/member/log/trace_log.h"
+#include "node/order/api.h"
 #include "node/order/cursor.h"
 
 namespace starling::capi {
@@ -412,7 +413,7 @@ void Node::on_user_event(const events::User& user) {
   }
   std::vector<std::byte> buffer;
   if (user.payload.size() > PlainEvent::bytes_max)
-    buffer = engine().events().take_buffer(user.payload);
+    buffer = member_->large_events().take_buffer(user.payload);
   buffer.empty() ? pending.push_view(event) : report(event.to_owned(std::move(buffer)));
 }
 
@@ -429,6 +430,8 @@ void Node::report_batch(const events::User& user) {
     if (entry.name == events::benchmark_name) continue;
     event_id_.clear();
     order::append_id(group, at, event_id_);
+    std::shared_ptr<const void> owner;
+    if (order::may_share(*batch, entry)) owner = member_->large_events().share_buffer(user.payload);
     pending.push_view({.fields = {.kind = STARLING_USER_EVENT,
                                   .lamport_time = to_number(user.time),
                                   .flags = STARLING_EVENT_UNORDERED,
@@ -438,7 +441,8 @@ void Node::report_batch(const events::User& user) {
                        .sender = entry.sender,
                        .payload = as_text(entry.payload),
                        .topic = entry.topic,
-                       .id = event_id_});
+                       .id = event_id_,
+                       .payload_owner = &owner});
   }
 }
 

@@ -18,7 +18,7 @@ constexpr Instant first_instant{std::chrono::hours(1)};
 constexpr Duration age_max = std::chrono::years(100);
 // Each bounds one read of events to about 100 us: the engine's events that yield none for the
 // application, and the bytes of large events.
-constexpr std::size_t silent_events_max = 256, reassembled_bytes_max = 96u << 10;
+constexpr std::size_t silent_events_max = 256, large_bytes_max = 96u << 10;
 
 class PolledNode final : public starling_node {
  public:
@@ -156,7 +156,7 @@ int PolledNode::next_stream_op(starling_stream_op& op) {
 }
 
 void PolledNode::drain_member(std::size_t events_max) {
-  engine().events().limit_reassembly(reassembled_bytes_max);
+  if (!stopped_) member().large_events().step(large_bytes_max);
   const member::Timers& timers = member().context().timers;
   bool more = true, timers_ran = false;
   for (std::size_t total = 0; more && total < silent_events_max && !stopped_;) {
@@ -168,7 +168,7 @@ void PolledNode::drain_member(std::size_t events_max) {
     total += drained;
     more = drained > 0 && pending.empty();
   }
-  more |= engine().events().reassembly_waits();
+  more |= member().large_events().waits();
   member_due_.store(more ? now() : timers.next(), std::memory_order_release);  // for deadline_ns()
 }
 

@@ -77,6 +77,7 @@ void Member::deliver(const Event& event) {
 
 void Member::route(const Event& event) {
   if (const auto* user = event.as<events::User>()) {
+    if (needs_digest(user->payload) && large_events_.hold(event, verified_parts(*user))) return;
     if (!user->log_only && on_event_time) on_event_time(user->time);
     if (!user->stamp.empty() && !user->benchmark) {
       // The services load their state from peers, and old messages would only mislead them.
@@ -119,6 +120,16 @@ void Member::route(const Event& event) {
   if (const auto* claim = event.as<events::Conflict>()) conflicts_.on_conflict(event.at, *claim);
 }
 
+std::vector<Bytes> Member::verified_parts(const events::User& user) const {
+  std::vector<Bytes> parts;
+  if (!user.stamp.empty()) {
+    for (const Service* service : services_) service->add_verified_parts(user, parts);
+  } else if (context_.gate.enabled()) {
+    parts.push_back(signed_part(user.payload));
+  }
+  return parts;
+}
+
 // A library member in a cell receives each copy of an event from the bridges, as Serf members do.
 void Member::route_without_fleet(Instant at, events::User user) {
   Reader in(user.stamp);
@@ -149,8 +160,11 @@ void Member::route_with_policy(Instant at, events::User user) {
       context_.gate.deny({CommandKind::event, user.name}, Denial::unsupported_delivery);
     return;
   }
-  const auto payload =
-      context_.gate.admit({CommandKind::event, user.name, {}, as_text(user.payload)});
+  const auto payload = context_.gate.admit({CommandKind::event,
+                                            user.name,
+                                            {},
+                                            as_text(user.payload),
+                                            large_events_.digest(signed_part(user.payload))});
   if (payload) {
     user.payload = as_bytes(*payload);
     return deliver({at, user});

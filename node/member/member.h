@@ -20,6 +20,7 @@
 #include "node/member/join/join_monitor.h"
 #include "node/member/join/joiner.h"
 #include "node/member/keys/key_manager.h"
+#include "node/member/large_events.h"
 #include "node/member/query/query_manager.h"
 
 namespace starling::member {
@@ -61,6 +62,8 @@ class Service {
   virtual void on_remote_peers() {}
   // Offers a user event that has a stamp. Returns true to withhold it from the Host.
   virtual bool take(const events::User& event) = 0;
+  // Appends the ranges of a large stamped event's payload that take() would verify.
+  virtual void add_verified_parts(const events::User&, std::vector<Bytes>&) const {}
   virtual void on_gap(const events::Gap&) {}
   virtual void on_trace(const events::Trace&) {}
   // Called when the search for a cluster has advanced.
@@ -145,6 +148,7 @@ class Member {
   Context& context() { return context_; }
   CommandQueue& commands() { return context_.commands; }
   EventQueue& user_events() { return context_.commands.user_events(); }
+  LargeEvents& large_events() { return large_events_; }
   MembersMirror& mirror() { return mirror_; }
   QueryManager& queries() { return queries_; }
   KeyManager& keys() { return keys_; }
@@ -161,6 +165,7 @@ class Member {
   void on_peer_lists_failed();
   void keep_offering();
   void deliver(const Event& event);
+  std::vector<Bytes> verified_parts(const events::User& user) const;
   void route_without_fleet(Instant at, events::User user);
   void route_with_policy(Instant at, events::User user);
   void route_with_policy(Instant at, events::Query query);
@@ -181,6 +186,7 @@ class Member {
   Joiner joiner_;
   JoinLoop join_loop_;
   std::vector<Service*> services_;
+  LargeEvents large_events_{engine_.events(), [this](const Event& event) { route(event); }};
   Course course_ = Course::stays;
   std::function<void(Handover)> on_custody_;  // set once the log of a leaving member is final
   Instant custody_until_{};

@@ -11,6 +11,7 @@
 #include "core/base/time.h"
 #include "node/order/cursor.h"
 #include "node/order/topic_marks.h"
+#include "node/payload_digest.h"
 
 namespace starling::order {
 
@@ -100,7 +101,7 @@ struct Delivery {
   bool late = false;  // an event that may have to follow this one has been delivered first
   bool already_delivered = false;  // this member has delivered a copy as an ordinary user event
   std::string_view signer = {};    // set by OrderOptions::authorize; valid as long as the Ordering
-  // If not null, a copy of this pointer keeps `payload` valid; see Host::take_buffer().
+  // If not null, a copy of this pointer keeps `payload` valid; see Host::share_buffer().
   const std::shared_ptr<const void>* payload_owner = nullptr;
 
   bool sequenced() const {
@@ -109,6 +110,14 @@ struct Delivery {
 };
 // Appends the id of an event, or of the end of a total order gap, to `out`.
 void append_id(const Delivery& delivery, std::string& out);
+
+// Returns true if a delivery of `entry` may keep the batch's buffer instead of a copy. The buffer's
+// NUL must follow the payload, and a small event must not retain a large batch.
+inline bool may_share(const Batch& batch, const BatchEntry& entry) {
+  return entry.payload.data() + entry.payload.size() ==
+             batch.entries.data() + batch.entries.size() &&
+         needs_digest(entry.payload) && 2 * entry.payload.size() > batch.entries.size();
+}
 
 // The circumstances in which OrderOptions::authorize decides on an event.
 struct Authorization {

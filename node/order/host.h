@@ -7,6 +7,7 @@
 #include "node/channel/connection.h"
 #include "node/error.h"
 #include "node/order/api.h"
+#include "node/payload_digest.h"
 
 namespace starling::order {
 
@@ -48,8 +49,11 @@ class Host : public DirectSender {
   // Reports a problem of a connection to the sequencer `leader`, or from a client if that is empty.
   virtual void warn(std::string_view /*leader*/, const channel::Connection::Warning&) {}
 
-  // Hands over the buffer of the event in Ordering::on_event(), like EventReader::take_buffer().
-  virtual std::vector<std::byte> take_buffer(Bytes /*payload*/) { return {}; }
+  // Returns the owner of the payload in Ordering::on_event(), or nullptr if it has to be copied. A
+  // NUL follows an owned payload.
+  virtual std::shared_ptr<const void> share_buffer(Bytes /*payload*/) { return {}; }
+  // May return the digest of `content`, so that Ordering need not compute it.
+  virtual std::optional<PayloadDigest> digest(Bytes /*content*/) { return {}; }
 };
 
 }  // namespace starling::order

@@ -141,7 +141,8 @@ std::expected<ReceivedBatch, std::string_view> Ordering::Impl::verify_batch(cons
     return std::unexpected("invalid token");
   Decoded<Batch> batch = decode_batch(bytes);
   if (!batch) return std::unexpected("malformed");
-  if (auto owner = state.take_payload(bytes)) return ReceivedBatch{std::move(owner), *batch};
+  if (auto owner = state.take_payload(bytes))
+    return ReceivedBatch{.storage = std::move(owner), .batch = *batch, .shareable = true};
   auto copy = state.make_shared<std::pmr::string>(as_text(batch->entries));
   batch->entries = as_bytes(*copy);
   return ReceivedBatch{std::move(copy), *batch};
@@ -218,7 +219,9 @@ void Ordering::Impl::on_stamped(const events::User& event) {
                                                          .sender = stamp->sender,
                                                          .name = event.name,
                                                          .payload = event.payload,
-                                                         .timestamp = stamp->timestamp});
+                                                         .timestamp = stamp->timestamp},
+                                                std::pmr::new_delete_resource(),
+                                                state.take_payload(event.payload));
   tentative->run = stamp->run;
   log.append(std::move(tentative));
 }

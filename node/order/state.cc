@@ -51,9 +51,7 @@ void OrderState::broadcast(commands::UserEvent event, Broadcast pending) {
 
 std::shared_ptr<const void> OrderState::take_payload(Bytes payload) {
   if (payload.size() <= BlockCache::block_bytes_max) return nullptr;
-  Buffer buffer = host.take_buffer(payload);
-  // Not in `memory`, because the application may keep it longer.
-  return buffer.empty() ? nullptr : std::make_shared<Buffer>(std::move(buffer));
+  return host.share_buffer(payload);
 }
 
 void OrderState::request_poll() {
@@ -65,7 +63,8 @@ bool OrderState::has_valid_token(TokenKeys::Purpose purpose, const BatchStamp& s
                                  Bytes content) {
   return keys.check(
       purpose, stamp, content,
-      options.sequencer_trust ? options.sequencer_trust(stamp.topics) : SequencerTrust{});
+      options.sequencer_trust ? options.sequencer_trust(stamp.topics) : SequencerTrust{},
+      host.digest(content));
 }
 
 bool OrderState::is_verified(std::string_view topic) const {

@@ -18,6 +18,7 @@ struct ReceivedBatch {
   Batch batch;
   std::uint64_t arrival = 0;  // see OrderState::arrivals
   LamportTime time{};
+  bool shareable = false;  // `storage` is from Host::share_buffer()
 };
 
 // What a member knows of one group's log.

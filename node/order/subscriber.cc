@@ -423,6 +423,8 @@ const Delivery* Subscriber::read_place(GroupId id, Place& place) {
                .position = place.position,
                .timestamp = batch.timestamp,
                .tentative_id = entry.copy_timestamp};
+  if (place.current.shareable && may_share(batch, entry))
+    delivery_.payload_owner = &place.current.storage;
   if (const auto& authorize = state_.options.authorize) {
     // The sequencer has acknowledged the event, perhaps under an earlier policy.
     if (!authorize({Authorization::Stage::read, entry.client_id}, delivery_).empty()) {

@@ -67,10 +67,15 @@ TokenDigest hmac_of(evp_mac_ctx_st* context, Bytes message) {
 }
 
 TokenDigest digest_of(EVP_MD_CTX* context, TokenKeys::Purpose purpose, const BatchStamp& stamp,
-                      Bytes content) {
+                      Bytes content, std::optional<PayloadDigest> known = {}) {
+  const bool large = needs_digest(content);
+  if (large) {
+    if (!known) known = PayloadHasher().add(content).finish();
+    content = *known;
+  }
   std::array<std::byte, stamp_bytes_max> buffer;
   Writer prefix(buffer);
-  prefix.u8(std::to_underlying(purpose));
+  prefix.u8(static_cast<std::uint8_t>(std::to_underlying(purpose) + (large ? 128 : 0)));
   put_sized(as_bytes(stamp.leader), prefix);
   put_sized(as_bytes(stamp.topics), prefix);
   TokenDigest digest;
@@ -146,8 +151,8 @@ Token TokenKeys::make(Purpose purpose, const BatchStamp& stamp, Bytes content) {
 }
 
 bool TokenKeys::check(Purpose purpose, const BatchStamp& stamp, Bytes content,
-                      const SequencerTrust& trust) {
-  const TokenDigest message = digest_of(digest_.get(), purpose, stamp, content);
+                      const SequencerTrust& trust, const std::optional<PayloadDigest>& known) {
+  const TokenDigest message = digest_of(digest_.get(), purpose, stamp, content, known);
   if (stamp.token.size() == signature_bytes) {
     return std::ranges::any_of(trust.keys, [&](const Ed25519Key* key) {
       return name_of(key->public_key()) == stamp.key && key->verifies(message, stamp.token);

@@ -6,6 +6,8 @@
 // and a token is only a checksum. Any holder of a gossip key can create tokens. Clusters that do
 // not trust all members use Ed25519 signatures instead, with the public key in each policy.
 //
+// Large content is replaced by its PayloadDigest, and 128 is added to the purpose.
+//
 // A TokenKeys is single-threaded.
 #pragma once
 
@@ -14,6 +16,7 @@
 #include <string_view>
 #include <vector>
 
+#include "node/payload_digest.h"
 #include "wire/ed25519.h"
 #include "wire/keyring.h"
 #include "wire/stamp.h"
@@ -66,9 +69,9 @@ class TokenKeys {
   enum class Purpose : std::uint8_t { broadcast = 1, fetch = 2 };
   // Uses the stamp's leader and topics.
   Token make(Purpose purpose, const BatchStamp& stamp, Bytes content);
-  // Returns true if the stamp's token is valid.
+  // Returns true if the stamp's token is valid. `known` is the digest of `content`, if set.
   bool check(Purpose purpose, const BatchStamp& stamp, Bytes content,
-             const SequencerTrust& trust = {});
+             const SequencerTrust& trust = {}, const std::optional<PayloadDigest>& known = {});
 
  private:
   struct Free {

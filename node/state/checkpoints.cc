@@ -96,6 +96,9 @@ void resume_events(const Recovered& earlier, EngineOptions& options) {
 Checkpoints::Checkpoints(member::Member& member, const Recovered& earlier, Snapshot* snapshot)
     : member_(member), snapshot_(snapshot), start_(member.context().host.now()) {
   member_.engine().events().track_places();
+  watch(Stage::hashing, {[&large = member_.large_events()] {
+          return Progress{large.accepted(), large.accepted() - large.holds()};
+        }});
   if (snapshot_ == nullptr) {
     cursors_ = earlier.cursors;
     timer_.after(advance_interval_max);

@@ -33,7 +33,7 @@ void resume_events(const Recovered& earlier, EngineOptions& options);
 class Checkpoints {
  public:
   // The buffers, in the order in which an event passes them.
-  enum class Stage : std::uint8_t { ordering, ordered_consumers, coalescing, consumers };
+  enum class Stage : std::uint8_t { hashing, ordering, ordered_consumers, coalescing, consumers };
   // A buffer numbers its events from 1. It has passed on all up to `passed`.
   struct Progress {
     std::uint64_t accepted = 0, passed = 0;
@@ -98,7 +98,7 @@ class Checkpoints {
   member::Member& member_;
   Snapshot* const snapshot_;
   Cursors cursors_;  // without a snapshot
-  std::array<Buffer, 4> buffers_;
+  std::array<Buffer, 5> buffers_;
   const Instant start_;
   std::uint64_t start_ms_ = 0;
   Downtime downtime_;

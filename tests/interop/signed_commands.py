@@ -1,5 +1,6 @@
 """Checks docs/guides/signed-commands.md against a key holder that has no policy."""
 import base64
+import hashlib
 import json
 import re
 import select
@@ -56,7 +57,8 @@ def openssl_event(stage, secret, public, name, payload):
     key.write_bytes(bytes.fromhex("302e020100300506032b657004220420") + base64.b64decode(secret))
     now = time.time_ns() // 1000
     validity = struct.pack(">QQQ", now, now + 600_000_000, 1)
-    parts = b"".join(struct.pack(">Q", len(part)) + part for part in (b"prod", name, b"", payload))
+    parts = b"".join(struct.pack(">Q", len(part)) + part for part in (b"prod", name, b""))
+    parts += struct.pack(">Q", len(payload)) + (hashlib.sha256(payload).digest() if len(payload) > 65536 else payload)
     message.write_bytes(b"starling signed command 1\1" + validity + parts)
     stage.run(["openssl", "pkeyutl", "-sign", "-rawin", "-keyform", "DER", "-inkey", key, "-in", message, "-out", out])
     out.write_bytes(b"\xc1SG1" + base64.b64decode(public)[:4] + validity + out.read_bytes() + payload)

@@ -100,7 +100,7 @@ typedef struct {
   starling_request request_id;
   const char* name;
   const char* sender;  /* a member's name */
-  const char* payload; /* arbitrary bytes, followed by a NUL */
+  const char* payload; /* arbitrary bytes at any alignment, followed by a NUL */
   size_t payload_bytes;
   const starling_pair* pairs;
   size_t pair_count;

@@ -139,8 +139,8 @@ STARLING_API int starling_ready(starling_node* node);
 /* Requests the state for starling_config_restore(): clocks, incarnation, some peers, the keys, and
  * the place in each sender's log. It arrives as the completion's `payload`, and has about 80 bytes
  * for each recent run of a sender. Store it as a secret. The next run receives the user events that
- * follow the completion, or a gap. While an event waits for its order, that place is up to 0.5 s
- * before its arrival, unless the node has left. */
+ * follow the completion, or a gap. While an event waits for its order or its verification, that
+ * place is up to 0.5 s before its arrival, unless the node has left. */
 STARLING_API starling_request starling_save_state(starling_node* node);
 
 #ifdef __cplusplus

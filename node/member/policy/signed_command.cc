@@ -1,9 +1,5 @@
 #include "node/member/policy/signed_command.h"
 
-#include <openssl/sha.h>
-
-#include "wire/base/check.h"
-
 namespace starling::member {
 namespace {
 
@@ -43,11 +39,23 @@ ShortText signed_message(std::string_view domain, const CommandParts& command,
   message += "starling signed command 1";
   message += static_cast<char>(command.kind);
   append_validity(validity, message);
-  for (const std::string_view part : {domain, command.name, command.filters, command.payload}) {
+  for (const std::string_view part : {domain, command.name, command.filters}) {
     append_big_endian(part.size(), message);
     message += part;
   }
+  const Bytes payload = as_bytes(command.payload);
+  append_big_endian(payload.size(), message);
+  if (needs_digest(payload)) {
+    message += as_text(command.digest ? *command.digest : PayloadHasher().add(payload).finish());
+  } else {
+    message += command.payload;
+  }
   return message;
+}
+
+Bytes signed_part(Bytes payload) {
+  const std::optional<SignedPayload> header = decode_signed_payload(as_text(payload));
+  return header ? as_bytes(header->payload) : Bytes();
 }
 
 std::string sign_command(const Ed25519Key& key, std::string_view domain,
@@ -79,10 +87,7 @@ ShortText ordered_attributes(std::uint8_t order, std::string_view client_id,
 }
 
 std::string kv_value_hash(std::string_view value) {
-  std::string hash(SHA256_DIGEST_LENGTH, '\0');
-  CHECK(SHA256(reinterpret_cast<const unsigned char*>(value.data()), value.size(),
-               reinterpret_cast<unsigned char*>(hash.data())) != nullptr);
-  return hash;
+  return std::string(as_text(PayloadHasher().add(as_bytes(value)).finish()));
 }
 
 std::string CommandSigner::sign(const CommandParts& command) const {

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "node/member/base/short_text.h"
+#include "node/payload_digest.h"
 #include "wire/ed25519.h"
 
 namespace starling::member {
@@ -28,6 +29,7 @@ struct CommandParts {
   std::string_view name = {};     // event or query name, topic, KV key, or key operation
   std::string_view filters = {};  // a query's encoded filters, or ordered_attributes()
   std::string_view payload = {};
+  std::optional<PayloadDigest> digest = {};  // of the payload without a header, if it is known
 };
 
 struct CommandValidity {
@@ -51,6 +53,8 @@ std::string sign_command(const Ed25519Key& key, std::string_view domain,
                          const CommandParts& command, const CommandValidity& validity);
 // Returns nullopt if `bytes` do not start with a complete header. Does not verify.
 std::optional<SignedPayload> decode_signed_payload(std::string_view bytes);
+// Returns the bytes after the header, or none if `payload` has no header.
+Bytes signed_part(Bytes payload);
 // Returns the message that the signature covers. `command.payload` has no header.
 ShortText signed_message(std::string_view domain, const CommandParts& command,
                          const CommandValidity& validity);

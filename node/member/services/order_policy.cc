@@ -66,12 +66,13 @@ bool allows_sequencer_tags(const Policy& policy, std::string_view member, Bytes 
 }
 
 std::string authorize_ordered(Gate& gate, std::uint64_t now_us, const order::Authorization& at,
-                              order::Delivery& event) {
+                              order::Delivery& event, const std::optional<PayloadDigest>& digest) {
   using Stage = order::Authorization::Stage;
   Verifier& verifier = gate.verifier();
   const ShortText attributes =
       ordered_attributes(std::to_underlying(event.order), at.client_id, event.name);
-  const CommandParts command{CommandKind::topic, event.topic, attributes, as_text(event.payload)};
+  const CommandParts command{CommandKind::topic, event.topic, attributes, as_text(event.payload),
+                             digest};
   const bool total = event.order == Order::total;
   const Verifier::Result result = total                        ? verifier.authorize(command)
                                   : at.stage == Stage::publish ? verifier.check(now_us, command)

@@ -22,10 +22,12 @@ std::string sequencer_proof(const Ed25519Key& key, const SequencerClaim& claim);
 // Returns false if the encoded tags claim topics that the member may not sequence.
 bool allows_sequencer_tags(const Policy& policy, std::string_view member, Bytes tags);
 
-// Implement the functions of order::OrderOptions. `gate` must be enabled.
+// Implement the functions of order::OrderOptions. `gate` must be enabled. For `digest`, see
+// CommandParts.
 order::SequencerTrust sequencer_trust(const Policy& policy, std::string_view topics);
 std::string authorize_ordered(Gate& gate, std::uint64_t now_us, const order::Authorization& at,
-                              order::Delivery& event);
+                              order::Delivery& event,
+                              const std::optional<PayloadDigest>& digest = {});
 
 // The fields that replace those of a publication.
 struct SignedPublication {

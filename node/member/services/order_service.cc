@@ -39,7 +39,8 @@ OrderService::OrderService(Member& member, order::OrderOptions options, Callback
       return sequencer_trust(context_.gate.verifier().policy(), topics);
     };
     options.authorize = [this](const order::Authorization& at, order::Delivery& event) {
-      return authorize_ordered(context_.gate, context_.time().us, at, event);
+      return authorize_ordered(context_.gate, context_.time().us, at, event,
+                               member_.large_events().digest(signed_part(event.payload)));
     };
   }
   ordering_.emplace(std::move(options), member_.keys().keyring(), static_cast<order::Host&>(*this),
@@ -115,6 +116,18 @@ void OrderService::pass_member(events::Member event, bool is_peer) {
   ordering_->on_member(context_.host.now(), event, !is_peer);
 }
 
+void OrderService::add_verified_parts(const events::User& event, std::vector<Bytes>& parts) const {
+  const StampKind kind = stamp_kind(event.stamp);
+  const bool is_batch = kind == StampKind::batch || kind == StampKind::repeated_batch;
+  if (is_batch) parts.push_back(event.payload);
+  if (!context_.gate.enabled() || kind >= StampKind::kv) return;
+  if (!is_batch) return parts.push_back(signed_part(event.payload));
+  for (Reader in(decode_batch(event.payload).value_or(Batch()).entries); in.left() > 0;) {
+    const Bytes payload = read_entry(in).payload;
+    if (needs_digest(payload)) parts.push_back(signed_part(payload));
+  }
+}
+
 bool OrderService::take(const events::User& event) {
   if (stamp_kind(event.stamp) >= StampKind::kv) return false;
   ordering_->on_event(context_.host.now(), event);
@@ -141,9 +154,9 @@ void OrderService::broadcast(const commands::UserEvent& event) {
 }
 
 // In a fleet, the relay also reads the event.
-std::vector<std::byte> OrderService::take_buffer(Bytes payload) {
+std::shared_ptr<const void> OrderService::share_buffer(Bytes payload) {
   if (context_.fleet != nullptr) return {};
-  return member_.engine().events().take_buffer(payload);
+  return member_.large_events().share_buffer(payload);
 }
 
 void OrderService::request_poll() {

@@ -65,6 +65,7 @@ class OrderService final : private Service, private order::Host {
   void add_member(const events::Member& event, bool is_peer);
   // Passes the event to the Ordering, without its tags if the policy denies their claim.
   void pass_member(events::Member event, bool is_peer);
+  void add_verified_parts(const events::User& event, std::vector<Bytes>& parts) const override;
   bool take(const events::User& event) override;
   void on_gap(const events::Gap& gap) override { ordering_->on_gap(context_.host.now(), gap); }
   void on_trace(const events::Trace& trace) override {
@@ -93,7 +94,10 @@ class OrderService final : private Service, private order::Host {
   void deliver(const order::Delivery& delivery) override;
   void warn(std::string_view leader, const channel::Connection::Warning& warning) override;
   void on_space() override;
-  std::vector<std::byte> take_buffer(Bytes payload) override;
+  std::shared_ptr<const void> share_buffer(Bytes payload) override;
+  std::optional<PayloadDigest> digest(Bytes content) override {
+    return member_.large_events().digest(content);
+  }
   void log(Severity severity, const char* key, std::string_view text) override;
 
   Member& member_;

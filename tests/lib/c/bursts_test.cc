@@ -1,3 +1,6 @@
+#include "lib/c/node.h"
+#include "node/member/services/order_policy.h"
+#include "node/order/token.h"
 #include "tests/lib/c/cluster.h"
 #include "tests/node/member/policy/signing.h"
 #include "tests/support/peer_messages.h"
@@ -155,6 +158,145 @@ TEST_F(SteadyEvents, LargeOrderedOneIsBorrowedAndItsDeliveriesShareOneBuffer) {
   const ReportedEvent event = all(b, STARLING_ORDERED_EVENT).at(0);
   EXPECT_TRUE(event.text == std::string(text.size(), 'b'));
   EXPECT_TRUE(event.payload == all(b, STARLING_USER_EVENT).at(0).payload) << "the addresses differ";
+}
+
+class HashedEvents : public SteadyEvents {
+ protected:
+  void SetUp() override {
+    after_read_ = [this](Program& program) {
+      if (&program != &b_) return;
+      const std::uint64_t before = std::exchange(hashed_, large().hashed_bytes());
+      EXPECT_LE(hashed_ - before, 96u << 10);
+    };
+  }
+  member::LargeEvents& large() { return b_.node->member().large_events(); }
+  // Bypasses the sender's policy.
+  void inject(const commands::UserEvent& event) {
+    finish(a_,
+           capi::request(a_.node, [&](starling_request id) { return a_.node->send(id, event); }));
+  }
+  // Sends a batch of one event, as a sequencer does.
+  void sequence(std::string_view payload, bool damaged = false) {
+    std::vector<std::byte> batch(payload.size() + 256), encoded;
+    Writer out(batch);
+    put_batch_header({.epoch = 1, .count = 1}, out);
+    put_entry(
+        {.sender = "1", .topic = "t", .name = "e", .client_id = "c", .payload = as_bytes(payload)},
+        out);
+    BatchStamp stamp{.leader = "1", .topics = "all"};
+    const order::Token token =
+        order::TokenKeys(a_.node->member().keys().keyring())
+            .make(order::TokenKeys::Purpose::broadcast, stamp, out.written());
+    stamp.key = token.key;
+    stamp.token = token.view();
+    append_fields(stamp, encoded);
+    // Without a cursor, a subscription asks the sequencer for its start.
+    const starling_subscription topics{.size = sizeof topics, .after = "0-0"};
+    if (!damaged) starling_subscribe(b_.node, &topics);
+    if (damaged) batch[out.size() - 1] ^= std::byte{1};
+    inject({.stamp = encoded,
+            .borrowed_payload = out.written(),
+            .starling_only = true,
+            .auxiliary = true});
+    run(2'000);
+  }
+  void expect_one_shared_delivery() {
+    const std::vector<ReportedEvent> events = all(b_, STARLING_ORDERED_EVENT);
+    ASSERT_EQ(events.size(), 1u);
+    EXPECT_TRUE(events[0].text == text_);
+    EXPECT_TRUE(events[0].payload == all(b_, STARLING_USER_EVENT).at(0).payload);
+  }
+  void run_until_held() {
+    for (int i = 0; i < 2'000 && hashed_ == 0; ++i) run(1);
+    ASSERT_TRUE(large().holds());
+  }
+
+  const Options signing_{
+      {"policy",
+       member::test_policy_text("allow ci event *\nallow ci topic *\nallow unsigned sequencer *")},
+      {"sign_key", member::base64_encode(std::string(32, 'a'))}};
+  const std::string text_ = std::string(1 << 20, 'x');
+  Program &a_ = programs_[1], &b_ = programs_[2];
+  std::uint64_t hashed_ = 0;
+};
+
+TEST_F(HashedEvents, SignedOneIsHashedInStepsAndKeepsItsPlace) {
+  start_pair(signing_);
+  const std::vector<std::string> texts{"first", text_, "last"};
+  for (const std::string& text : texts) broadcast(a_, "e", text);
+  run(2'000);
+  EXPECT_TRUE(std::ranges::equal(all(b_, STARLING_USER_EVENT), texts, {}, &ReportedEvent::text));
+  EXPECT_EQ(hashed_, text_.size());
+}
+
+TEST_F(HashedEvents, SignedOneThatWaitsForItsOrderIsHashedOnce) {
+  start_pair(signing_);
+  const starling_publish_options options{.size = sizeof options, .order = STARLING_ORDER_TIME};
+  starling_publish(a_.node, "e", text_.data(), text_.size(), &options);
+  run(4'000);
+  expect_one_shared_delivery();
+  EXPECT_EQ(hashed_, text_.size());
+}
+
+TEST_F(HashedEvents, BatchIsHashedInStepsAndDroppedIfDamaged) {
+  start_pair({});
+  sequence(text_, true);
+  sequence(text_);
+  expect_one_shared_delivery();
+  EXPECT_EQ(hashed_ / text_.size(), 2u);
+}
+
+TEST_F(HashedEvents, BatchReachesAMemberWithoutOrdering) {
+  start_pair({});
+  Program& plain = start("3", 3);
+  finish(plain, join(plain, 1));
+  run(3'000);
+  sequence(text_);
+  EXPECT_TRUE(all(plain, STARLING_USER_EVENT).at(0).text == text_);
+}
+
+TEST_F(HashedEvents, SignedOneInABatchIsHashedOnceForAllConsumers) {
+  start_pair(signing_);
+  sequence(member::sign_publication(*a_.node->signer(), {.order = Order::total,
+                                                         .topic = "t",
+                                                         .name = "e",
+                                                         .payload = as_bytes(text_),
+                                                         .client_id = "c"})
+               .payload);
+  expect_one_shared_delivery();
+  EXPECT_EQ(hashed_ / text_.size(), 2u);  // the batch and the event
+}
+
+TEST_F(HashedEvents, DamagedOneIsDeniedAfterAValidOneOfTheSameSize) {
+  start_pair(signing_);
+  for (const char last : {'x', 'y'}) {
+    std::string payload = a_.node->signer()->sign({member::CommandKind::event, "e", {}, text_});
+    payload.back() = last;
+    inject({.name = "e", .borrowed_payload = as_bytes(payload)});
+    run(2'000);
+    EXPECT_EQ(all(b_, STARLING_USER_EVENT).size(), 1u);
+  }
+  EXPECT_EQ(b_.node->member().context().gate.denied(), 1u);
+}
+
+TEST_F(HashedEvents, CheckpointWaitsForAHeldOneUntilDeliveryEnds) {
+  start_pair(signing_);
+  node::Checkpoints& checkpoints = *b_.node->inner().checkpoints();
+  int passed = 0;
+  checkpoints.watch(
+      node::Checkpoints::Stage::consumers,
+      {[] { return node::Checkpoints::Progress{}; }, [&](node::Cursors&) { ++passed; }});
+  broadcast(a_, "e", text_);
+  run_until_held();
+  passed = 0;
+  checkpoints.advance();
+  EXPECT_EQ(passed, 0);
+  after_read_ = {};
+  b_.node->inner().end_delivery();
+  checkpoints.advance();
+  EXPECT_GT(passed, 0);
+  poll(2, b_);
+  EXPECT_EQ(all(b_, STARLING_USER_EVENT).size(), 1u);
 }
 
 TEST_F(Bursts, LargeEventIsReassembledOverSeveralReads) {

@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -133,6 +134,7 @@ class Cluster : public testing::Test {
       const AllocationCounter allocations;
       const int read = starling_next_event(program.node, &event, 0);
       control_allocations_ += allocations.count();
+      if (after_read_) after_read_(program);
       if (read != 1) return;
     }
   }
@@ -208,6 +210,7 @@ class Cluster : public testing::Test {
   };
   const starling_budget* budget_ = nullptr;  // applied to every poll
   std::size_t control_allocations_ = 0;      // while reading events
+  std::function<void(Program&)> after_read_;
   std::uint64_t now_ = 5 * millisecond;
   std::map<std::uint16_t, Program> programs_;
   std::map<std::uint16_t, std::deque<Datagram>> wire_;

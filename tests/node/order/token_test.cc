@@ -59,6 +59,20 @@ void expect_every_change_rejected(TokenKeys& keys, const Token& token,
   }
 }
 
+TEST(LargeContent, ItsTokenIsInvalidForItsDigestAsContent) {
+  TokenKeys keys;
+  const std::vector<std::byte> content(100'000);
+  const PayloadDigest digest = PayloadHasher().add(content).finish();
+  const Token token = keys.make(for_broadcast, token_stamp, content);
+  BatchStamp stamp = token_stamp;
+  stamp.key = token.key;
+  stamp.token = token.view();
+  EXPECT_TRUE(keys.check(for_broadcast, stamp, content));
+  EXPECT_TRUE(keys.check(for_broadcast, stamp, content, {}, digest));
+  EXPECT_FALSE(keys.check(for_broadcast, stamp, content, {}, PayloadDigest{}));
+  EXPECT_FALSE(keys.check(for_broadcast, stamp, digest));
+}
+
 TEST(Tokens, ProveEveryFieldOfABatch) {
   TokenKeys keys(ring_of({'a'}));
   EXPECT_TRUE(passes(keys, keys));

@@ -20,6 +20,18 @@ TEST(SignedCommand, SigningMatchesTheOpensslVector) {
             openssl_command);
 }
 
+TEST(SignedCommand, PayloadAbove64KiBIsReplacedByItsHash) {
+  const auto message = [](const std::string& payload) {
+    return std::string(signed_message("", {.payload = payload}, {}));
+  };
+  const std::string payload(65'536, 'x');
+  EXPECT_TRUE(message(payload).ends_with(payload));
+  // The length and the hash, from Python's hashlib.
+  EXPECT_TRUE(
+      message(payload + 'x')
+          .ends_with(*base64_decode("AAAAAAABAAEavgjr7PHBjKtx9v4oqt3yAmj4W614u5py+IykfIdGYg==")));
+}
+
 TEST(SignedCommand, OnlyACompleteHeaderDecodes) {
   const std::string bytes = *base64_decode(openssl_command);
   EXPECT_EQ(decode_signed_payload(bytes).value().payload, "v2");
