@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "node/member/base/go_text.h"
 #include "node/member/log/trace_log.h"
 #include "wire/base/number.h"
 #include "wire/tags.h"
