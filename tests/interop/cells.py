@@ -195,7 +195,9 @@ def cells_do_not_reap_a_member_that_has_moved(stage):
     for name in ("web", "other"):
         subscriber.do("force-leave", "-prune", name)
     fleet.expect("the later reap arrives", lambda: ("member-reap", "other") in subscriber.member_events(), True)
-    expect_equal([kind for kind, name in subscriber.member_events() if name == "web"][-1], "member-join", "the last event")
+    expect_equal(
+        [kind for kind, name in subscriber.member_events() if name == "web"][-1], "member-join", "the last event"
+    )
 
 
 @check(60)
