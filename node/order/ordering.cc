@@ -133,11 +133,14 @@ void Ordering::Impl::count_peer(const events::Member& member) {
 std::expected<ReceivedBatch, std::string_view> Ordering::Impl::verify_batch(const BatchStamp& stamp,
                                                                             Bytes bytes) {
   // The leader's own journal is as good as an HMAC, but a policy may distrust the leader.
-  if (sequencer && !state.options.sequencer_trust && state.options.signing_key.empty()) {
-    if (const StoredBatch* const stored = sequencer->own_batch(stamp, bytes))
-      return ReceivedBatch{stored->storage, stored->batch};
-  }
-  if (!state.has_valid_token(TokenKeys::Purpose::broadcast, stamp, bytes))
+  const StoredBatch* const stored =
+      sequencer && !state.options.sequencer_trust && state.options.signing_key.empty()
+          ? sequencer->own_batch(stamp, bytes)
+          : nullptr;
+  // The rest of the record does not count towards the retention, so it must be small.
+  if (stored != nullptr && stored->storage->size() <= bytes.size() + bytes.size() / 8)
+    return ReceivedBatch{stored->storage, stored->batch};
+  if (stored == nullptr && !state.has_valid_token(TokenKeys::Purpose::broadcast, stamp, bytes))
     return std::unexpected("invalid token");
   Decoded<Batch> batch = decode_batch(bytes);
   if (!batch) return std::unexpected("malformed");

@@ -48,6 +48,24 @@ TEST_F(SharedOrderState, LeaderRejectsAnAlteredCopyOfItsOwnBatch) {
   EXPECT_EQ(leader.got.payload, "x");
 }
 
+TEST_F(SharedOrderState, RecentBatchOfTheLeaderDoesNotRetainTheCommitsOfItsRecord) {
+  Node& leader = add_sequencer({.journal_retention_bytes = 4'096});
+  std::vector<std::weak_ptr<const Buffer>> records;
+  for (int round = 0; round < 20; ++round) {
+    leader.total("a");
+    for (char name = 'a'; name < 'g'; ++name)
+      leader.commit(std::string(consumer_name_bytes_max, name), Cursor{{GroupId::all, {}}});
+    run(20ms);
+    const Journal::Content& record = shared.records.back().content;
+    ASSERT_EQ(decode_record(record).value().stored.batch.count, 1U);
+    ASSERT_GT(record->size(), 6 * consumer_name_bytes_max);
+    records.push_back(record);
+  }
+  std::erase_if(records, [](const auto& record) { return record.expired(); });
+  EXPECT_EQ(records.size(), shared.records.size());
+  EXPECT_EQ(leader.got.names.size(), 20U);
+}
+
 TEST(QuotedText, ControlCharactersAreReplaced) {
   EXPECT_EQ(in_quotes("a\n\x7f b"), "\"a?? b\"");
 }
