@@ -227,7 +227,14 @@ Instant HoldbackQueue::wait_for_dependencies(Held& held) {
       raise_timestamp(after_missing_, held);
       continue;
     }
-    const bool may_precede_join = run.delivered == 0 && sent_before < joined_at_ + join_margin;
+    const auto holds_it = [&](const auto& queue) {
+      const Held& first = queue.second.front();
+      return first.event->run == dependency.run && first.number <= dependency.number;
+    };
+    const bool may_precede_join =
+        run.delivered == 0 && sent_before < joined_at_ + join_margin &&
+        (state_.now.at < held.received_at + join_margin ? !is_full()
+                                                        : std::ranges::none_of(queues_, holds_it));
     const Instant until =
         held.received_at + (may_precede_join ? join_margin : state_.options.gap_time);
     if (state_.now.at < until && !is_full()) return until;
