@@ -143,8 +143,8 @@ TEST(Runs, RestartedMemberDoesNotRepeatAResentPacketThatItCannotVerify) {
     packet.age_ms = number == 0 ? 90'000 : 0;
     cluster.receive(0, packet, 9);
   }
-  cluster.run(1s);
-  EXPECT_EQ(cluster.missed(0), 1u);
+  cluster.run(11s);  // the member first waits for a peer's heads
+  ASSERT_EQ(cluster.missed(0), 1u);
   EXPECT_EQ(cluster.delivered(0).back().payload, "1");
 }
 
