@@ -17,6 +17,7 @@
 #include "agent/base/random_seed.h"
 #include "agent/host/engine_runner.h"
 #include "agent/host/engine_settings.h"
+#include "core/swim/versions.h"
 #include "io/open.h"
 #include "node/fleet/feed_server.h"
 #include "node/fleet/topology.h"
@@ -143,10 +144,12 @@ class Zone {
     constexpr std::size_t tag_bytes = 150;
     tags["image"].assign(tag_bytes - member::encode_tags(tags).size(), 'x');
     const std::string encoded = member::encode_tags(tags);
-    const MemberView view{.name = name,
-                          .endpoint = {IpAddress::v4(10, octet(16), octet(8), octet(0)), 7946},
-                          .status = MemberStatus::alive,
-                          .tags = encoded};
+    const MemberView view{
+        .name = name,
+        .endpoint = {IpAddress::v4(127, octet(16), octet(8), octet(0)), 9},  // discards roll calls
+        .status = MemberStatus::alive,
+        .versions = {.abilities = ability_extensions},
+        .tags = encoded};
     std::string meta;
     cells_[cell].apply(fleet::event_of(view, MemberEventKind::update, meta));
   }
