@@ -5,8 +5,8 @@
 // or a completion callback. Owned by the object that runs the jobs. Not thread-safe.
 #pragma once
 
-#include <deque>
 #include <functional>
+#include <list>
 #include <optional>
 #include <utility>
 
@@ -63,7 +63,7 @@ class SerialQueue {
 
   std::function<void(Job&)> begin_;
   std::optional<Job> current_;
-  std::deque<Job> waiting_;
+  std::list<Job> waiting_;
   bool changing_ = false;  // an outer call is starting or ending a job
 };
 

@@ -6,8 +6,8 @@
 // in Happy Eyeballs (RFC 8305). Joins run concurrently. Owned by Member; control thread only.
 #pragma once
 
-#include <deque>
 #include <functional>
+#include <list>
 #include <memory>
 #include <string>
 #include <vector>
@@ -69,7 +69,7 @@ class Joiner {
   const std::uint16_t default_port_;
   const std::size_t steps_max_;
   std::size_t steps_ = 0;
-  std::deque<std::function<void()>> waiting_;
+  std::list<std::function<void()>> waiting_;
 };
 
 // Formats errors like Go's multierror: "1 error occurred:\n\t* ...\n\n".
