@@ -55,6 +55,20 @@ TEST_F(Holdback, NewMemberDoesNotWaitForACauseFromBeforeItsJoin) {
   EXPECT_EQ(late.got.names, Texts{"effect"});
 }
 
+TEST_F(Holdback, NewMemberWaitsForACauseThatItHolds) {
+  Node& d = add();
+  c.holds = {a.number, b.number};
+  for (const auto& [node, name] :
+       {std::pair(&a, "first"), std::pair(&b, "cause"), std::pair(&d, "effect")}) {
+    run(10ms);
+    node->publish({.order = Order::causal, .name = name});
+  }
+  run(1s);
+  c.holds = {a.number};
+  run(3s);
+  EXPECT_EQ(c.got.names, (Texts{"cause", "effect"}));
+}
+
 TEST_F(Holdback, TimeOrderSortsWithinTheDelayAndMarksLaterArrivals) {
   c.holds = {a.number};
   b.holds = {a.number};
