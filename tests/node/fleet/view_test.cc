@@ -37,11 +37,11 @@ TEST_F(FleetTest, MembersOfALostCellFailAndReturnWithEvents) {
   const auto handle = view.remote_changes.add([&](const events::Member& row, MemberStatus) {
     if (row.name == layout.name_of(33)) changes.push_back(row.change.value());
   });
-  power_off_last_cell();
+  cut([](std::size_t one, std::size_t other) { return one >= 30 && other < 30; });
   run_for(3s);
   EXPECT_EQ(changes, std::vector{MemberEventKind::failed});
   EXPECT_FALSE(view.stale() || cluster.fleet_node(0).view.stale());
-  for (std::size_t agent = 30; agent < 40; ++agent) cluster.start(agent);
+  cluster.world().links().heal_all();
   EXPECT_TRUE(within(1min, [&] { return cluster.converged(); }));
   EXPECT_EQ(changes, (std::vector{MemberEventKind::failed, MemberEventKind::join}));
 }
