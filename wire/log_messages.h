@@ -166,6 +166,7 @@ struct LogStatus {
   bool own = false;          // the peer is the run that writes the log, so no later packet exists
   std::uint64_t coming = 0;  // the peer is sending all requested packets before this one
   bool forked = false;       // its sender was reverted, so the log can have two versions
+  bool expired = false;      // the packets before `start` are too old to be announced
 
   static constexpr const char* label = "status";
   static void fields(auto& self, auto&& field) {
@@ -175,7 +176,7 @@ struct LogStatus {
     field("oldest", self.oldest, field::u48);
     field("start", self.start);
     field("head", self.head);
-    field("own|forked", std::tie(self.own, self.forked), field::Flags{});
+    field("own|forked|expired", std::tie(self.own, self.forked, self.expired), field::Flags{});
     field("coming", self.coming, field::u48);
   }
 };

@@ -171,7 +171,7 @@ LogPlace LogReader::next_place() const {
 
 void LogReader::note_move(const LogPlace& from, const LogPlace& to) {
   Move& move = moved_.try_emplace({to.log.sender, to.log.run}, from).first->second;
-  if (move.from.old) move.from = from;
+  if (move.from.old && move.from.position == move.to.position) move.from = from;
   move.to = to;
 }
 

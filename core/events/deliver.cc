@@ -14,7 +14,8 @@ using std::chrono::milliseconds;
 constexpr std::uint64_t delivered_packets_max = 128;
 constexpr Duration quiet_after_gap = std::chrono::seconds(30);
 constexpr Duration new_run_delay = milliseconds(50);
-constexpr Duration resume_time = std::chrono::seconds(10);
+// How long a resumed member waits for its first peer. A run that appears later becomes a gap.
+constexpr Duration first_peer_wait_max = std::chrono::seconds(10);
 constexpr int comparison_peer_draws = 16;
 constexpr Duration late_notice_interval = milliseconds(100);
 // A count instead of a timeout, because a paused member cannot receive the sender's new epoch.
@@ -29,7 +30,7 @@ std::string_view sender_name(const LogState& state, const SenderLog& log) {
 }
 
 bool write_skipped(LogState& state, Instant now, const SenderLog& log, const LogPosition& position,
-                   Instant appended_at, std::uint64_t missed) {
+                   Instant appended_at, std::uint64_t missed, bool old = false) {
   const log_records::Skipped record{.log = log.id,
                                     .events = missed,
                                     .name = sender_name(state, log),
@@ -37,10 +38,11 @@ bool write_skipped(LogState& state, Instant now, const SenderLog& log, const Log
                                               .epoch = log.epoch,
                                               .position = position,
                                               .appended_at = appended_at,
-                                              .old = !log.has_start() && missed == 0},
+                                              .old = old},
                                     .forked = log.fork.conflict || missed > position.event};
   const bool written = LogRecords::send(state.ring, now, record);
   state.ring_written |= written;
+  if (written) state.shard.counters.log_events_missed += missed;
   return written;
 }
 
@@ -48,8 +50,9 @@ bool write_skipped(LogState& state, Instant now, const SenderLog& log, const Log
 bool write_gap(LogState& state, Instant now, SenderLog& log, const LogPosition& position) {
   const std::uint64_t missed = position.event - std::min(position.event, log.events_accounted) +
                                overwritten_events(state, log);
-  if (!write_skipped(state, now, log, position, log.head_at, missed)) return false;
-  state.shard.counters.log_events_missed += missed;
+  if (!write_skipped(state, now, log, position, log.head_at, missed,
+                     !log.has_start() && missed == 0))
+    return false;
   log.events_accounted = position.event;
   if (log.fork.conflict) log.fork.ahead_at = Instant::max();
   log.skipped = false;
@@ -61,7 +64,6 @@ bool write_packet(LogState& state, Instant now, SenderLog& log, const StoredPack
   if (stored.position.packet == 0 && stored.previous_nonce != 0) {
     const std::uint64_t missed = shadowed_events(state, log, stored);
     if (!write_skipped(state, now, log, stored.end(), stored.appended_at, missed)) return false;
-    state.shard.counters.log_events_missed += missed;
     return log.fork.resent = true;
   }
   if (was_delivered_before(state, log, stored)) {
@@ -134,6 +136,13 @@ bool waits_for_comparison(LogState& state, Instant now, SenderLog& log) {
   return false;
 }
 
+// A member that resumes has yet to learn of the runs of its downtime.
+bool waits_for_survey(const LogState& state, Instant now, const SenderLog& log) {
+  if (!state.shard.options.events.joined_at || state.surveyed) return false;
+  return !state.tree.occupied().empty() ||
+         (!log.skipped && now < state.shard.created + first_peer_wait_max);
+}
+
 Instant handle_late_log(LogState& state, Instant now, SenderLog& log, const SenderLog& newer) {
   LogOrdering& ordering = log.ordering;
   if (now < ordering.next_notice) return ordering.next_notice;
@@ -152,8 +161,11 @@ Instant handle_late_log(LogState& state, Instant now, SenderLog& log, const Send
 
 Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
   // A later run that knows this place needs no clock to skip the same packets.
-  if (!log.has_start() && !log.skipped && log.old_reported < log.mark.packet &&
-      write_skipped(state, now, log, log.mark, log.mark_at, 0)) {
+  if (!log.has_start() && !log.skipped && log.old_reported < log.mark.packet) {
+    const std::uint64_t unseen = log.mark.event - std::min(log.mark.event, log.events_accounted);
+    if (!write_skipped(state, now, log, log.mark, log.mark_at, unseen, true))
+      return now + delivery_recheck_max;
+    log.events_accounted = log.mark.event;
     log.old_reported = log.mark.packet;
   }
   const bool ends_in_gap = log.skipped && log.delivered == log.head.packet;
@@ -163,12 +175,9 @@ Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
     const RunOrder order = order_among_runs(state, log);
     if (order.superseded_by != nullptr && !own)
       return handle_late_log(state, now, log, *order.superseded_by);
-    // A member that resumes has yet to learn of the runs of its downtime.
-    const bool resumes =
-        !own && state.shard.options.events.joined_at && now < state.shard.created + resume_time;
-    if (resumes && !log.started && !log.skipped && state.tree.occupied().empty())
+    if (!own && !log.started && waits_for_survey(state, now, log))
       return now + delivery_recheck_max;
-    if ((order.has_earlier || resumes) && !log.started && waits_for_comparison(state, now, log)) {
+    if (order.has_earlier && !log.started && waits_for_comparison(state, now, log)) {
       return log.ordering.compared_until;
     }
     if (order.earlier_pending) return now + delivery_recheck_max;

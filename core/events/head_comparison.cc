@@ -1,6 +1,7 @@
 #include "core/events/head_comparison.h"
 
 #include "core/events/heads.h"
+#include "core/events/messages.h"
 
 namespace starling {
 namespace {
@@ -91,6 +92,12 @@ void HeadComparison::write(std::uint64_t handle, Writer& out) {
                      age_ms_of(now_, time_of_head(head))};
   // A change causes further comparisons.
   if (term != 0 && term == load_shared(head.term)) write_fields(copy, out);
+}
+
+void HeadComparison::on_surveyed() {
+  state_.surveyed = true;
+  for (std::uint8_t shard = 1; shard < shard_.shards; ++shard)
+    state_.surveyed &= post_log_message(state_, ShardId{shard}, log_shard_messages::Surveyed{});
 }
 
 void HeadComparison::apply(Bytes entries, const Peer& from) {

@@ -70,6 +70,17 @@ void compare_heads(LogState& state, Instant now) {
   if (const std::optional<Endpoint> peer = state.random_peer()) comparison.probe(*peer);
 }
 
+Instant survey_heads(LogState& state, Instant now) {
+  if (state.surveyed || state.shard.id != shard_zero || state.tree.occupied().empty())
+    return Instant::max();
+  HeadComparison& comparison = state.comparison;
+  if (now >= comparison.next_survey) {
+    comparison.next_survey = now + state.shard.options.swim.probe_timeout;
+    comparison.survey(*state.random_peer());
+  }
+  return comparison.next_survey;
+}
+
 void route_log_head(LogState& state, Instant now, const LogHead& head,
                     const Comparison::Peer& from) {
   if (const ShardId owner = state.owner(head.log.sender); owner != state.shard.id)

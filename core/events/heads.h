@@ -18,6 +18,10 @@ void update_checksum(LogState& state, Instant now, SenderLog& log);
 void remove_from_checksum(LogState& state, SenderLog& log);
 // Compares at the higher frequency for a while, because a peer may have missed events.
 void compare_heads_soon(LogState& state, Instant now);
+// Asks random peers for their heads until one comparison has completed. A new member thus knows
+// which events precede its join, and a resumed one knows the runs of its downtime. Returns when to
+// call it again.
+Instant survey_heads(LogState& state, Instant now);
 // Timer handler.
 void compare_heads(LogState& state, Instant now);
 

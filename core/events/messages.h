@@ -32,8 +32,10 @@ struct Head {
 };
 // Asks the receiving shard to offer the logs in its custody.
 struct Offer {};
+// Follows the heads of the first complete comparison.
+struct Surveyed {};
 
-using Any = std::variant<Received, Candidates, SerfCopy, Head, Offer>;
+using Any = std::variant<Received, Candidates, SerfCopy, Head, Offer, Surveyed>;
 
 }  // namespace log_shard_messages
 

@@ -211,6 +211,8 @@ void apply_log_request(LogState& state, Instant now, const Endpoint& from,
     status.forked = log->fork.reverted || log->fork.conflict;
     if (request.since_ms != LogRequest::any_age) {
       status.start = first_since(state, *log, now - milliseconds(request.since_ms));
+      status.expired =
+          status.start.packet <= first_since(state, *log, now - log_head_lifetime).packet;
     }
     if (request.cookie == status.cookie) {
       status.coming = serve_packets(state, now, from, *log, request, status.start.packet);
@@ -247,7 +249,7 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
     repair.due = now;
     return;
   }
-  state.skip_old(log, status.start, state.since());
+  state.skip_old(log, status.start, state.since(), status.expired);
 
   if (status.cookie != repair.cookie) {
     repair.cookie = status.cookie;

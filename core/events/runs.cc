@@ -105,7 +105,7 @@ void resume_logs(LogState& state, Instant start) {
     if (check_own_log(state, place.log, UINT64_MAX, {})) replace_reverted_run(state, start);
     const Instant appended_at = start + place.appended_at.time_since_epoch();
     SenderLog& log = find_or_add_log(state, start, place.log, place.epoch);
-    state.skip_old(log, place.position, appended_at);
+    state.skip_old(log, place.position, appended_at, true);
     log.head_at = appended_at;
     log.fork = {place.position.packet, place.nonce};
     log.old_reported = place.position.packet;

@@ -63,8 +63,7 @@ std::size_t SenderLogs::footprint(const EngineOptions& options) {
 
 SenderLogs::SenderLogs(Arena& arena, ShardState& shard, EventGossipState& event_gossip,
                        RingWriter log_ring, std::uint32_t first_timer, Instant start)
-    : state_(arena, shard, event_gossip, std::move(log_ring), first_timer, start),
-      resumes_(shard.id == shard_zero && shard.options.events.joined_at) {
+    : state_(arena, shard, event_gossip, std::move(log_ring), first_timer, start) {
   if (!enabled()) return;
   shard.log_listener = this;
   // These pair with the loads in LogState::since() and apply_ping().
@@ -165,6 +164,8 @@ void SenderLogs::on_shard_message(Instant now, ShardId from, Bytes record) {
     route_log_head(state_, now, head->head, head->from);
   } else if (std::holds_alternative<messages::Offer>(message)) {
     send_log_offers(state_, now);
+  } else if (std::holds_alternative<messages::Surveyed>(message)) {
+    state_.surveyed = true;
   }
 }
 
@@ -196,11 +197,7 @@ SenderLogs::PollEnd SenderLogs::end_poll(Instant now) {
   if (const std::uint32_t peers = shard.log_peers(); peers > std::exchange(known_peers_, peers)) {
     compare_heads_soon(state_, now);
   }
-  // The next peer to restart may be the last that has the events of the downtime.
-  if (const auto peer = resumes_ ? state_.random_peer() : std::nullopt) {
-    resumes_ = false;
-    state_.comparison.probe(*peer);
-  }
+  end.next_due = std::min(end.next_due, survey_heads(state_, now));
   Slice slice(shard.walks);
   for (std::uint32_t left = state_.ready_count;
        left > 0 && shard.out.packets_left() >= served_log_packets_min && slice.take(row_cost::send);

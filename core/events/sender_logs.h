@@ -79,7 +79,6 @@ class SenderLogs final : private LogListener {
   Instant serve(Instant now, SenderLog& log);
 
   LogState state_;
-  bool resumes_;  // an earlier run, and has not yet asked a peer for its heads
   bool in_batch_ = false, finishing_ = false;
   std::uint64_t finish_request_id_ = 0;  // of the waiting command; 0 if none
   Instant finish_until_{}, finish_retry_at_{};

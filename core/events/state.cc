@@ -146,14 +146,18 @@ void LogState::discard_before(SenderLog& log, std::uint64_t number) {
   while (packet(log, log.complete) != nullptr) ++log.complete;
 }
 
-void LogState::skip_old(SenderLog& log, const LogPosition& position, Instant appended_at) {
+void LogState::skip_old(SenderLog& log, const LogPosition& position, Instant appended_at,
+                        bool certain) {
   if (log.has_start() || position.packet <= log.mark.packet) return;
   extend(log, position, appended_at);
   if (!downtime_deficit) return;
   discard_before(log, position.packet);
   log.mark = position;
   log.mark_at = appended_at;
-  log.events_accounted = position.event;
+  // A full table cannot tell unseen logs from evicted ones.
+  if (certain || !shard.options.events.joined_at || logs.full() ||
+      appended_at < shard.created - log_head_lifetime)
+    log.events_accounted = position.event;
   log.skipped = log.delivered > position.packet;
   mark_ready(log);
 }

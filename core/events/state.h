@@ -135,9 +135,12 @@ struct LogState {
   void store(SenderLog& log, const StoredPacket& header, Bytes bytes, bool busy);
   // Discards the log's packets before `number`, delivered or not.
   void discard_before(SenderLog& log, std::uint64_t number);
-  // Skips the packets before `position` without a gap, because they precede this node's join.
+  // Skips the packets before `position`, because they precede this node's join.
   // `appended_at` is an upper bound on their time. Does nothing once the log has started.
-  void skip_old(SenderLog& log, const LogPosition& position, Instant appended_at);
+  // After a restart, only wall clocks show the time of the join. Their events are then a gap,
+  // unless they are `certain`: an earlier run has skipped them, or they have expired.
+  void skip_old(SenderLog& log, const LogPosition& position, Instant appended_at,
+                bool certain = false);
   // Records that the log extends at least to `head`. Returns true if that was not known.
   bool extend(SenderLog& log, const LogPosition& head, Instant appended_at);
   // Schedules the log for the end of this poll.
@@ -179,6 +182,7 @@ struct LogState {
   // join is uncertain, and no packet is skipped as older.
   std::optional<Duration> downtime_deficit = Duration::zero();
   std::uint32_t runs_version = 1;  // changes when the order among a sender's runs may change
+  bool surveyed = false;           // this node has had all heads of one peer; see survey_heads()
 
   // A FIFO queue of the indexes of logs that have work to do.
   std::span<std::uint32_t> ready;

@@ -87,6 +87,15 @@ bool Comparison::may_scan(SyncCookie cookie) {
   return true;
 }
 
+void Comparison::survey(const Endpoint& peer) {
+  surveys_ = true;
+  send({peer}, SetProbe{checksum(), true});
+}
+
+void Comparison::end_survey() {
+  if (std::exchange(surveys_, false)) on_surveyed();
+}
+
 void Comparison::on_message(Instant now, const Peer& from, const ComparisonMessage& message) {
   now_ = now;
   const bool verified = message.echoed_cookie == cookie_for(shard_, from.at.address);
@@ -102,18 +111,22 @@ void Comparison::on_message(Instant now, const Peer& from, const ComparisonMessa
     if (probe->checksum == checksum()) return probe->wants_reply ? send(from, SetEquals{}) : void();
     if (verified) return send(from, SetRoot{sums({}, common)}, common);
     if (message.echoed_cookie == SyncCookie{}) send(from, SetDiffers{}, floor());
-  } else if (std::holds_alternative<SetDiffers>(message.body)) {
+  } else if (std::holds_alternative<SetEquals>(message.body) && verified) {
+    end_survey();
+  } else if (std::holds_alternative<SetDiffers>(message.body) || surveys_) {
+    // A root would get no response from a peer whose entries above the floor are equal.
+    if (verified && surveys_) return send(from, SetProbe{checksum(), true});
     if (verified) return send(from, SetRoot{sums({}, common)}, common);
     // The peer may have responded from another of its addresses.
     if (now < unverified_spent_until_) return;
     unverified_spent_until_ = now + shard_.options.swim.probe_timeout;
-    send(from, SetProbe{checksum()});
+    send(from, SetProbe{checksum(), surveys_});
   }
 }
 
 void Comparison::on_root(const Peer& from, SetRoot root, std::uint64_t floor) {
   const RangeSums ours = sums({}, floor);
-  if (ours == root.sums) return;
+  if (ours == root.sums) return end_survey();
   // A peer with more entries probably lacks none, which shows after the pull.
   if (entries_in(ours) >= entries_in(root.sums) && !std::exchange(root.last, true))
     send(from, SetRoot{ours, true}, floor);
@@ -192,6 +205,7 @@ void Comparison::continue_pull(Instant now) {
   if (pull_.running())
     return shard_.wheel.arm(timer_, std::max(pull_.next_due(), now + std::chrono::milliseconds(1)));
   shard_.wheel.cancel(timer_);
+  if (pull_.state() == Pull::State::completed) end_survey();
   if (!source_.root.last) {
     const RangeSums ours = sums({});
     if (ours != source_.root.sums) send(source_.peer, SetRoot{ours, true}, source_.floor);

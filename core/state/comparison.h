@@ -26,6 +26,8 @@ class Comparison : private PulledSet {
 
   // Starts a comparison.
   void probe(const Endpoint& peer) { send({peer}, SetProbe{checksum()}); }
+  // Starts one that ends with on_surveyed(), unless a message is lost.
+  void survey(const Endpoint& peer);
   void on_message(Instant now, const Peer& from, const ComparisonMessage& message);
   // The handler of the constructor's timer.
   void continue_pull(Instant now);
@@ -61,6 +63,8 @@ class Comparison : private PulledSet {
   virtual void write(std::uint64_t handle, Writer& out) = 0;
   // Merges the untrusted entries of a page.
   virtual void apply(Bytes entries, const Peer& from) = 0;
+  // Reports that this node has all entries of a peer.
+  virtual void on_surveyed() {}
   std::size_t entry_bytes_max() const;
 
   ShardState& shard_;
@@ -84,10 +88,12 @@ class Comparison : private PulledSet {
   void send_page(const Peer& to, std::uint32_t id, const PageRequest& request, std::uint64_t floor);
   bool may_scan(SyncCookie cookie);
   void begin_pull(const Source& source);
+  void end_survey();
   void on_root(const Peer& from, SetRoot root, std::uint64_t floor);
   void on_step(const Peer& from, const PullStep& step, std::uint64_t floor);
 
   const ComparisonMessage::Set set_;
+  bool surveys_ = false;
   const TimerId timer_;
   Rng rng_;
   Pull pull_;

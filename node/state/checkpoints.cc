@@ -183,22 +183,16 @@ Cursors Checkpoints::take_places() {
     std::vector<std::uint64_t> at =
         numbers_in(cursors().contains(key) ? cursors().at(key) : "", ' ');
     if (at.size() == 8 && at[6] == 0) continue;  // the log has its start
-    starts[key] = value_of(place);
-    const std::uint64_t known = at.size() == 8 ? at[2] : 0;
-    if (!resumed_ || !resumed_->joined_at || place.position.event <= known) continue;
-    member_.context()
-        .log.refused("unseen events")
-        .warn(
-            "agent: Skipped events that are older than this member's first join, but that its "
-            "earlier run had not seen: count={}; "
-            "if the cluster time was set back during the downtime, they may be newer, and should "
-            "be sent again",
-            place.position.event - known);
+    // A gap for older events may still be on its way to the consumers.
+    if (!moved_.contains(key) && !(pending_ && pending_->changes.contains(key)))
+      starts[key] = value_of(place);
   }
   if (!starts.empty()) write(starts);
   for (const LogPlace& place : member_.engine().events().take_places()) {
     const std::string key = key_of(place);
-    if (!place.old) heads[head_key_of(key)] = moved_[key] = value_of(place);
+    const std::string value = value_of(place);
+    if (!place.old) heads[head_key_of(key)] = value;
+    if (!place.old || starts[key] != value) moved_[key] = value;
     note_activity(key, to_timeline(place.appended_at));
   }
   return heads;

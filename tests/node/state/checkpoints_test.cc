@@ -293,7 +293,7 @@ TEST(Checkpoints, OutdatedHeadAtTheJoinReplaysNoEarlierEvent) {
   }
   cluster.world.links().heal_all();
   cluster.run_for(3min);
-  EXPECT_EQ(cluster.seen, EventNames{});
+  EXPECT_EQ(cluster.seen, EventNames{"gap 1"});  // only clocks show that it precedes the join
 }
 
 TEST(Checkpoints, WrongClockAfterAnEarlyCrashReplaysNoEarlierEvent) {
@@ -344,10 +344,10 @@ TEST(Checkpoints, OneStartWithASlowClockKeepsTheJoin) {
   }
   cluster.world.links().heal_all();
   cluster.run_for(3min);
-  EXPECT_EQ(cluster.seen, EventNames{});
+  EXPECT_EQ(cluster.seen, EventNames{"gap 1"});  // only clocks show that it precedes the join
 }
 
-TEST(Checkpoints, EventThatAStepOfTheClusterTimeHidesIsReported) {
+TEST(Checkpoints, EventThatAStepOfTheClusterTimeHidesIsAGap) {
   RestartedConsumer cluster;
   ASSERT_TRUE(cluster.start_all());
   cluster.exit(2);
@@ -357,7 +357,10 @@ TEST(Checkpoints, EventThatAStepOfTheClusterTimeHidesIsReported) {
   cluster.run_for(2min);
   cluster.start(2);
   cluster.run_for(1min);
-  EXPECT_EQ(cluster.host(2)->logged("had not seen: count=1"), 1u);
+  EXPECT_EQ(cluster.seen, EventNames{"gap 1"});
+  cluster.start(2);
+  cluster.run_for(1min);
+  EXPECT_EQ(cluster.seen, EventNames{"gap 1"});
 }
 
 TEST(Checkpoints, EventAtTheRestartFollowsTheSendersRunsOfTheDowntime) {
@@ -380,6 +383,20 @@ TEST(Checkpoints, EventAtTheRestartFollowsTheSendersRunsOfTheDowntime) {
       EXPECT_EQ(cluster.seen, (EventNames{"a", "b", "c", "d"}));
     }
   }
+}
+
+TEST(Checkpoints, RestartRightAfterTheFirstJoinGivesNoGapForThePast) {
+  RestartedConsumer cluster;
+  for (const std::size_t machine : {0, 1}) cluster.start(machine);
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.send(0, "old", 5'000);
+  cluster.run_for(1min);
+  cluster.start(2);
+  cluster.run_for(100ms);
+  cluster.exit(2, Exit::stop);
+  cluster.start(2);
+  cluster.run_for(1min);
+  EXPECT_EQ(cluster.seen, EventNames{});
 }
 
 }  // namespace
