@@ -46,6 +46,7 @@ core_sources = files(
   'event_gossip/rounds.cc',
   'event_gossip/user_events.cc',
   'events/append.cc',
+  'events/cells.cc',
   'events/custody.cc',
   'events/deliver.cc',
   'events/flow_control.cc',

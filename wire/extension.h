@@ -213,7 +213,7 @@ struct Fragment {
   std::uint32_t id = 0;  // the lower half of the message's XXH3 hash, with the seed `count`
   std::uint16_t message_bytes = 0;
   std::uint8_t index = 0, count = 2;
-  bool fleet = false;  // the datagram has the fleet's label, so the message must be a direct one
+  bool fleet = false;  // the datagram has the fleet's label
   Bytes data = {};
 
   std::size_t offset(std::size_t part) const { return message_bytes * part / count; }

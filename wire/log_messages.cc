@@ -17,10 +17,10 @@ void add_log_head_age(MutableBytes entry, std::uint64_t age_ms) {
   Writer(field).u32(static_cast<std::uint32_t>(std::min<std::uint64_t>(sum, UINT32_MAX)));
 }
 
-std::uint64_t log_message_subject(Bytes message) {
+LogId log_message_subject(Bytes message) {
   Reader in(message);
   in.skip(2);
-  return in.u64();
+  return read_fields<LogId>(in);
 }
 
 }  // namespace starling

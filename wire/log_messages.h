@@ -26,8 +26,11 @@ inline constexpr std::uint8_t log_message_type = 86;
 
 // Identifies the log of one run of one node.
 struct LogId {
+  // Set in `run` if the log reaches all cells of a fleet; see core/events/cells.h.
+  static constexpr std::uint32_t fleet_bit = 1u << 31;
   std::uint64_t sender = 0;  // hash of the name of the node's first member
   std::uint32_t run = 0;     // chosen at random at each start, and after a revert
+  bool is_fleet() const { return (run & fleet_bit) != 0; }
   friend bool operator==(const LogId&, const LogId&) = default;
 
   static constexpr const char* label = "log_id";
@@ -47,6 +50,19 @@ struct LogPosition {
   static void fields(auto& self, auto&& field) {
     field("packet", self.packet, field::u48);
     field("event", self.event, field::u48);
+  }
+};
+
+// What members of other cells need to know of a fleet log's sender, for which they have no row.
+struct LogOrigin {
+  static constexpr std::size_t bytes_max = 19 + varint_bytes_max;
+  Endpoint at;              // has no port if it is unknown
+  std::uint64_t clock = 0;  // its event clock at its last packet
+
+  static constexpr const char* label = "log_origin";
+  static void fields(auto& self, auto&& field) {
+    field("at", self.at, field::Address{.required = false});
+    field("clock", self.clock, field::Varint{});
   }
 };
 
@@ -73,6 +89,7 @@ struct LogData {
   // The nonce differs between two packets that were given one position. 0 means unknown. Packet 0
   // has a previous one only if its log replaces a reverted one. It then holds RevertSample records.
   std::uint16_t nonce = 0, previous_nonce = 0;
+  LogOrigin origin = {};
 
   static constexpr const char* label = "data";
   static void fields(auto& self, auto&& field) {
@@ -93,11 +110,12 @@ struct LogData {
     field("slowest", self.slowest, field::u48);
     field("nonce", self.nonce);
     field("previous_nonce", self.previous_nonce);
+    if (self.log.is_fleet()) field("origin", self.origin);
     field("bytes", self.bytes, field::Items{});
   }
   bool valid() const { return std::size_t{first_start} + starts <= bytes.size(); }
 };
-inline constexpr std::size_t log_data_header_bytes = 65;  // including the type byte
+inline constexpr std::size_t log_data_header_bytes = 65;  // with the type byte, without the origin
 
 // Requests an ack. It has half the size of the largest one.
 struct LogProbe {
@@ -217,6 +235,18 @@ struct LogHead {
 };
 inline constexpr std::size_t log_head_bytes = 36;
 
+// An entry of a comparison.
+struct ComparedHead {
+  LogHead end;
+  LogOrigin origin = {};
+
+  static constexpr const char* label = "compared_head";
+  static void fields(auto& self, auto&& field) {
+    field("end", self.end);
+    if (self.end.log.is_fleet()) field("origin", self.origin);
+  }
+};
+
 // Tells a sender that another of its runs supersedes the current one.
 struct LogNotice {
   LogHead end;
@@ -297,7 +327,7 @@ void encode_log_message(const LogMessage& message, Writer& out);
 // Adds to the age in an encoded LogHead, which must have log_head_bytes. Saturates.
 void add_log_head_age(MutableBytes entry, std::uint64_t age_ms);
 
-// Returns LogId::sender of `message`, which includes its type byte, or 0 if it is too short.
-std::uint64_t log_message_subject(Bytes message);
+// Returns the log of `message`, which includes its type byte. Missing fields are 0.
+LogId log_message_subject(Bytes message);
 
 }  // namespace starling

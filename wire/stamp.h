@@ -33,14 +33,9 @@ enum class StampKind : std::uint8_t {
   repeated_batch = 7,  // a batch that an earlier leader may already have broadcast
   serf_copy = 8,       // a sequenced event, repeated for Serf members
   kv = 16,             // the payload has writes to the KV store
-  fleet = 17,          // an event for all cells; its own stamp follows the header
+  clock = 17,          // has no payload, and spreads a cell's event clock (node/fleet/events.h)
   roster = 18,         // the payload lists directories and sequencers (node/fleet/roster.h)
 };
-// The header of a StampKind::fleet stamp (node/fleet/messages.h). Its second byte has these flags.
-inline constexpr std::size_t fleet_header_bytes = 34;
-inline constexpr std::uint8_t fleet_flag_auxiliary = 1, fleet_flag_coalesce = 2,
-                              fleet_flag_for_serf = 4,
-                              fleet_flag_resent = 8;  // the cell has probably received it before
 // Returns the kind of a stamp that is not empty. The value may be one that this version lacks.
 inline StampKind stamp_kind(Bytes stamp) {
   return StampKind{std::to_integer<std::uint8_t>(stamp[0])};

@@ -160,7 +160,7 @@ struct SetRoot {
 
 // A message about the log heads or the recent events (core/state/comparison.h).
 struct ComparisonMessage {
-  enum class Set : std::uint8_t { events, heads };
+  enum class Set : std::uint8_t { events, heads, fleet_heads };
   Set set{};
   SyncCookie echoed_cookie{};  // required, except in a SetProbe
   std::uint64_t floor = 0;     // entries with a lower rank do not count
@@ -168,7 +168,7 @@ struct ComparisonMessage {
 
   static constexpr const char* label = "comparison";
   static void fields(auto& self, auto&& field) {
-    field("set", self.set, field::Number{.max = 1});
+    field("set", self.set, field::Number{.max = 2});
     field("echoed_cookie", self.echoed_cookie);
     field("floor", self.floor, field::Varint{});
     field("stage", self.body);

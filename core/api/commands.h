@@ -14,6 +14,7 @@
 // DirectMessage.
 #pragma once
 
+#include <array>
 #include <variant>
 #include <vector>
 
@@ -94,6 +95,7 @@ struct UserEvent {
   bool auxiliary = false;
   bool for_serf = false;
   bool bypass_log = false;  // gossips an event without a stamp even under the default stop rule
+  bool fleet = false;  // for all cells, by a log of its own; requires EngineOptions::fleet_label
   Bytes content() const { return borrowed_payload.empty() ? payload : borrowed_payload; }
   static constexpr auto views =
       std::tuple(&UserEvent::name, &UserEvent::payload, &UserEvent::stamp);
@@ -108,7 +110,14 @@ struct FinishEvents {};
 // Asks a peer once to take custody of this node's sender log, and of the logs in this node's
 // custody (core/events/custody.h). From then on, the node takes no custody itself. Completes at
 // once, and Done::number is the number of logs without a receipt. Repeat it until that is 0.
+// Done::event counts the fleet logs among them.
 struct OfferLogs {};
+// Replaces the candidates of one branch of the tree of cells (core/events/cells.h). Errors: refused
+// without EngineOptions::fleet_label, and for a branch that does not exist.
+struct SetCellBranch {
+  std::uint8_t level = 0, digit = 0;     // see core/swim/tree_position.h
+  std::array<Endpoint, 4> bridges = {};  // gossip addresses; unused entries have no port
+};
 
 // Adds a hosted member. Errors: name_taken, hosting_full, no_capacity, and too_large for any field
 // that validate(HostedView) rejects.
@@ -296,7 +305,7 @@ using Any =
     std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, Host, Unhost, Abandon, Fail,
                  Stats, Coordinate, Explain, ChangeKeys, Query, Respond, Acknowledge, EndQuery,
                  TraceEvent, DirectMessage, FinishEvents, SendMessage, Broadcast, SetLocalState,
-                 PingMember, SetLabel, OfferLogs, Establish, OfferQuery>;
+                 PingMember, SetLabel, OfferLogs, Establish, OfferQuery, SetCellBranch>;
 
 }  // namespace commands
 

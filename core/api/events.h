@@ -168,6 +168,7 @@ struct User {
   bool auxiliary = false;  // not a user event; see commands::UserEvent::auxiliary
   bool log_only = false;   // no copy of it can arrive by gossip or push/pull
   bool past = false;       // sent before this engine started; see EventOptions::joined_at
+  bool fleet = false;      // see commands::UserEvent::fleet
   // Differs between equal events of sender logs, and is the same after a restart. Otherwise 0.
   std::uint64_t place = 0;
   static constexpr auto views = std::tuple(&User::name, &User::payload, &User::stamp);

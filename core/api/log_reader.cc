@@ -155,6 +155,7 @@ const Event* LogReader::user(const LogEvent& event) {
   result->auxiliary = event.auxiliary;
   result->log_only = !event.serf_copy;
   result->past = packet_.past;
+  result->fleet = packet_.log.is_fleet();
   result->sender = packet_.log.sender;
   result->place = packet_.log.sender + (std::uint64_t{packet_.log.run} << 32) +
                   (packet_.place.position.packet << 16) + rest_.size();

@@ -352,8 +352,8 @@ struct EngineOptions {
 
   Keyring keyring;    // AES keys; empty disables encryption
   std::string label;  // memberlist's cluster label, at most label_bytes_max bytes
-  // The label of direct messages between cells, whose own labels differ. The engine accepts no
-  // other message with it. It must differ from `label`. Empty disables such messages.
+  // The label of direct messages and fleet logs between cells, whose own labels differ. The engine
+  // accepts no other message with it. It must differ from `label`. Empty disables such messages.
   std::string fleet_label;
   bool skip_inbound_label_check = false;  // the label is removed before input reaches the engine
   bool verify_incoming = true;            // with a keyring, reject unencrypted input

@@ -97,25 +97,13 @@ void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_i
   shard.report.done(now, request_id, CommandResult::ok);
 }
 
-Bytes apply_fleet_packet(ShardState& shard, Instant now, const RxPacket& packet) {
+Bytes open_fleet_packet(ShardState& shard, Instant now, const RxPacket& packet) {
   const auto result = shard.envelope_decoder.decode_envelope(
       packet.bytes, fleet_policy(shard), shard.cipher, shard.parts, shard.freshness.kinds);
   if (!witness_datagram(shard, now, {packet.from, true}, result.envelope,
                         shard.parts.first(result.parts)))
     return {};
-  if (result.parts == 1 && shard.parts[0].front() == std::byte{extension_message_type} &&
-      shard.parts[0].size() <= packet.bytes.size()) {
-    const Decoded<ExtensionMessage> message = decode_extension(shard.parts[0].subspan(1));
-    const auto* frame = message ? std::get_if<DirectMessageFrame>(&message->body) : nullptr;
-    if (frame != nullptr) {
-      apply_direct_message(shard, now, packet.from, message->cookie, *frame, true);
-      return {};
-    }
-    const auto* fragment = message ? std::get_if<Fragment>(&message->body) : nullptr;
-    const auto* time = message ? std::get_if<TimeMessage>(&message->body) : nullptr;
-    if ((fragment != nullptr && fragment->fleet) || (time != nullptr && time->fleet))
-      return shard.parts[0];
-  }
+  if (result.parts == 1 && shard.parts[0].size() <= packet.bytes.size()) return shard.parts[0];
   ++shard.counters.packets_dropped;
   if (!result.faulty) return {};
   shard.counters.packets_decrypt_failed += std::string_view(result.fault.layer) == "encryption";

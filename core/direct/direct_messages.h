@@ -18,9 +18,8 @@ void send_direct_message(ShardState& shard, Instant now, std::uint64_t request_i
                          const commands::DirectMessage& command);
 void apply_direct_message(ShardState& shard, Instant now, const Endpoint& from, SyncCookie cookie,
                           const DirectMessageFrame& frame, bool fleet = false);
-// Handles a datagram with EngineOptions::fleet_label. Drops and counts all but direct messages,
-// their fragments and time messages. Returns one of the last two, including its type byte, or
-// nothing.
-Bytes apply_fleet_packet(ShardState& shard, Instant now, const RxPacket& packet);
+// Returns the message of a datagram with EngineOptions::fleet_label, including its type byte.
+// Returns nothing, and counts a drop, unless it has exactly one.
+Bytes open_fleet_packet(ShardState& shard, Instant now, const RxPacket& packet);
 
 }  // namespace starling

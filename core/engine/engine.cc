@@ -120,6 +120,10 @@ std::uint32_t Engine::run() const {
   return impls_.front()->view().logs.run.load(std::memory_order_relaxed);
 }
 
+const EngineOptions& Engine::options() const {
+  return impls_.front()->options();
+}
+
 std::uint64_t Engine::log_events() const {
   // Pairs with the store in close_packet().
   return impls_.front()->view().logs.own_events.load(std::memory_order_relaxed);

@@ -79,6 +79,8 @@ class Engine {
   std::uint32_t run() const;
   // Returns the number of events in that log, except auxiliary ones. Any thread.
   std::uint64_t log_events() const;
+  // Returns the options of shard 0, as at the start. Any thread.
+  const EngineOptions& options() const;
   // Returns the cluster time at `now`, when the wall clock of Environment::wall_us shows `wall_us`.
   // That is the result unless the clock is wrong, or if the engine has none. Any thread.
   ClusterTime cluster_time(Instant now, std::uint64_t wall_us) const;

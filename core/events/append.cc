@@ -36,8 +36,7 @@ std::uint32_t flow_window(const LogState& state) {
                   std::clamp(total, 4u, flow_window_min));
 }
 
-void close_packet(LogState& state, Instant now) {
-  OwnLog& own = state.own;
+void close_packet(LogState& state, OwnLog& own, Instant now) {
   SenderLog& log = *own.log;
   StoredPacket header = std::exchange(own.open, {});
   header.log = log.key;
@@ -45,6 +44,7 @@ void close_packet(LogState& state, Instant now) {
   header.appended_at = now;
   header.nonce = static_cast<std::uint16_t>(1 + packet_nonce(now, 0) % UINT16_MAX);
   header.previous_nonce = log.fork.nonce;
+  log.origin.clock = to_number(state.shard.events.time());
   if (!std::exchange(own.open_has_start, false)) header.first_start = header.size;
   if (now >= own.period_end) {
     own.period_end = now + busy_period;
@@ -56,19 +56,20 @@ void close_packet(LogState& state, Instant now) {
   }
   state.store(log, header, own.buffer.first(header.size), now < log.reporting.busy_until);
   // Pairs with the load in Engine::log_events().
-  state.shared().own_events.store(log.head.event, std::memory_order_relaxed);
+  if (own.id == state.own_id)
+    state.shared().own_events.store(log.head.event, std::memory_order_relaxed);
   begin_relay(state, now, log, 0, header.position.packet);
   if (const std::uint64_t rate = state.shard.options.events.bytes_per_second_max; rate != 0) {
     const auto cost = static_cast<Duration::rep>(header.size * std::uint64_t{1'000'000'000} / rate);
-    own.bytes_spent_until = std::max(own.bytes_spent_until, now) + Duration(cost);
+    state.budget.bytes_spent_until = std::max(state.budget.bytes_spent_until, now) + Duration(cost);
   }
 }
 
 // Returns false, and records the reason, if a limit has been reached.
-bool may_write(OwnLog& own, Instant now) {
+bool may_write(const LogState& state, OwnLog& own, Instant now) {
   if (own.log->head.packet >= own.end) {
     own.wait = own.limited_by;
-  } else if (own.bytes_spent_until > now + byte_rate_burst) {
+  } else if (state.budget.bytes_spent_until > now + byte_rate_burst) {
     own.wait = AppendWait::rate;
   } else {
     return true;
@@ -77,9 +78,9 @@ bool may_write(OwnLog& own, Instant now) {
 }
 
 // Decides on the event's Lamport time and Serf copy.
-void begin_event(LogState& state, Instant now, const commands::UserEvent& command, Bytes payload) {
+void begin_event(LogState& state, OwnLog& own, Instant now, const commands::UserEvent& command,
+                 Bytes payload) {
   ShardState& shard = state.shard;
-  OwnLog& own = state.own;
   own.event = {.time = shard.events.time(),
                .coalesce = command.coalesce,
                .benchmark = command.benchmark,
@@ -87,12 +88,13 @@ void begin_event(LogState& state, Instant now, const commands::UserEvent& comman
   own.not_for_serf = {};
   if (command.benchmark || (command.auxiliary && !command.for_serf)) return;
   // This node may gossip faster than Serf members do, so its own queue is not the only measure.
-  const bool queue_is_long = shard.peers_without_logs() > 0 &&
-                             (shard.event_queue.size() >= serf_copy_burst ||
-                              own.gossip_spent_until > now + serf_copy_burst * serf_copy_interval);
-  if (own.copies_spent_until > now + (serf_copy_burst - 1) * serf_copy_interval ||
+  const bool queue_is_long =
+      shard.peers_without_logs() > 0 &&
+      (shard.event_queue.size() >= serf_copy_burst ||
+       state.budget.gossip_spent_until > now + serf_copy_burst * serf_copy_interval);
+  if (state.budget.copies_spent_until > now + (serf_copy_burst - 1) * serf_copy_interval ||
       (queue_is_long &&
-       own.long_queue_spent_until > now + (long_queue_burst - 1) * long_queue_interval)) {
+       state.budget.long_queue_spent_until > now + (long_queue_burst - 1) * long_queue_interval)) {
     own.not_for_serf = "the event exceeds the rate that Serf's gossip carries";
   }
   if (command.name.size() + payload.size() > shard.options.serf.user_event_bytes_max ||
@@ -103,14 +105,15 @@ void begin_event(LogState& state, Instant now, const commands::UserEvent& comman
   if (!own.not_for_serf.empty()) return;
   own.event.serf_copy = true;
   if (queue_is_long)
-    own.long_queue_spent_until = std::max(own.long_queue_spent_until, now) + long_queue_interval;
-  own.copies_spent_until = std::max(own.copies_spent_until, now) + serf_copy_interval;
+    state.budget.long_queue_spent_until =
+        std::max(state.budget.long_queue_spent_until, now) + long_queue_interval;
+  state.budget.copies_spent_until =
+      std::max(state.budget.copies_spent_until, now) + serf_copy_interval;
   shard.events.witness(own.event.time);
 }
 
 // Writes the parts from offset own.event_written on. Returns false if a limit stopped it.
-bool write_event(LogState& state, Instant now, std::span<const Bytes> parts) {
-  OwnLog& own = state.own;
+bool write_event(LogState& state, OwnLog& own, Instant now, std::span<const Bytes> parts) {
   // A small event is never interrupted. A member that joined meanwhile would skip its first part,
   // although the event is acknowledged after the join.
   const bool interruptible = own.event.bytes() > own.buffer.size();
@@ -119,20 +122,19 @@ bool write_event(LogState& state, Instant now, std::span<const Bytes> parts) {
     const std::size_t done = std::min(skipped, part.size());
     skipped -= done;
     for (part = part.subspan(done); !part.empty();) {
-      if (interruptible && !may_write(own, now)) return false;
+      if (interruptible && !may_write(state, own, now)) return false;
       const std::size_t count = std::min(part.size(), own.buffer.size() - own.open.size);
       std::memcpy(own.buffer.data() + own.open.size, part.data(), count);
       own.open.size = static_cast<std::uint16_t>(own.open.size + count);
       own.event_written += count;
       part = part.subspan(count);
-      if (own.open.size == own.buffer.size()) close_packet(state, now);
+      if (own.open.size == own.buffer.size()) close_packet(state, own, now);
     }
   }
   return true;
 }
 
-void count_wait(LogState& state, Instant now) {
-  OwnLog& own = state.own;
+void count_wait(LogState& state, OwnLog& own, Instant now) {
   Counters& counters = state.shard.counters;
   const auto waited =
       static_cast<std::uint64_t>((now - std::exchange(own.wait_since, now)).count());
@@ -153,11 +155,11 @@ void count_wait(LogState& state, Instant now) {
 
 }  // namespace
 
-SenderLog& own_log(LogState& state, Instant now) {
-  OwnLog& own = state.own;
+SenderLog& own_log(LogState& state, OwnLog& own, Instant now) {
   if (own.log == nullptr) {
     const std::uint64_t epoch = std::max(own.epoch_min, to_number(state.shard.events.time()));
-    own.log = &find_or_add_log(state, now, state.own_id, epoch);
+    own.log = &find_or_add_log(state, now, own.id, epoch);
+    own.log->origin.at = state.shard.options.advertise;
     // A resumed member first delivers the rest of its earlier runs.
     own.log->started =
         !state.shard.options.events.joined_at || state.shard.counters.runs_reverted > 0;
@@ -171,14 +173,17 @@ std::uint32_t packet_nonce(Instant now, std::uint64_t salt) {
   return static_cast<std::uint32_t>((time + salt) * 0x9e37'79b9'7f4a'7c15 >> 32);
 }
 
-void begin_append(LogState& state, Instant now) {
-  OwnLog& own = state.own;
-  SenderLog& log = own_log(state, now);
+void begin_append(LogState& state, OwnLog& own, Instant now) {
+  // Serf members of other cells refuse a time that trails theirs. Pairs with note_origin().
+  if (state.in_fleet())
+    state.shard.events.witness_clock(
+        LamportTime{state.shared().fleet_clock.exchange(0, std::memory_order_relaxed)});
+  SenderLog& log = own_log(state, own, now);
   if (now >= log.reporting.busy_until && own.wait != AppendWait::peers) {
     own.quiet_at = now;
     own.quiet_head = log.head.packet;
   }
-  count_wait(state, now);
+  count_wait(state, own, now);
   const std::uint32_t window = flow_window(state);
   FlowControl::Limit limit = own.flow.limit(now, log.head.packet, window, own.quiet_at);
   // At the start of a burst, near members report first. They must not set the pace before the
@@ -205,14 +210,13 @@ void begin_append(LogState& state, Instant now) {
   }
 }
 
-bool append_event(LogState& state, Instant now, std::uint64_t request_id,
+bool append_event(LogState& state, OwnLog& own, Instant now, std::uint64_t request_id,
                   const commands::UserEvent& command) {
   ShardState& shard = state.shard;
-  OwnLog& own = state.own;
   const Bytes payload = command.content();
   if (own.event_written == 0) {
-    if (!may_write(own, now)) return false;
-    begin_event(state, now, command, payload);
+    if (!may_write(state, own, now)) return false;
+    begin_event(state, own, now, command, payload);
     if (!std::exchange(own.open_has_start, true)) own.open.first_start = own.open.size;
     if (!command.auxiliary) ++own.open.starts;
     own.open.serf_copies |= own.event.serf_copy;
@@ -223,7 +227,7 @@ bool append_event(LogState& state, Instant now, std::uint64_t request_id,
   LogEventPrefix prefix;
   const std::array<Bytes, 4> parts{encode_log_event_prefix(own.event, prefix), command.stamp,
                                    as_bytes(command.name), payload};
-  if (!write_event(state, now, parts)) return false;
+  if (!write_event(state, own, now, parts)) return false;
 
   own.event_written = 0;
   ++shard.counters.commands;
@@ -238,24 +242,23 @@ bool append_event(LogState& state, Instant now, std::uint64_t request_id,
   return true;
 }
 
-void end_append(LogState& state, Instant now) {
-  if (state.own.open.size > 0) close_packet(state, now);
+void end_append(LogState& state, OwnLog& own, Instant now) {
+  if (own.open.size > 0) close_packet(state, own, now);
 }
 
-void resend_end_of_log(LogState& state, Instant now) {
-  SenderLog& log = *state.own.log;
+void resend_end_of_log(LogState& state, OwnLog& own, Instant now) {
+  SenderLog& log = *own.log;
   if (log.oldest < log.complete) return begin_relay(state, now, log, 0, log.complete - 1);
-  if (state.own.event_written == 0) close_packet(state, now);  // all packets are evicted
+  if (own.event_written == 0) close_packet(state, own, now);  // all packets are evicted
 }
 
-Instant raise_epoch(LogState& state, Instant now) {
-  OwnLog& own = state.own;
+Instant raise_epoch(LogState& state, OwnLog& own, Instant now) {
   if (own.log == nullptr || own.log->epoch >= own.epoch_min) return Instant::max();
   if (now < own.next_epoch_change) return own.next_epoch_change;
   own.next_epoch_change = now + epoch_change_interval;
   own.log->epoch = own.epoch_min;
   // An empty packet announces the epoch. An event that is half written has further packets anyway.
-  if (own.event_written == 0) close_packet(state, now);
+  if (own.event_written == 0) close_packet(state, own, now);
   return Instant::max();
 }
 

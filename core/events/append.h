@@ -26,21 +26,21 @@ inline constexpr Duration serf_copy_interval = std::chrono::milliseconds(20);
 // Two live nodes with one name would otherwise raise their epochs in a tight loop.
 inline constexpr Duration epoch_change_interval = std::chrono::seconds(1);
 
-// Returns this node's log, which it creates if necessary.
-SenderLog& own_log(LogState& state, Instant now);
+// Returns the log of `own`, which it creates if necessary.
+SenderLog& own_log(LogState& state, OwnLog& own, Instant now);
 // Returns a value that a node does not repeat after a revert of its memory.
 std::uint32_t packet_nonce(Instant now, std::uint64_t salt);
 
 // Starts a batch of append_event() calls. end_append() must follow in the same poll.
-void begin_append(LogState& state, Instant now);
+void begin_append(LogState& state, OwnLog& own, Instant now);
 // Appends an event whose size has been checked, or its next part, and completes the command once
 // all of it is in the log. Returns false if the command must be passed again in a later batch.
-bool append_event(LogState& state, Instant now, std::uint64_t request_id,
+bool append_event(LogState& state, OwnLog& own, Instant now, std::uint64_t request_id,
                   const commands::UserEvent& command);
-void end_append(LogState& state, Instant now);
+void end_append(LogState& state, OwnLog& own, Instant now);
 // Raises the epoch if an earlier run requires it. Returns when to call it again.
-Instant raise_epoch(LogState& state, Instant now);
+Instant raise_epoch(LogState& state, OwnLog& own, Instant now);
 // Sends the last packet of this node's log to all children again, or else an empty one.
-void resend_end_of_log(LogState& state, Instant now);
+void resend_end_of_log(LogState& state, OwnLog& own, Instant now);
 
 }  // namespace starling

@@ -1,5 +1,6 @@
 #include "core/events/custody.h"
 
+#include "core/events/cells.h"
 #include "core/events/heads.h"
 #include "core/events/messages.h"
 #include "core/events/receive.h"
@@ -22,37 +23,54 @@ void set_custody(LogState& state, SenderLog& log, std::uint64_t end) {
   const std::uint32_t change = (end != 0 ? 1u : 0u) - (log.custody != 0 ? 1u : 0u);
   log.custody = end;
   // Pairs with the load in offer_logs().
-  state.shared().logs_in_custody.fetch_add(change, std::memory_order_relaxed);
+  state.shared().logs_in_custody[log.id.is_fleet()].fetch_add(change, std::memory_order_relaxed);
 }
 
 // An expired log is no longer repaired, so it matters only if no peer has ever had it.
-bool own_log_lacks_receipt(LogState& state) {
-  const SenderLog* const log = state.own.log;
-  return log != nullptr && state.own.transferred < log->complete &&
-         (log->checksum != 0 || unacked_packets(state) > 0);
+bool lacks_receipt(LogState& state, const OwnLog& own) {
+  return own.log != nullptr && own.transferred < own.log->complete &&
+         (own.log->checksum != 0 || unacked_packets(state, own) > 0);
+}
+
+// Another cell is the second choice, because it takes only fleet logs.
+std::optional<Endpoint> choose_custodian(LogState& state) {
+  CustodySearch& custodian = state.custodian;
+  if (custodian.rounds_left > 0) {
+    --custodian.rounds_left;
+    return custodian.at;
+  }
+  const std::optional<Endpoint> local = state.random_peer();
+  const auto remote =
+      ++custodian.draws % 3 == 0 || !local ? random_remote_peer(state) : std::nullopt;
+  return remote ? remote : local;
 }
 
 }  // namespace
 
-std::uint32_t offer_logs(LogState& state, Instant now) {
+std::array<std::uint32_t, 2> offer_logs(LogState& state, Instant now) {
   // Pairs with the load in apply_log_offer().
   state.shared().departing.store(true, std::memory_order_relaxed);
   for (std::uint32_t index = 1; index < state.shard.shards; ++index)
     post_log_message(state, ShardId{static_cast<std::uint8_t>(index)}, log_shard_messages::Offer{});
   send_log_offers(state, now);
+  std::array<std::uint32_t, 2> open{};
   // Pairs with the addition in set_custody().
-  return state.shared().logs_in_custody.load(std::memory_order_relaxed) +
-         (own_log_lacks_receipt(state) ? 1 : 0);
+  for (const bool fleet : {false, true})
+    open[fleet] = state.shared().logs_in_custody[fleet].load(std::memory_order_relaxed);
+  for (const OwnLog& own : state.own) open[own.id.is_fleet()] += lacks_receipt(state, own) ? 1 : 0;
+  return open;
 }
 
 void send_log_offers(LogState& state, Instant now) {
   CustodySearch& custodian = state.custodian;
-  const std::optional<Endpoint> to = custodian.rounds_left > 0 ? custodian.at : state.random_peer();
-  if (custodian.rounds_left > 0) --custodian.rounds_left;
+  const std::optional<Endpoint> to = choose_custodian(state);
+  const bool fleet_only = to && state.in_fleet() && !state.peer(*to).in_cell;
   std::uint32_t left = to ? log_offers_max : 0;
   for (const SenderLog* log = state.logs.newest();
        log != nullptr && left > 0 && may_respond(state.shard); log = state.logs.older_than(*log)) {
-    if (log == state.own.log ? !own_log_lacks_receipt(state) : log->custody == 0) continue;
+    const OwnLog* const own = state.writer(log->id);
+    if (fleet_only && !log->id.is_fleet()) continue;
+    if (own != nullptr ? !lacks_receipt(state, *own) : log->custody == 0) continue;
     state.send(*to, LogOffer{head_of(*log, now), cookie_for(state.shard, to->address)});
     if (left-- == log_offers_max) custodian.first_offered = log;
   }
@@ -60,7 +78,7 @@ void send_log_offers(LogState& state, Instant now) {
 
 void apply_log_offer(LogState& state, Instant now, const Endpoint& from, const LogOffer& offer) {
   // Pairs with the store in offer_logs().
-  if (state.shared().departing.load(std::memory_order_relaxed) || offer.end.log == state.own_id)
+  if (state.shared().departing.load(std::memory_order_relaxed) || state.writer(offer.end.log))
     return;
   SenderLog& log = find_or_add_log(state, now, offer.end.log, offer.end.epoch);
   apply_log_head(state, now, offer.end);
@@ -74,9 +92,9 @@ void apply_log_offer(LogState& state, Instant now, const Endpoint& from, const L
 void apply_log_receipt(LogState& state, const Endpoint& from, const LogReceipt& receipt) {
   SenderLog* const log = state.logs.find(receipt.log);
   if (log == nullptr || receipt.cookie != cookie_for(state.shard, from.address)) return;
-  const bool own = log == state.own.log;
+  OwnLog* const own = state.writer(log->id);
   const std::uint64_t complete = std::min(receipt.complete, log->complete);
-  if (own) state.own.acked = std::max(state.own.acked, complete);
+  if (own) own->acked = std::max(own->acked, complete);
   CustodySearch& custodian = state.custodian;
   if (receipt.oldest > log->oldest && custodian.partial_peers < partial_custodians_max) {
     if (log != custodian.first_offered || (custodian.rounds_left > 0 && custodian.at != from))
@@ -92,7 +110,7 @@ void apply_log_receipt(LogState& state, const Endpoint& from, const LogReceipt& 
     custodian.progress = complete;
     custodian.rounds_left = custodian_idle_rounds_max;
   }
-  if (own) state.own.transferred = std::max(state.own.transferred, complete);
+  if (own) own->transferred = std::max(own->transferred, complete);
   if (!own && complete >= log->custody) end_custody(state, *log);
 }
 

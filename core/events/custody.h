@@ -13,7 +13,8 @@ namespace starling {
 
 // Executes one round of commands::OfferLogs on all shards, and returns the number of logs that
 // lack a receipt. Shard 0 only.
-std::uint32_t offer_logs(LogState& state, Instant now);
+// The index is LogId::is_fleet().
+std::array<std::uint32_t, 2> offer_logs(LogState& state, Instant now);
 // The part of that round that concerns this shard's logs.
 void send_log_offers(LogState& state, Instant now);
 void apply_log_offer(LogState& state, Instant now, const Endpoint& from, const LogOffer& offer);

@@ -1,5 +1,6 @@
 #include "core/events/deliver.h"
 
+#include "core/events/cells.h"
 #include "core/events/heads.h"
 #include "core/events/runs.h"
 #include "core/state/cookie.h"
@@ -103,7 +104,7 @@ struct RunOrder {
 RunOrder order_among_runs(LogState& state, const SenderLog& log) {
   RunOrder order;
   const StoredPacket* const last = log.started ? nullptr : state.packet(log, log.received_end - 1);
-  state.logs.for_each_run(log.id.sender, [&](const SenderLog& other) {
+  state.logs.for_each_run(log.id, [&](const SenderLog& other) {
     if (&other == &log) return;
     // A run that had not heard of this one may have too low an epoch. The ages then show the order.
     const bool appended_earlier = last != nullptr && last->appended_at < other.started_at;
@@ -125,9 +126,11 @@ bool waits_for_comparison(LogState& state, Instant now, SenderLog& log) {
   if (log.ordering.compared_until != Instant::max()) return now < log.ordering.compared_until;
   const std::optional<Endpoint> sender = state.sender_endpoint(log);
   for (int draws = 0; draws < comparison_peer_draws; ++draws) {
-    const std::optional<Endpoint> peer = state.random_peer();
+    const std::optional<Endpoint> remote =
+        log.id.is_fleet() && !sender ? random_remote_peer(state) : std::nullopt;
+    const std::optional<Endpoint> peer = remote ? remote : state.random_peer();
     if (!peer || (peer == sender && draws + 1 < comparison_peer_draws)) continue;
-    state.comparison.probe(*peer);
+    state.comparison.probe(*peer, remote.has_value());
     log.ordering.compared_until =
         now + new_run_delay +
         2 * std::max(state.round_trip(*peer, {}), state.typical_round_trip[0]);
@@ -139,7 +142,7 @@ bool waits_for_comparison(LogState& state, Instant now, SenderLog& log) {
 // A member that resumes has yet to learn of the runs of its downtime.
 bool waits_for_survey(const LogState& state, Instant now, const SenderLog& log) {
   if (!state.shard.options.events.joined_at || state.surveyed) return false;
-  return !state.tree.occupied().empty() ||
+  return has_peers(state, log.id) ||
          (!log.skipped && now < state.shard.created + first_peer_wait_max);
 }
 
@@ -150,7 +153,7 @@ Instant handle_late_log(LogState& state, Instant now, SenderLog& log, const Send
     state.discard_before(log, log.head.packet);
     return write_gap(state, now, log, log.head) ? Instant::max() : now + delivery_recheck_max;
   }
-  const std::optional<Endpoint> sender = state.sender_endpoint(log);
+  const std::optional<Endpoint> sender = sender_or_origin(state, log);
   if (sender && state.draw_sample(ordering.notices))
     state.send(*sender, LogNotice{head_of(newer, now), cookie_for(state.shard, sender->address)});
   ++ordering.notices;
@@ -170,7 +173,7 @@ Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
   }
   const bool ends_in_gap = log.skipped && log.delivered == log.head.packet;
   if (log.delivered == log.complete && !ends_in_gap) return Instant::max();
-  const bool own = &log == state.own.log;
+  const bool own = state.writer(log.id) != nullptr;
   if (log.ordering.checked_version != state.runs_version && !(own && log.started)) {
     const RunOrder order = order_among_runs(state, log);
     if (order.superseded_by != nullptr && !own)

@@ -17,6 +17,8 @@ auto load_shared(const auto& field) {
   return field.load(std::memory_order_acquire);
 }
 
+using OriginWords = std::array<std::uint64_t, LogOrigin::bytes_max / 8 + 1>;
+
 Instant time_of_head(const PublishedHead& head) {
   return Instant(Duration(load_shared(head.appended_at)));
 }
@@ -34,7 +36,17 @@ void HeadComparison::publish(const SenderLog& log, std::uint64_t term) {
   PublishedHead& head = published_[log.key.index];
   // Pairs with the load in total().
   state_.shared().checksum.fetch_add(term - load_shared(head.term), std::memory_order_relaxed);
+  // Pairs with the load in fleet_checksum().
+  if (log.id.is_fleet())
+    state_.shared().fleet_checksum.fetch_add(term - load_shared(head.term),
+                                             std::memory_order_relaxed);
   store_shared(head.term, 0);
+  if (log.id.is_fleet()) {
+    OriginWords origin{};
+    Writer out(std::as_writable_bytes(std::span(origin)));
+    write_fields(log.origin, out);
+    for (std::size_t i = 0; i < origin.size(); ++i) store_shared(head.origin[i], origin[i]);
+  }
   store_shared(head.sender, log.id.sender);
   store_shared(head.run, log.id.run);
   store_shared(head.epoch, log.epoch);
@@ -51,6 +63,10 @@ void HeadComparison::publish(const SenderLog& log, std::uint64_t term) {
 
 std::uint64_t HeadComparison::total() const {
   return load_shared(state_.shared().checksum);
+}
+
+std::uint32_t HeadComparison::fleet_checksum() const {
+  return fingerprint_of(load_shared(state_.shared().fleet_checksum));
 }
 
 std::uint64_t HeadComparison::rank_of(Instant appended_at) const {
@@ -77,7 +93,8 @@ void HeadComparison::scan(Scan& scan) const {
     for (const PublishedHead& head : heads_of(shard)) {
       const Entry entry{load_shared(head.sender) ^ load_shared(head.run), load_shared(head.term),
                         handle++};
-      if (entry.term != 0 && scan.range.contains(entry.key))
+      if (entry.term != 0 && scan.range.contains(entry.key) &&
+          (!scan.fleet || (load_shared(head.run) & LogId::fleet_bit) != 0))
         scan.add(entry, rank_of(time_of_head(head)));
     }
   }
@@ -90,8 +107,12 @@ void HeadComparison::write(std::uint64_t handle, Writer& out) {
                      load_shared(head.epoch),
                      {load_shared(head.packet), load_shared(head.event)},
                      age_ms_of(now_, time_of_head(head))};
+  OriginWords words;
+  for (std::size_t i = 0; i < words.size(); ++i) words[i] = load_shared(head.origin[i]);
+  Reader origin(std::as_bytes(std::span(words)));
   // A change causes further comparisons.
-  if (term != 0 && term == load_shared(head.term)) write_fields(copy, out);
+  if (term != 0 && term == load_shared(head.term))
+    write_fields(ComparedHead{copy, read_fields<LogOrigin>(origin)}, out);
 }
 
 void HeadComparison::on_surveyed() {
@@ -101,8 +122,8 @@ void HeadComparison::on_surveyed() {
 }
 
 void HeadComparison::apply(Bytes entries, const Peer& from) {
-  Packed<LogHead>{entries}.for_each(
-      [&](const LogHead& head) { route_log_head(state_, now_, head, from); });
+  Packed<ComparedHead>{entries}.for_each(
+      [&](const ComparedHead& head) { route_log_head(state_, now_, head.end, from, head.origin); });
 }
 
 }  // namespace starling

@@ -16,6 +16,7 @@ struct PublishedHead {
   std::atomic<std::uint64_t> term;  // 0 during a change, and for a log without a head
   std::atomic<std::uint64_t> sender, run, epoch, packet, event;
   std::atomic<Instant::rep> appended_at;
+  std::array<std::atomic<std::uint64_t>, LogOrigin::bytes_max / 8 + 1> origin;
 };
 
 class HeadComparison final : public Comparison {
@@ -36,6 +37,7 @@ class HeadComparison final : public Comparison {
   std::uint32_t size() const override { return entries_in(total()); }
   std::uint32_t checksum() const override { return fingerprint_of(total()); }
   std::uint64_t floor() const override;
+  std::uint32_t fleet_checksum() const override;
   void scan(Scan& scan) const override;
   void write(std::uint64_t handle, Writer& out) override;
   void apply(Bytes entries, const Peer& from) override;

@@ -1,5 +1,6 @@
 #include "core/events/heads.h"
 
+#include "core/events/cells.h"
 #include "core/events/custody.h"
 #include "core/events/messages.h"
 #include "core/events/receive.h"
@@ -68,26 +69,30 @@ void compare_heads(LogState& state, Instant now) {
   state.shard.wheel.arm(state.timer(LogTimer::comparison),
                         now + state.shard.options.swim.probe_interval * factor);
   if (const std::optional<Endpoint> peer = state.random_peer()) comparison.probe(*peer);
+  if (const std::optional<Endpoint> peer = random_remote_peer(state)) comparison.probe(*peer, true);
 }
 
 Instant survey_heads(LogState& state, Instant now) {
-  if (state.surveyed || state.shard.id != shard_zero || state.tree.occupied().empty())
+  if (state.surveyed || state.shard.id != shard_zero || !has_peers(state, state.own_id))
     return Instant::max();
   HeadComparison& comparison = state.comparison;
   if (now >= comparison.next_survey) {
     comparison.next_survey = now + state.shard.options.swim.probe_timeout;
-    comparison.survey(*state.random_peer());
+    const std::optional<Endpoint> peer = state.random_peer();
+    comparison.survey({peer ? *peer : *random_remote_peer(state), {}, !peer});
   }
   return comparison.next_survey;
 }
 
-void route_log_head(LogState& state, Instant now, const LogHead& head,
-                    const Comparison::Peer& from) {
+void route_log_head(LogState& state, Instant now, const LogHead& head, const Comparison::Peer& from,
+                    const LogOrigin& origin) {
   if (const ShardId owner = state.owner(head.log.sender); owner != state.shard.id)
-    return void(post_log_message(state, owner, log_shard_messages::Head{head, from}));
+    return void(post_log_message(state, owner, log_shard_messages::Head{head, from, origin}));
   if (check_own_log(state, head.log, head.head.packet, from.at)) return;
   SenderLog* const log = apply_log_head(state, now, head);
+  if (log != nullptr) note_origin(state, *log, origin);
   if (log == nullptr || from.at.port == 0) return;
+  state.peer(from.at).in_cell = !from.fleet;
   log->repair.source = from.at;
   state.peer(from.at).cookie = from.cookie;
 }

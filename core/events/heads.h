@@ -27,7 +27,7 @@ void compare_heads(LogState& state, Instant now);
 
 // Passes a head to the shard that owns its log. `from` is a peer that has the packets, if known.
 void route_log_head(LogState& state, Instant now, const LogHead& head,
-                    const Comparison::Peer& from = {});
+                    const Comparison::Peer& from = {}, const LogOrigin& origin = {});
 // Applies one head of a log that this shard owns, and does not write. Returns the log if the head
 // was new.
 SenderLog* apply_log_head(LogState& state, Instant now, const LogHead& head);

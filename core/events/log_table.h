@@ -21,8 +21,11 @@ struct LogRelay {
   std::uint32_t first_link = list_end;
   std::uint32_t links = 0, repair_links = 0;  // along the tree, and to peers that have asked
   std::uint32_t tree_version = 0;  // of the TreeTable when the links were chosen; 0: choose again
-  std::uint8_t depth = tree_leaf_depth;
-  Instant depth_until{};  // a larger depth replaces `depth` after this time
+  struct Duty {
+    std::uint8_t depth = tree_leaf_depth;
+    Instant until{};  // a larger depth replaces `depth` after this time
+  };
+  std::array<Duty, 2> duties;  // in the tree of members, and in that of cells
 };
 
 // The member that last pushed a packet of the log. Used by receive and repair.
@@ -124,6 +127,7 @@ struct SenderLog {
   std::uint64_t custody = 0;      // this node has given a receipt for the packets before this one
   std::uint64_t written_end = 0;  // follows the last packet that was delivered, and not skipped
 
+  LogOrigin origin;
   LogFork fork;
   LogRelay relay;
   LogParent parent;
@@ -158,11 +162,11 @@ class LogTable {
   SenderLog* oldest() { return entry(oldest_); }
   SenderLog* older_than(const SenderLog& log) { return entry(log.older); }
 
-  // Calls each(SenderLog&) for every log of `sender`.
+  // Calls each(SenderLog&) for every log with the sender and the scope of `id`.
   template <std::invocable<SenderLog&> Each>
-  void for_each_run(std::uint64_t sender, Each&& each) {
-    for (SenderLog* log = entry(chain(sender)); log != nullptr; log = entry(log->same_chain)) {
-      if (log->id.sender == sender) each(*log);
+  void for_each_run(const LogId& id, Each&& each) {
+    for (SenderLog* log = entry(chain(id.sender)); log != nullptr; log = entry(log->same_chain)) {
+      if (log->id.sender == id.sender && log->id.is_fleet() == id.is_fleet()) each(*log);
     }
   }
 

@@ -11,12 +11,14 @@ namespace log_shard_messages {
 struct Received {
   Endpoint from;
   Bytes message;
+  bool fleet = false;  // it had the fleet's label
   static constexpr auto views = std::tuple(&Received::message);
 };
 // The sending shard's candidates for one branch of the tree.
 struct Candidates {
   BranchId id{};
   Branch branch;
+  bool of_cells = false;
 };
 // An event for Serf's buffer on shard 0. `head` follows the packet in which the event starts.
 struct SerfCopy {
@@ -29,6 +31,7 @@ struct SerfCopy {
 struct Head {
   LogHead head;
   Comparison::Peer from;
+  LogOrigin origin = {};
 };
 // Asks the receiving shard to offer the logs in its custody.
 struct Offer {};

@@ -1,5 +1,6 @@
 #include "core/events/receive.h"
 
+#include "core/events/cells.h"
 #include "core/events/deliver.h"
 #include "core/events/heads.h"
 #include "core/events/relay.h"
@@ -16,7 +17,8 @@ constexpr std::size_t foreign_packet_margin_bytes = 256;
 
 SenderLog& add_log(LogState& state, Instant now, const LogId& id) {
   if (!state.logs.full()) return state.logs.add(id);
-  if (state.logs.oldest() == state.own.log) state.logs.touch(*state.own.log);
+  for (std::size_t i = 0; i < state.own.size() && state.writer(state.logs.oldest()->id); ++i)
+    state.logs.touch(*state.logs.oldest());
   SenderLog& evicted = *state.logs.oldest();
   ++state.shard.counters.logs_evicted;
   // The log may be seen again, and its earlier events must not be delivered twice.
@@ -94,8 +96,8 @@ SenderLog& find_or_add_log(LogState& state, Instant now, const LogId& id, std::u
   log.epoch = epoch;
   if (++state.runs_version == 0) ++state.runs_version;
   if (known == nullptr) log.head_at = now;
-  if (id.sender == state.own_id.sender && id != state.own_id)
-    state.own.epoch_min = std::max(state.own.epoch_min, epoch + 1);
+  if (OwnLog& own = state.own_for(id.is_fleet()); id.sender == own.id.sender && id != own.id)
+    own.epoch_min = std::max(own.epoch_min, epoch + 1);
   state.mark_ready(log);
   return log;
 }
@@ -107,19 +109,26 @@ void apply_log_data(LogState& state, Instant now, const Endpoint& from, const Lo
     ++shard.counters.messages_dropped;
     return;
   }
+  // Without an ack, the sender turns to another bridge.
+  if (data.depth == cell_tree_depth && needs_bridge(state)) return;
   if (check_own_log(state, data.log, data.position.packet + 1, from)) {
     ++shard.counters.log_packets_duplicate;
     return;
   }
   SenderLog& log = find_or_add_log(state, now, data.log, data.epoch);
+  note_origin(state, log, data.origin);
   if (has_conflict(state, log, data)) {
     // Without an ack, the parent repeats the packet, and this member its report.
-    const Endpoint sender = data.hops == 1 ? from : state.sender_endpoint(log).value_or(from);
+    const Endpoint sender = data.hops == 1 ? from : sender_or_origin(state, log).value_or(from);
     return state.send(sender, LogConflict{log.id, *log.fork.conflict});
   }
   // For a duplicate, one packet suffices: children request any earlier ones that they lack. An old
   // packet, which an outsider can replay, then does not make the tree resend the log.
-  const std::uint64_t first = log.complete - (data.position.packet < log.complete ? 1 : 0);
+  // A bridge often has a sender's first window from the tree of members already.
+  const std::uint64_t behind = log.complete - std::min(log.complete, data.position.packet);
+  const std::uint64_t first =
+      log.complete -
+      std::min<std::uint64_t>(behind, data.depth == cell_tree_depth ? flow_window_min : 1);
   const std::uint64_t hole = log.complete;
   const bool advanced = store_received(state, now, log, data);
   note_flow_window(log, now, data);
@@ -142,7 +151,8 @@ void apply_log_data(LogState& state, Instant now, const Endpoint& from, const Lo
 void apply_log_probe(LogState& state, const Endpoint& from, const LogProbe& probe) {
   SenderLog* const log = state.logs.find(probe.log);
   if (log == nullptr || !log->fork.conflict) return note_arrival(state, from, log, probe, true);
-  state.send(state.sender_endpoint(*log).value_or(from), LogConflict{log->id, *log->fork.conflict});
+  state.send(sender_or_origin(state, *log).value_or(from),
+             LogConflict{log->id, *log->fork.conflict});
 }
 
 void notify_parent(LogState& state, SenderLog& log) {

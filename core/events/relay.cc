@@ -33,6 +33,25 @@ TreeLink& link_at(LogState& state, std::uint32_t link) {
   return state.links[link - 1];
 }
 
+const TreeTable& tree_of(const LogState& state, const TreeLink& link) {
+  return link.of_cells ? state.cells : state.tree;
+}
+
+std::uint32_t trees_version(const LogState& state) {
+  return (state.tree.version() + state.cells.version()) << 1 | 1;
+}
+
+bool is_direct(const LogState& state, const TreeLink& link) {
+  return !link.of_cells && level_of(link.branch) >= state.tree.direct_level();
+}
+
+std::uint8_t depth_of_child(const TreeLink& link) {
+  if (link.direct) return tree_leaf_depth;
+  const std::uint32_t level = level_of(link.branch);
+  if (link.of_cells && level == own_bridges_level) return cell_tree_depth;
+  return static_cast<std::uint8_t>(level + 1 + (link.of_cells ? cell_tree_depth : 0));
+}
+
 bool crosses_zones(const TreeLink& link) {
   return !link.repair && level_of(link.branch) < tree_zone_levels;
 }
@@ -65,12 +84,13 @@ void end_flight(LogState& state, TreeLink& link) {
 
 // Rendezvous hashing (Thaler, Ravishankar 1998) among the candidates that have not missed an ack
 // recently. If all have, the one whose miss is oldest wins.
-TreeMember choose_relay(const LogState& state, Instant now, const SenderLog& log, BranchId branch) {
+TreeMember choose_relay(const LogState& state, Instant now, const SenderLog& log,
+                        const TreeLink& link) {
   // A different order at each level keeps one dead member from being chosen at all of them.
-  const HashKey key(log.id.sender + level_of(branch));
+  const HashKey key(log.id.sender + level_of(link.branch));
   TreeMember best;
   std::pair<Instant, std::uint64_t> best_rank{Instant::max(), 0};
-  state.tree.for_each_candidate(branch, [&](const TreeMember& member) {
+  tree_of(state, link).for_each_candidate(link.branch, [&](const TreeMember& member) {
     const LogPeer* const peer = state.find_peer(member.at);
     const std::pair rank(peer == nullptr ? now : std::max(now, peer->avoid_until),
                          key.of(member.name));
@@ -86,6 +106,7 @@ void set_child(LogState& state, Instant now, TreeLink& link, const TreeMember& c
   end_flight(state, link);
   link = {.child = child,
           .branch = link.branch,
+          .of_cells = link.of_cells,
           .direct = link.direct,
           .repair = link.repair,
           .attempts = link.attempts,
@@ -147,8 +168,9 @@ TreeLink* add_link(LogState& state, Instant now, SenderLog& log, const TreeLink&
 
 bool is_candidate(const LogState& state, const TreeLink& link) {
   bool found = false;
-  state.tree.for_each_candidate(link.branch,
-                                [&](const TreeMember& member) { found |= member == link.child; });
+  tree_of(state, link).for_each_candidate(link.branch, [&](const TreeMember& member) {
+    found |= member == link.child;
+  });
   return found;
 }
 
@@ -157,7 +179,7 @@ void choose_children(LogState& state, Instant now, SenderLog& log, std::uint64_t
   release_links(state, log, [&](TreeLink& link) {
     if (link.repair) return false;
     const std::uint32_t level = level_of(link.branch);
-    if (level >= log.relay.depth && link.direct == (level >= state.tree.direct_level()) &&
+    if (level >= log.relay.duties[link.of_cells].depth && link.direct == is_direct(state, link) &&
         is_candidate(state, link)) {
       return false;
     }
@@ -165,23 +187,26 @@ void choose_children(LogState& state, Instant now, SenderLog& log, std::uint64_t
     if (!link.direct || is_candidate(state, link)) first = std::min(first, link.acked);
     return true;
   });
-  log.relay.tree_version = state.tree.version();
+  log.relay.tree_version = trees_version(state);
   const bool had_links = log.relay.links > 0;
-  for (const BranchId branch : state.tree.occupied()) {
-    if (level_of(branch) < log.relay.depth) continue;
-    const bool direct = level_of(branch) >= state.tree.direct_level();
-    const auto add = [&](const TreeMember& child) {
-      const auto covers = [&](const TreeLink& link) {
-        return !link.repair && link.branch == branch && (!direct || link.child == child);
-      };
-      if (had_links && find_link(state, log, covers) != nullptr) return;
-      add_link(state, now, log,
-               {.child = child, .branch = branch, .direct = direct, .acked = first});
-    };
-    if (direct) {
-      state.tree.for_each_candidate(branch, add);
-    } else {
-      add(choose_relay(state, now, log, branch));
+  TreeLink wanted{.acked = first};
+  const auto covers = [&](const TreeLink& link) {
+    return !link.repair && link.branch == wanted.branch && link.of_cells == wanted.of_cells &&
+           (!wanted.direct || link.child == wanted.child);
+  };
+  const auto add = [&](const TreeMember& child) {
+    wanted.child = child;
+    if (!had_links || find_link(state, log, covers) == nullptr) add_link(state, now, log, wanted);
+  };
+  for (const bool of_cells : {false, true}) {
+    wanted.of_cells = of_cells;
+    for (const BranchId branch : tree_of(state, wanted).occupied()) {
+      if (level_of(branch) < log.relay.duties[of_cells].depth) continue;
+      if (of_cells && level_of(branch) == own_bridges_level && !state.writer(log.id)) continue;
+      wanted.branch = branch;
+      wanted.direct = is_direct(state, wanted);
+      wanted.direct ? state.tree.for_each_candidate(branch, add)
+                    : add(choose_relay(state, now, log, wanted));
     }
   }
 }
@@ -193,7 +218,7 @@ void send_on_link(LogState& state, Instant now, const SenderLog& log, TreeLink& 
   data.repair = link.repair;
   data.two_way = link.flight.has_ack() && link.attempts == 0;
   data.queued = path.has_queue();
-  data.depth = link.direct ? tree_leaf_depth : static_cast<std::uint8_t>(level_of(link.branch) + 1);
+  data.depth = depth_of_child(link);
   data.hops = static_cast<std::uint8_t>(link.repair ? 0 : std::min(stored.hops + 1, UINT8_MAX));
   data.link = link.tag;
   data.transmission = stamp.transmission;
@@ -231,8 +256,8 @@ bool retry_link(LogState& state, Instant now, const SenderLog& log, TreeLink& li
   const bool responds = link.heard_at > std::exchange(link.retried_at, now);
   if (!responds || link.attempts > tree_attempts_without_backoff + 1) {
     state.peer(link.child.at).avoid_until = now + relay_avoid_time;
-    if (!link.direct && state.tree.size(link.branch) > 1)
-      set_child(state, now, link, choose_relay(state, now, log, link.branch));
+    if (!link.direct && tree_of(state, link).size(link.branch) > 1)
+      set_child(state, now, link, choose_relay(state, now, log, link));
   }
   return true;
 }
@@ -275,14 +300,14 @@ void report_path_changes(ShardState& shard, Instant now, LogPeer& peer) {
 // A relay behind a slow link would make its whole branch slow.
 void replace_lagging_relay(LogState& state, Instant now, const SenderLog& log, TreeLink& link) {
   if (link.direct || log.complete - link.acked <= relay_lag_max ||
-      now < link.chosen_at + relay_trial_time || state.tree.size(link.branch) < 2) {
+      now < link.chosen_at + relay_trial_time || tree_of(state, link).size(link.branch) < 2) {
     return;
   }
   state.peer(link.child.at).avoid_until = now + lagging_relay_avoid_time;
   link.chosen_at = now;
   // If all candidates have lagged, they share the slow link, and a change would only resend
   // packets.
-  const TreeMember other = choose_relay(state, now, log, link.branch);
+  const TreeMember other = choose_relay(state, now, log, link);
   if (state.peer(other.at).avoid_until <= now) set_child(state, now, link, other);
 }
 
@@ -298,7 +323,9 @@ std::optional<Instant> serve_link(LogState& state, Instant now, const SenderLog&
   replace_lagging_relay(state, now, log, link);
   if (!link.repair && link.next < log.oldest) link.next = link.acked = log.oldest;
   Flight& flight = link.flight;
-  Path& path = state.peer(link.child.at).path;
+  LogPeer& peer = state.peer(link.child.at);
+  if (!link.repair) peer.in_cell = depth_of_child(link) <= cell_tree_depth;
+  Path& path = peer.path;
   Instant due = flight.detect_losses(now, path);
   due = std::min(due, push_on_link(state, now, log, link, path, packets_max));
 
@@ -377,12 +404,21 @@ void rotate_links(LogState& state, SenderLog& log) {
 void begin_relay(LogState& state, Instant now, SenderLog& log, std::uint8_t depth,
                  std::uint64_t first) {
   LogRelay& relay = log.relay;
-  if (depth <= relay.depth || relay.links == 0 || now >= relay.depth_until) {
-    if (std::exchange(relay.depth, depth) != depth) relay.tree_version = 0;
-    relay.depth_until = now + relay_depth_time;
+  const auto assign = [&](LogRelay::Duty& duty, std::uint8_t wanted, bool idle) {
+    if (wanted > duty.depth && !idle && now < duty.until) return;
+    if (std::exchange(duty, {wanted, now + relay_depth_time}).depth != wanted)
+      relay.tree_version = 0;
+  };
+  auto& [members, cells] = relay.duties;
+  assign(members, depth > cell_tree_depth ? 0 : std::min(depth, tree_leaf_depth), relay.links == 0);
+  if (log.id.is_fleet()) {
+    const int of_cells = depth >= cell_tree_depth ? depth - cell_tree_depth
+                         : depth == 0             ? 0
+                                                  : tree_leaf_depth;
+    assign(cells, static_cast<std::uint8_t>(of_cells), false);
   }
-  if (relay.depth >= tree_leaf_depth && relay.links == 0) return;
-  if (relay.tree_version != state.tree.version()) choose_children(state, now, log, first);
+  if (std::min(members.depth, cells.depth) >= tree_leaf_depth && relay.links == 0) return;
+  if (relay.tree_version != trees_version(state)) choose_children(state, now, log, first);
   state.mark_ready(log);
 }
 
@@ -443,7 +479,7 @@ void apply_log_ack(LogState& state, Instant now, const Endpoint& from, SenderLog
   const std::uint64_t complete = std::min(ack.complete, log.complete);
   link->acked = std::max(link->acked, complete);
   if (!link->repair) link->next = std::max(link->next, complete);
-  if (&log == state.own.log) state.own.acked = std::max(state.own.acked, complete);
+  if (OwnLog* const own = state.writer(log.id)) own->acked = std::max(own->acked, complete);
   state.mark_ready(log);
   if (ack.received.largest == 0) return;
 
@@ -460,10 +496,10 @@ void apply_log_ack(LogState& state, Instant now, const Endpoint& from, SenderLog
   typical += (peer.path.base() - typical) / 8;
 }
 
-std::uint64_t unacked_packets(LogState& state) {
-  if (state.own.log == nullptr) return 0;
-  const SenderLog& log = *state.own.log;
-  std::uint64_t acked = state.own.acked;
+std::uint64_t unacked_packets(LogState& state, const OwnLog& own) {
+  if (own.log == nullptr) return 0;
+  const SenderLog& log = *own.log;
+  std::uint64_t acked = own.acked;
   for (std::uint32_t at = log.relay.first_link; at != list_end; at = link_at(state, at).next_link) {
     if (!link_at(state, at).repair) acked = std::min(acked, link_at(state, at).acked);
   }

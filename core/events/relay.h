@@ -12,6 +12,7 @@
 namespace starling {
 
 // Makes this node responsible for the members that `depth` covers, from packet `first` on.
+// The sender passes 0, and a relay LogData::depth.
 void begin_relay(LogState& state, Instant now, SenderLog& log, std::uint8_t depth,
                  std::uint64_t first);
 // Sends the packets and retries that are due. Returns when to call it again; `now` if it ran out of
@@ -25,7 +26,7 @@ void apply_log_ack(LogState& state, Instant now, const Endpoint& from, SenderLog
                    const LogAck& ack);
 // Returns the number of packets of this node's log that no peer has acked, or that a current child
 // has not.
-std::uint64_t unacked_packets(LogState& state);
+std::uint64_t unacked_packets(LogState& state, const OwnLog& own);
 // Releases all links of the log.
 void end_relay(LogState& state, SenderLog& log);
 

@@ -1,6 +1,7 @@
 #include "core/events/repair.h"
 
 #include "core/base/backoff.h"
+#include "core/events/cells.h"
 #include "core/events/relay.h"
 #include "core/state/cookie.h"
 #include "core/state/send.h"
@@ -62,16 +63,19 @@ std::optional<Endpoint> choose_repair_peer(LogState& state, Instant now, const S
       now < log.parent.pushed_at + 2 * busy_repair_tail_delay)
     return log.parent.at;
   if (turn < 2 && repair.source.port != 0) return repair.source;
-  const std::optional<Endpoint> sender = state.sender_endpoint(log);
+  const std::optional<Endpoint> sender = sender_or_origin(state, log);
   if (turn == 3 && sender) return sender;
-  const std::optional<Endpoint> random = state.random_peer();
+  std::optional<Endpoint> random = state.random_peer();
+  if (log.id.is_fleet() && !state.cells.occupied().empty() && (!random || state.rng.below(2) == 0))
+    random = state.cells.random_candidate(state.rng);
   return random ? random : sender;
 }
 
 void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t end) {
   LogRepair& repair = log.repair;
   const std::optional<Endpoint> peer = choose_repair_peer(state, now, log);
-  if (repair.pending && repair.asked_sender && repair.attempts >= stalled_repair_attempts)
+  if (repair.pending && repair.asked_sender && repair.attempts >= stalled_repair_attempts &&
+      state.sender_endpoint(log))
     state.report_stall(now, repair.asked, false);
   if (!repair.cookie_retry) ++repair.attempts;
   repair.repeated = repair.cookie_retry;
@@ -86,7 +90,7 @@ void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t
     wanted_bytes = i / 8 + 1;
   }
   repair.asked = *peer;
-  repair.asked_sender = state.sender_endpoint(log) == peer;
+  repair.asked_sender = sender_or_origin(state, log) == peer;
   repair.asked_at = now;
   repair.request = static_cast<std::uint16_t>(state.rng.next());
   if (!repair.cookie_retry) repair.cookie = state.peer(*peer).cookie;
@@ -119,8 +123,7 @@ std::optional<std::uint64_t> give_up_until(LogState& state, Instant now, const S
     return std::nullopt;
   }
   bool blocks = log.complete < log.received_end;
-  state.logs.for_each_run(log.id.sender,
-                          [&](const SenderLog& run) { blocks |= run.epoch > log.epoch; });
+  state.logs.for_each_run(log.id, [&](const SenderLog& run) { blocks |= run.epoch > log.epoch; });
   if (!blocks && !repair.sender_lacks && now - repair.stuck_since < repair_tail_patience)
     return std::nullopt;
   const std::uint64_t end = std::min({retained, log.received_end, log.complete + repair_span});
@@ -155,7 +158,7 @@ LogPosition first_since(const LogState& state, const SenderLog& log, Instant cut
 Instant repair_log(LogState& state, Instant now, SenderLog& log) {
   LogRepair& repair = log.repair;
   if (!state.downtime_deficit && !log.has_start() && log.complete < log.head.packet &&
-      !state.tree.occupied().empty())
+      has_peers(state, log.id))
     return now + vote_check_interval;
   // A peer's packets could be from either side of the revert.
   if (log.fork.conflict && log.complete < log.head.packet) {
@@ -207,7 +210,7 @@ void apply_log_request(LogState& state, Instant now, const Endpoint& from,
   if (SenderLog* const log = state.logs.find(request.log)) {
     status.oldest = log->oldest;
     status.head = log->head;
-    status.own = log == state.own.log;
+    status.own = state.writer(log->id) != nullptr;
     status.forked = log->fork.reverted || log->fork.conflict;
     if (request.since_ms != LogRequest::any_age) {
       status.start = first_since(state, *log, now - milliseconds(request.since_ms));

@@ -54,7 +54,7 @@ void set_busy(LogState& state, SenderLog& log, bool busy) {
 
 Instant report_log(LogState& state, Instant now, SenderLog& log) {
   LogReporting& reporting = log.reporting;
-  const bool own = &log == state.own.log;
+  const bool own = state.writer(log.id) != nullptr;
   // A sender that this member holds back sends no packets, so the reports must continue without.
   if (!own && reporting.counted_busy && log.delivered + reporting.window / 4 < log.complete &&
       state.sender_endpoint(log)) {

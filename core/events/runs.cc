@@ -45,7 +45,7 @@ void write_samples(LogState& state, Instant now, const SenderLog& old, SenderLog
                    std::uint64_t end) {
   const StoredPacket* const first_resent = state.packet(old, std::max(end, old.oldest));
   const Instant at = first_resent != nullptr ? first_resent->appended_at : now;
-  Writer out(state.own.buffer);
+  Writer out(state.writer(log.id)->buffer);
   const StoredPacket* sample = state.packet(old, end - 1);
   for (std::uint64_t step = 1; sample != nullptr && out.space() >= sizeof(RevertSample);
        step *= 2) {
@@ -79,7 +79,7 @@ std::uint64_t move_packets(LogState& state, Instant now, SenderLog& old, SenderL
     header.log = log.key;
     header.position = log.head;
     if (log.head.packet > 0) header.previous_nonce = log.fork.nonce;
-    const MutableBytes bytes = state.own.buffer.first(header.size);
+    const MutableBytes bytes = state.writer(log.id)->buffer.first(header.size);
     std::ranges::copy(stored->bytes(), bytes.begin());
     state.store(log, header, bytes, old.head.packet - first > flow_window_min);
     number < delivered ? void(log.delivered = log.complete) : void(undelivered += header.starts);
@@ -89,7 +89,7 @@ std::uint64_t move_packets(LogState& state, Instant now, SenderLog& old, SenderL
   log.skipped = true;  // tells the reader its place, which a restart needs
   begin_relay(state, now, log, 0, log.oldest);
   // The rest of an event that the application has begun to read has another log id.
-  const bool cut_off = delivered < old.head.packet || state.own.event_written > 0;
+  const bool cut_off = delivered < old.head.packet || state.writer(log.id)->event_written > 0;
   state.discard_before(old, old.head.packet);
   old.skipped = cut_off;
   old.events_accounted = std::min(old.events_accounted + undelivered, old.head.event);
@@ -118,7 +118,7 @@ void resume_logs(LogState& state, Instant start) {
     log.events_accounted += place.taken;
   }
   for (const LogPlace& head : state.shard.options.events.heads) {
-    if (state.owner(head.log.sender) != state.shard.id || head.log == state.own_id) continue;
+    if (state.owner(head.log.sender) != state.shard.id || state.writer(head.log)) continue;
     state.extend(find_or_add_log(state, start, head.log, head.epoch), head.position,
                  start + head.appended_at.time_since_epoch());
   }
@@ -153,8 +153,8 @@ void correct_downtime(LogState& state, Instant now) {
 }
 
 bool check_own_log(LogState& state, const LogId& log, std::uint64_t end, const Endpoint& from) {
-  if (log != state.own_id) return false;
-  OwnLog& own = state.own;
+  if (state.writer(log) == nullptr) return false;
+  OwnLog& own = *state.writer(log);
   if (end > (own.log == nullptr ? 0 : own.log->head.packet)) note_revert(own, from, end);
   return true;
 }
@@ -194,14 +194,14 @@ bool was_delivered_before(LogState& state, SenderLog& log, const StoredPacket& s
   // After a restart or an eviction, only the time shows that this member cannot have had the
   // packet.
   bool unverifiable = false;
-  state.logs.for_each_run(log.id.sender, [&](const SenderLog& old) {
+  state.logs.for_each_run(log.id, [&](const SenderLog& old) {
     unverifiable |=
         &old != &log && old.started && old.mark_at + age_error_max >= stored.appended_at;
   });
   if (unverifiable) return true;
   if (!original) {
     std::uint32_t left = flow_window_total;  // the sender had no more packets in flight
-    state.logs.for_each_run(log.id.sender, [&](const SenderLog& old) {
+    state.logs.for_each_run(log.id, [&](const SenderLog& old) {
       for (std::uint64_t end = old.written_end; end > 0 && left > 0; --end, --left) {
         if (is_original(old, end - 1)) original = {old.key, end - 1 - stored.position.packet};
       }
@@ -245,34 +245,39 @@ std::uint64_t overwritten_events(const LogState& state, const SenderLog& log) {
 }
 
 void apply_log_conflict(LogState& state, const Endpoint& from, const LogConflict& conflict) {
-  if (conflict.log == state.own_id) note_revert(state.own, from, conflict.packet);
+  if (OwnLog* const own = state.writer(conflict.log)) note_revert(*own, from, conflict.packet);
 }
 
 Instant replace_reverted_run(LogState& state, Instant now) {
-  OwnLog& own = state.own;
-  if (!own.revert) return Instant::max();
-  if (now < own.next_epoch_change) return own.next_epoch_change;
-  own.next_epoch_change = now + epoch_change_interval;
-  const OwnLog::Revert revert = *std::exchange(own.revert, std::nullopt);
+  OwnLog& shown = state.own.front().revert ? state.own.front() : state.own.back();
+  if (!shown.revert) return Instant::max();
+  if (now < shown.next_epoch_change) return shown.next_epoch_change;
+  const Endpoint witness = shown.revert->witness;
 
   // Two reverts to one snapshot have the same random numbers, but not the same nanosecond.
-  state.own_id.run += 1 + packet_nonce(now, state.own_id.run) % (UINT32_MAX - 1);
+  state.set_run(state.own_id.run + 1 +
+                packet_nonce(now, state.own_id.run) % (LogId::fleet_bit - 1));
   // These pair with the loads in apply_ping().
   state.shared().run.store(state.own_id.run, std::memory_order_relaxed);
   state.shared().run_began.store(now, std::memory_order_relaxed);
-  own.acked = own.transferred = own.period_first = own.quiet_head = 0;
   ++state.shard.counters.runs_reverted;
-  own.flow = {};
   std::uint64_t resent = 0;
-  if (SenderLog* const old = std::exchange(own.log, nullptr)) {
+  for (OwnLog& own : state.own) {
+    const std::uint64_t first = own.revert ? own.revert->packet : own.acked;
+    own.revert.reset();
+    own.next_epoch_change = now + epoch_change_interval;
+    own.acked = own.transferred = own.period_first = own.quiet_head = 0;
+    own.flow = {};
+    SenderLog* const old = std::exchange(own.log, nullptr);
+    if (old == nullptr) continue;
     end_relay(state, *old);
     old->fork.reverted = true;
     state.logs.touch(*old);  // a full table must evict another log
     own.epoch_min = std::max({own.epoch_min, old->epoch, old->epoch + 1});  // saturates
-    resent = move_packets(state, now, *old, own_log(state, now), revert.packet);
+    resent += move_packets(state, now, *old, own_log(state, own, now), first);
   }
   ShardState& shard = state.shard;
-  shard.report.trace(now, TraceKind::run_reverted, {.endpoint = revert.witness, .number = resent},
+  shard.report.trace(now, TraceKind::run_reverted, {.endpoint = witness, .number = resent},
                      shard.counters);
   return Instant::max();
 }

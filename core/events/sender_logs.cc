@@ -1,6 +1,7 @@
 #include "core/events/sender_logs.h"
 
 #include "core/events/append.h"
+#include "core/events/cells.h"
 #include "core/events/custody.h"
 #include "core/events/deliver.h"
 #include "core/events/heads.h"
@@ -26,6 +27,7 @@ struct LogMessageVisitor {
   LogState& state;
   Instant now;
   const Endpoint& from;
+  bool fleet;
 
   void operator()(const LogData& data) { apply_log_data(state, now, from, data); }
   void operator()(const LogAck& ack) {
@@ -39,12 +41,13 @@ struct LogMessageVisitor {
     if (log != nullptr) apply_log_status(state, now, *log, status);
   }
   void operator()(const LogReport& report) {
-    if (report.log != state.own_id) return;
+    OwnLog* const own = state.writer(report.log);
+    if (own == nullptr) return;
     ++state.shard.counters.log_reports_in;
-    state.own.flow.on_report(now, report);
+    own->flow.on_report(now, report);
   }
   void operator()(const LogNotice& notice) {
-    route_log_head(state, now, notice.end, {from, notice.cookie});
+    route_log_head(state, now, notice.end, {from, notice.cookie, fleet});
   }
   void operator()(const LogConflict& conflict) { apply_log_conflict(state, from, conflict); }
   void operator()(const LogOffer& offer) { apply_log_offer(state, now, from, offer); }
@@ -78,14 +81,20 @@ SenderLogs::SenderLogs(Arena& arena, ShardState& shard, EventGossipState& event_
 }
 
 bool SenderLogs::append(Instant now, std::uint64_t request_id, const commands::UserEvent& command) {
-  if (!std::exchange(in_batch_, true)) begin_append(state_, now);
-  return append_event(state_, now, request_id, command);
+  OwnLog& own = state_.own_for(command.fleet);
+  if (batch_ != &own) {
+    end_batch(now);
+    batch_ = &own;
+    begin_append(state_, own, now);
+  }
+  return append_event(state_, own, now, request_id, command);
 }
 
 bool SenderLogs::end_batch(Instant now) {
-  if (!std::exchange(in_batch_, false)) return false;
-  end_append(state_, now);
-  return state_.own.wait != OwnLog::Wait::none;
+  OwnLog* const own = std::exchange(batch_, nullptr);
+  if (own == nullptr) return false;
+  end_append(state_, *own, now);
+  return own->wait != OwnLog::Wait::none;
 }
 
 void SenderLogs::finish(Instant now, std::uint64_t request_id) {
@@ -100,47 +109,63 @@ void SenderLogs::finish(Instant now, std::uint64_t request_id) {
 
 Instant SenderLogs::continue_finish(Instant now) {
   if (finish_request_id_ == 0) return Instant::max();
-  const std::uint64_t unacked = unacked_packets(state_);
-  const bool waits = unacked > 0 && !state_.tree.occupied().empty();
-  if (waits && now < finish_until_) {
+  std::uint64_t unacked = 0;
+  bool waits = false;
+  const bool retries = now >= finish_retry_at_;
+  for (OwnLog& own : state_.own) {
+    const std::uint64_t packets = unacked_packets(state_, own);
+    unacked += packets;
+    if (packets == 0 || !has_peers(state_, own.id)) continue;
+    waits = true;
     // The links were abandoned, or the peers are newer than the log. The last packet makes each
     // child request the earlier ones that it lacks.
-    const SenderLog& log = *state_.own.log;
-    if (log.relay.links == 0 && now >= finish_retry_at_) {
+    if (own.log->relay.links == 0 && retries) {
       finish_retry_at_ = now + finish_retry_interval;
-      resend_end_of_log(state_, now);
+      resend_end_of_log(state_, own, now);
     }
-    return log.relay.links == 0 ? std::min(finish_until_, finish_retry_at_) : finish_until_;
   }
+  if (waits && now < finish_until_)
+    return now < finish_retry_at_ ? std::min(finish_until_, finish_retry_at_) : finish_until_;
   state_.shard.report.done(now, std::exchange(finish_request_id_, 0),
                            waits ? CommandResult::broadcast_timeout : CommandResult::ok, unacked);
   return Instant::max();
 }
 
 void SenderLogs::offer(Instant now, std::uint64_t request_id) {
-  state_.shard.report.done(now, request_id, CommandResult::ok, offer_logs(state_, now));
+  const auto [cell, fleet] = offer_logs(state_, now);
+  state_.shard.report.answer(
+      now, events::Done{.request_id = request_id, .number = cell + fleet, .event = fleet});
+}
+
+void SenderLogs::set_branch(Instant now, std::uint64_t request_id,
+                            const commands::SetCellBranch& command) {
+  state_.shard.report.done(
+      now, request_id, enabled() ? set_cell_branch(state_, now, command) : CommandResult::refused);
 }
 
 void SenderLogs::on_join(Instant now) {
   // A member that has had peers, even if it has reaped them, is rejoining and must miss nothing.
   if (state_.shard.join_evidence.table_received || state_.shard.options.events.joined_at) return;
   if (state_.shard.serf_total() > std::max(state_.shard.hosted.size(), 1u)) return;
+  if (state_.surveyed && state_.in_fleet()) return;  // its peers may be in other cells
   // Pairs with the load in LogState::since().
   state_.shared().joined_at.store(now.time_since_epoch().count(), std::memory_order_relaxed);
 }
 
-void SenderLogs::on_message(Instant now, Bytes message, const Endpoint& from) {
+void SenderLogs::on_message(Instant now, Bytes message, const Endpoint& from, bool fleet) {
   ShardState& shard = state_.shard;
-  if (shard.alone()) return apply(now, message, from);
-  const ShardId owner = state_.owner(log_message_subject(message));
-  if (owner == shard.id) return apply(now, message, from);
-  post_log_message(state_, owner, log_shard_messages::Received{from, message});
+  if (shard.alone()) return apply(now, message, from, fleet);
+  const ShardId owner = state_.owner(log_message_subject(message).sender);
+  if (owner == shard.id) return apply(now, message, from, fleet);
+  post_log_message(state_, owner, log_shard_messages::Received{from, message, fleet});
 }
 
-void SenderLogs::apply(Instant now, Bytes message, const Endpoint& from) {
+void SenderLogs::apply(Instant now, Bytes message, const Endpoint& from, bool fleet) {
   ShardState& shard = state_.shard;
   const Decoded<LogMessage> decoded = decode_log_message(message.subspan(1));
-  if (decoded && enabled()) return std::visit(LogMessageVisitor{state_, now, from}, *decoded);
+  if (decoded && state_.in_fleet()) state_.peer(from).in_cell = !fleet;
+  if (decoded && enabled())
+    return std::visit(LogMessageVisitor{state_, now, from, fleet}, *decoded);
   ++shard.counters.messages_dropped;
   if (decoded) return;
   shard.report.trace(now, TraceKind::message_dropped, {.endpoint = from, .error = decoded.error()},
@@ -155,13 +180,14 @@ void SenderLogs::on_shard_message(Instant now, ShardId from, Bytes record) {
   namespace messages = log_shard_messages;
   const messages::Any message = read_log_shard_message(record);
   if (const auto* const received = std::get_if<messages::Received>(&message)) {
-    apply(now, received->message, received->from);
+    apply(now, received->message, received->from, received->fleet);
   } else if (const auto* const candidates = std::get_if<messages::Candidates>(&message)) {
-    state_.tree.set(static_cast<std::uint32_t>(from), candidates->id, candidates->branch);
+    (candidates->of_cells ? state_.cells : state_.tree)
+        .set(static_cast<std::uint32_t>(from), candidates->id, candidates->branch);
   } else if (const auto* const copy = std::get_if<messages::SerfCopy>(&message)) {
     store_serf_copy(state_, now, *copy);
   } else if (const auto* const head = std::get_if<messages::Head>(&message)) {
-    route_log_head(state_, now, head->head, head->from);
+    route_log_head(state_, now, head->head, head->from, head->origin);
   } else if (std::holds_alternative<messages::Offer>(message)) {
     send_log_offers(state_, now);
   } else if (std::holds_alternative<messages::Surveyed>(message)) {
@@ -191,7 +217,8 @@ SenderLogs::PollEnd SenderLogs::end_poll(Instant now) {
   ShardState& shard = state_.shard;
   correct_downtime(state_, now);
   PollEnd end{.next_due = replace_reverted_run(state_, now)};
-  end.next_due = std::min(end.next_due, raise_epoch(state_, now));
+  for (OwnLog& own : state_.own)
+    end.next_due = std::min(end.next_due, raise_epoch(state_, own, now));
   end.next_due = std::min(end.next_due, maintain_tree(state_, now));
   // A peer that has joined or returned may lack events, or have some that this node lacks.
   if (const std::uint32_t peers = shard.log_peers(); peers > std::exchange(known_peers_, peers)) {
@@ -245,9 +272,10 @@ std::optional<Endpoint> SenderLogs::peer_after(std::uint32_t& cursor) const {
 }
 
 void SenderLogs::on_peer_event_clock() {
-  OwnLog& own = state_.own;
-  if (!std::exchange(own.began_alone, false)) return;
-  own.epoch_min = std::max(own.epoch_min, to_number(state_.shard.events.time()));
+  for (OwnLog& own : state_.own) {
+    if (std::exchange(own.began_alone, false))
+      own.epoch_min = std::max(own.epoch_min, to_number(state_.shard.events.time()));
+  }
 }
 
 }  // namespace starling

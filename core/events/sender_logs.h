@@ -8,7 +8,7 @@
 // Flow control holds the sender back for slow members (flow_control.h), and congestion control for
 // slow links (core/transport). Serf members receive copies by gossip (serf_copies.h). A node that
 // ends passes its log to a peer that stays (custody.h). Restarts and reverts begin a new log
-// (runs.h).
+// (runs.h). Fleet logs also reach other cells (cells.h).
 //
 // A log belongs to the shard that owns its sender's row. The component owns its state (state.h), a
 // range of timers and its messages between shards (messages.h). It sends data only at the end of a
@@ -47,13 +47,15 @@ class SenderLogs final : private LogListener {
   // true. Shard 0 only.
   void finish(Instant now, std::uint64_t request_id);
   bool finishing() const { return finishing_; }
-  // Executes commands::OfferLogs. Shard 0 only.
+  // Execute commands::OfferLogs and SetCellBranch. Shard 0 only.
   void offer(Instant now, std::uint64_t request_id);
+  void set_branch(Instant now, std::uint64_t request_id, const commands::SetCellBranch& command);
   // Call before a join. A node that has never had a peer will not deliver events before `now`.
   void on_join(Instant now);
 
   // Handles a message of wire/log_messages.h, including its type byte, or forwards it to its shard.
-  void on_message(Instant now, Bytes message, const Endpoint& from);
+  // `fleet` is true if it had the fleet's label.
+  void on_message(Instant now, Bytes message, const Endpoint& from, bool fleet = false);
   // Receives the messages about the log heads.
   Comparison& comparison() { return state_.comparison; }
   const TreeTable& tree() const { return state_.tree; }
@@ -74,12 +76,13 @@ class SenderLogs final : private LogListener {
   void on_peer_event_clock() override;
   std::optional<Endpoint> peer_after(std::uint32_t& cursor) const override;
 
-  void apply(Instant now, Bytes message, const Endpoint& from);
+  void apply(Instant now, Bytes message, const Endpoint& from, bool fleet);
   Instant continue_finish(Instant now);
   Instant serve(Instant now, SenderLog& log);
 
   LogState state_;
-  bool in_batch_ = false, finishing_ = false;
+  OwnLog* batch_ = nullptr;
+  bool finishing_ = false;
   std::uint64_t finish_request_id_ = 0;  // of the waiting command; 0 if none
   Instant finish_until_{}, finish_retry_at_{};
   std::uint32_t known_peers_ = 0;  // log peers at the end of the previous poll

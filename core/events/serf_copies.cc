@@ -102,12 +102,12 @@ void store_serf_copy(LogState& state, Instant now, const log_shard_messages::Ser
                         .payload = decoded->payload,
                         .coalesce = decoded->coalesce,
                         .parts = parts.written()};
-  const EventSource source = copy.head.log == state.own_id ? EventSource::local
-                             : copy.hops == 0              ? EventSource::repaired
-                                                           : EventSource::tree;
+  const EventSource source = state.writer(copy.head.log) != nullptr ? EventSource::local
+                             : copy.hops == 0                       ? EventSource::repaired
+                                                                    : EventSource::tree;
   if (!store_log_event(state.event_gossip, now, event, source, copy.hops)) return;
   if (shard.peers_without_logs() == 0 && shard.has_live_peers()) return;
-  Instant& spent_until = state.own.gossip_spent_until;
+  Instant& spent_until = state.budget.gossip_spent_until;
   spent_until = std::clamp(spent_until, now, now + 2 * serf_copy_burst * serf_copy_interval) +
                 serf_copy_interval;
   Writer out(shard.packet_scratch);

@@ -38,6 +38,10 @@ std::uint64_t run_secret(const ShardState& shard, Instant start) {
   return hash_bytes(shard.cookie_key, time);
 }
 
+std::uint32_t own_logs(const EngineOptions& options) {
+  return options.fleet_label.empty() ? 1 : 2;
+}
+
 bool is_encrypting(const ShardState& shard) {
   return shard.cipher.enabled() && shard.policy.verify_outgoing;
 }
@@ -49,8 +53,7 @@ LogState::LogState(Arena& arena, ShardState& its_shard, EventGossipState& its_ev
     : shard(its_shard),
       event_gossip(its_event_gossip),
       first_timer(first_timer_id),
-      own_id{.sender = to_number(hash_name(shard.options.name)),
-             .run = static_cast<std::uint32_t>(run_secret(shard, start))},
+      own_id{.sender = to_number(hash_name(shard.options.name))},
       packet_bytes_max(packet_payload_bytes(shard) - log_data_header_bytes -
                        (is_encrypting(shard) ? 0 : crc_header_bytes)),
       rng(run_secret(shard, start) + static_cast<std::uint64_t>(shard.id)),
@@ -61,15 +64,31 @@ LogState::LogState(Arena& arena, ShardState& its_shard, EventGossipState& its_ev
       ready(arena.make<std::uint32_t>(shard.options.capacity.logs_max)),
       is_ready(arena.make<bool>(shard.options.capacity.logs_max)),
       links(arena.make_zeroed<TreeLink>(links_max(shard.options.capacity))),
-      last_tag(static_cast<std::uint16_t>(own_id.run)),
+      last_tag(static_cast<std::uint16_t>(run_secret(shard, start))),
       sent{arena.make_zeroed<SentPacket>(sent_packets_max(shard.options.capacity))},
       inbound(arena.make_zeroed<InboundLink>(inbound_links_max)),
       delay_ceiling(shard.options.delay_ceiling()),
       peers(arena.make_zeroed<LogPeer>(log_peers_max)),
       tree(arena, shard.shards),
+      cells(arena, own_logs(shard.options) - 1),
       rows{.branch_of = arena.make<std::uint8_t>(shard.options.capacity.members_max)},
-      own{.buffer = arena.bytes(shard.options.swim.udp_buffer_bytes).first(packet_bytes_max)},
-      comparison(arena, *this, timer(LogTimer::pull)) {}
+      own(arena.make<OwnLog>(own_logs(shard.options))),
+      comparison(arena, *this, timer(LogTimer::pull)) {
+  set_run(static_cast<std::uint32_t>(run_secret(shard, start)));
+  // The logs share the buffer, because a batch appends to only one.
+  const MutableBytes buffer = arena.bytes(shard.options.swim.udp_buffer_bytes);
+  // A relay in another cell may have a longer label of its own.
+  const std::size_t fleet_bytes =
+      LogOrigin::bytes_max + 2 * label_overhead(shard.options.fleet_label);
+  own.back().buffer = buffer.first(packet_bytes_max - std::min(fleet_bytes, packet_bytes_max / 2));
+  own.front().buffer = buffer.first(packet_bytes_max);
+}
+
+void LogState::set_run(std::uint32_t run) {
+  own.back().id = {own_id.sender, run | LogId::fleet_bit};
+  own.front().id = {own_id.sender, run & ~LogId::fleet_bit};
+  own_id = own.back().id;
+}
 
 std::size_t LogState::footprint(const EngineOptions& options) {
   const CapacityOptions& capacity = options.capacity;
@@ -84,6 +103,8 @@ std::size_t LogState::footprint(const EngineOptions& options) {
   need.make_zeroed<InboundLink>(inbound_links_max);
   need.make_zeroed<LogPeer>(log_peers_max);
   need.add(TreeTable::footprint(options.shards));
+  need.add(TreeTable::footprint(own_logs(options) - 1));
+  need.make<OwnLog>(own_logs(options));
   need.make<std::uint8_t>(capacity.members_max);
   need.bytes(options.swim.udp_buffer_bytes);
   need.make_zeroed<PublishedHead>(capacity.logs_max);
@@ -202,13 +223,8 @@ std::optional<Endpoint> LogState::sender_endpoint(const SenderLog& log) const {
 }
 
 std::optional<Endpoint> LogState::random_peer() {
-  const std::span<const BranchId> branches = tree.occupied();
-  if (branches.empty()) return std::nullopt;
-  std::optional<Endpoint> chosen;
-  std::uint32_t seen = 0;
-  tree.for_each_candidate(branches[rng.below(branches.size())], [&](const TreeMember& member) {
-    if (rng.below(++seen) == 0) chosen = member.at;
-  });
+  const std::optional<Endpoint> chosen = tree.random_candidate(rng);
+  if (chosen && in_fleet()) peer(*chosen).in_cell = true;
   return chosen;
 }
 
@@ -230,7 +246,8 @@ LogData LogState::data_of(const SenderLog& log, const StoredPacket& stored, Inst
           .slowest = log.reporting.slowest,
           .bytes = stored.bytes(),
           .nonce = stored.nonce,
-          .previous_nonce = stored.previous_nonce};
+          .previous_nonce = stored.previous_nonce,
+          .origin = log.origin};
 }
 
 // Encryption authenticates the message. Without it, the CRC detects what UDP's checksum misses.
@@ -238,7 +255,11 @@ void LogState::send(const Endpoint& to, const LogMessage& message, bool narrow) 
   Writer out(shard.user_scratch);
   encode_log_message(message, out);
   CHECK(out.ok());  // no stored packet is larger than a datagram
-  send_to_peer(shard, to, out.written(), {.narrow = narrow, .with_crc = !is_encrypting(shard)});
+  const LogPeer* const known = in_fleet() ? find_peer(to) : nullptr;
+  const bool fleet = in_fleet() && log_message_subject(out.written()).is_fleet() &&
+                     (known == nullptr || !known->in_cell);
+  send_to_peer(shard, to, out.written(),
+               {.narrow = narrow, .fleet = fleet, .with_crc = !is_encrypting(shard)});
 }
 
 void LogState::report_stall(Instant now, const Endpoint& with, bool acks_probes) {

@@ -17,6 +17,7 @@ namespace starling {
 struct TreeLink {
   TreeMember child;
   BranchId branch{};
+  bool of_cells = false;      // `branch` is in the tree of cells
   bool direct = false;        // the child only delivers, so no other member can replace it
   bool repair = false;        // carries only the packets of a LogRequest; implies `direct`
   std::uint8_t attempts = 0;  // timeouts since a packet was last acked
@@ -37,7 +38,8 @@ struct InboundLink {
 // What this shard has learned about the peer at one address. An entry may be replaced at any time.
 struct LogPeer {
   Endpoint at;
-  SyncCookie cookie{};  // issued by the peer
+  SyncCookie cookie{};   // issued by the peer
+  bool in_cell = false;  // fleet logs can use the cell's label, the only one that some peers know
   Path path;
   // A link that ended without an ack, and its start. A late ack still yields a round trip.
   std::uint16_t silent_tag = 0;
@@ -52,7 +54,8 @@ struct LogPeer {
 struct TreeRows {
   std::span<std::uint8_t> branch_of;  // by slot: the BranchId plus one, or 0
   std::array<std::uint32_t, tree_branches> members{};
-  std::bitset<tree_branches> unsent;  // changed, and not yet sent to the other shards
+  // Changed, and not yet sent to the other shards. The branches of cells come second.
+  std::bitset<2uz * tree_branches> unsent;
   TreePosition own{};
   // A scan of the rows refills the branches that have lost candidates.
   bool scan_needed = false;
@@ -60,10 +63,11 @@ struct TreeRows {
   std::uint32_t scan_next = 0;
 };
 
-// The writing end of this node's log. Used on shard 0 by append.
+// The writing end of one of this node's logs. Used on shard 0 by append.
 struct OwnLog {
   enum class Wait : std::uint8_t { none, peers, local, rate };
 
+  LogId id;
   SenderLog* log = nullptr;  // nullptr until the first event
   std::uint64_t epoch_min = 0;
   std::uint64_t acked = 0;        // a peer has acked all packets before this one
@@ -90,16 +94,18 @@ struct OwnLog {
   Wait limited_by = Wait::none;  // the cause of `end`
   Wait wait = Wait::none;
   Instant wait_since{};
-  // Rate limits, each as the time until which its budget is spent (the generic cell rate
-  // algorithm).
-  Instant bytes_spent_until = Instant::min(), copies_spent_until = Instant::min();
-  Instant long_queue_spent_until = Instant::min();
-  Instant gossip_spent_until = Instant::min();  // by the Serf copies of all senders
-  Instant period_end = Instant::min();          // the log is busy if it grows enough in one period
+  Instant period_end = Instant::min();  // the log is busy if it grows enough in one period
   std::uint64_t period_first = 0;
   // When and where the log was last seen to be not busy.
   Instant quiet_at{};
   std::uint64_t quiet_head = 0;
+};
+
+// Rate limits, each as the time until which its budget is spent (the generic cell rate algorithm).
+struct AppendBudget {
+  Instant bytes_spent_until = Instant::min(), copies_spent_until = Instant::min();
+  Instant long_queue_spent_until = Instant::min();
+  Instant gossip_spent_until = Instant::min();  // by the Serf copies of all senders
 };
 
 // The peer that receives this shard's offers. Used by custody.
@@ -109,6 +115,7 @@ struct CustodySearch {
   const SenderLog* first_offered = nullptr;  // in the last round; its receipts rate the peer
   std::uint64_t progress = 0;                // LogReceipt::complete of its last receipt
   std::uint32_t partial_peers = 0;           // receipts from peers that lack the start of a log
+  std::uint32_t draws = 0;
 };
 
 // The component's timers: these, then one for each entry of the LogTable.
@@ -126,6 +133,14 @@ struct LogState {
   SharedLogView& shared() const { return shard.view->logs; }
   // A log belongs to the owner of its sender's row. This node's logs belong to shard 0.
   ShardId owner(std::uint64_t sender) const;
+  // Returns nullptr unless this run writes the log.
+  OwnLog* writer(const LogId& id) const {
+    return own_for(id.is_fleet()).id == id ? &own_for(id.is_fleet()) : nullptr;
+  }
+  OwnLog& own_for(bool fleet) const { return fleet ? own.back() : own.front(); }
+  bool in_fleet() const { return own.size() > 1; }
+  // Sets the ids of this node's logs.
+  void set_run(std::uint32_t run);
   // Events that were appended before this time are not delivered from a log that has not started.
   Instant since() const;
 
@@ -167,7 +182,7 @@ struct LogState {
   ShardState& shard;
   EventGossipState& event_gossip;
   const std::uint32_t first_timer;
-  LogId own_id;                        // only shard 0 has the current run
+  LogId own_id;                        // of `own.back()`; only shard 0 has the current run
   const std::size_t packet_bytes_max;  // stream bytes in a packet of this node's log
   Rng rng;  // separate from the shard's, so that events do not change the other protocols' choices
   RingWriter ring;
@@ -203,9 +218,10 @@ struct LogState {
   std::array<Duration, 2> typical_round_trip{std::chrono::microseconds(500),
                                              std::chrono::milliseconds(50)};
 
-  TreeTable tree;
+  TreeTable tree, cells;
   TreeRows rows;
-  OwnLog own;
+  std::span<OwnLog> own;  // in a cell, the second is the fleet log
+  AppendBudget budget;
   HeadComparison comparison;
   CustodySearch custodian;
 };

@@ -82,16 +82,18 @@ void scan_tree_rows(LogState& state, Slice& slice) {
 // A branch stays unsent until every shard has taken it.
 void send_branches(LogState& state) {
   ShardState& shard = state.shard;
-  for (std::uint32_t number = 0; number < tree_branches && state.rows.unsent.any(); ++number) {
+  for (std::uint32_t number = 0; number < state.rows.unsent.size() && state.rows.unsent.any();
+       ++number) {
     if (!state.rows.unsent[number]) continue;
     if (!shard.queues.has_headroom()) return;
-    const BranchId id{static_cast<std::uint8_t>(number)};
+    const BranchId id{static_cast<std::uint8_t>(number % tree_branches)};
+    const bool of_cells = number >= tree_branches;
+    const Branch& branch = of_cells ? state.cells.get(0, id) : own_branch(state, id);
     bool sent = true;
     for (std::uint32_t index = 0; index < shard.shards; ++index) {
       const ShardId to{static_cast<std::uint8_t>(index)};
       if (to == shard.id) continue;
-      sent &=
-          post_log_message(state, to, log_shard_messages::Candidates{id, own_branch(state, id)});
+      sent &= post_log_message(state, to, log_shard_messages::Candidates{id, branch, of_cells});
     }
     state.rows.unsent[number] = !sent;
   }

@@ -11,6 +11,16 @@ std::size_t TreeTable::footprint(std::uint32_t shards) {
   return need.total();
 }
 
+std::optional<Endpoint> TreeTable::random_candidate(Rng& rng) const {
+  if (occupied_count_ == 0) return std::nullopt;
+  std::optional<Endpoint> chosen;
+  std::uint32_t seen = 0;
+  for_each_candidate(occupied_[rng.below(occupied_count_)], [&](const TreeMember& member) {
+    if (rng.below(++seen) == 0) chosen = member.at;
+  });
+  return chosen;
+}
+
 void TreeTable::set(std::uint32_t shard, BranchId id, const Branch& branch) {
   branches_[to_number(id) * shards_ + shard] = branch;
   if (++version_ == 0) ++version_;

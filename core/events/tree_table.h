@@ -8,8 +8,10 @@
 
 #include <array>
 #include <concepts>
+#include <optional>
 
 #include "core/base/arena.h"
+#include "core/base/rng.h"
 #include "core/swim/tree_position.h"
 
 namespace starling {
@@ -65,6 +67,8 @@ class TreeTable {
   // The branches that have a candidate, in ascending order.
   std::span<const BranchId> occupied() const { return std::span(occupied_).first(occupied_count_); }
 
+  // Returns a candidate of a random branch, or nullopt if there is none.
+  std::optional<Endpoint> random_candidate(Rng& rng) const;
   // Calls each(const TreeMember&) for the candidates of all shards.
   template <std::invocable<const TreeMember&> Each>
   void for_each_candidate(BranchId id, Each&& each) const {

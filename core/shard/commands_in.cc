@@ -40,6 +40,9 @@ struct CommandVisitor {
   void operator()(const commands::UserEvent&) {}  // has its own ring; see user_event_queue.h
   void operator()(const commands::FinishEvents&) { components.logs.finish(now, request_id); }
   void operator()(const commands::OfferLogs&) { components.logs.offer(now, request_id); }
+  void operator()(const commands::SetCellBranch& command) {
+    components.logs.set_branch(now, request_id, command);
+  }
   void operator()(const commands::Host& command) {
     host_member(*components.membership, now, request_id, command);
   }

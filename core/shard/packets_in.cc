@@ -77,19 +77,49 @@ void apply_alive_message(ShardState& shard, Components& components, Instant now,
 void dispatch_messages(ShardState& shard, Components& components, Instant now,
                        std::span<RoutedMessage> messages, const Endpoint& from);
 
+bool crosses_cells(const ExtensionMessage& message) {
+  const auto* const fragment = std::get_if<Fragment>(&message.body);
+  const auto* const time = std::get_if<TimeMessage>(&message.body);
+  const auto* const comparison = std::get_if<ComparisonMessage>(&message.body);
+  return (fragment != nullptr && fragment->fleet) || (time != nullptr && time->fleet) ||
+         (comparison != nullptr && comparison->set == ComparisonMessage::Set::fleet_heads);
+}
+
+// Handles a message with the fleet's label. Returns false if it must stay within a cell.
+bool apply_fleet_message(ShardState& shard, Components& components, Instant now,
+                         const Endpoint& from, Bytes message) {
+  if (message.front() == std::byte{log_message_type} && log_message_subject(message).is_fleet()) {
+    components.logs.on_message(now, message, from, true);
+    return true;
+  }
+  if (message.front() != std::byte{extension_message_type}) return false;
+  const Decoded<ExtensionMessage> decoded = decode_extension(message.subspan(1));
+  if (const auto* frame = decoded ? std::get_if<DirectMessageFrame>(&decoded->body) : nullptr) {
+    apply_direct_message(shard, now, from, decoded->cookie, *frame, true);
+    return true;
+  }
+  if (!decoded || !crosses_cells(*decoded)) return false;
+  RoutedMessage routed{.message = message};
+  dispatch_messages(shard, components, now, std::span(&routed, 1), from);
+  return true;
+}
+
 void apply_fragment(ShardState& shard, Components& components, Instant now, const Endpoint& from,
                     const Fragment& fragment) {
   RoutedMessage whole{.message = components.fragments.add(from, fragment)};
   if (whole.message.empty()) return;
-  if (is_extension<DirectMessageFrame>(whole.message)) {
+  if (whole.message.front() < std::byte{sync_message_type} ||
+      is_extension<Fragment>(whole.message)) {
+    ++shard.counters.messages_dropped;
+  } else if (fragment.fleet) {
+    shard.counters.messages_dropped +=
+        !apply_fleet_message(shard, components, now, from, whole.message);
+  } else if (is_extension<DirectMessageFrame>(whole.message)) {
     apply_decoded(shard, now, from, decode_extension(whole.message.subspan(1)),
                   [&](const ExtensionMessage& direct) {
                     apply_direct_message(shard, now, from, direct.cookie,
-                                         std::get<DirectMessageFrame>(direct.body), fragment.fleet);
+                                         std::get<DirectMessageFrame>(direct.body));
                   });
-  } else if (fragment.fleet || whole.message.front() < std::byte{sync_message_type} ||
-             is_extension<Fragment>(whole.message)) {
-    ++shard.counters.messages_dropped;
   } else if (whole.message.front() == std::byte{log_message_type}) {
     components.logs.on_message(now, whole.message, from);
   } else {
@@ -132,8 +162,9 @@ struct ExtensionVisitor {
     apply_clock_sync(*components.sync, now, from, cookie, message);
   }
   void operator()(const ComparisonMessage& message) {
-    if (message.set == ComparisonMessage::Set::heads)
-      return components.logs.comparison().on_message(now, {from, cookie}, message);
+    const bool fleet = message.set == ComparisonMessage::Set::fleet_heads;
+    if (message.set != ComparisonMessage::Set::events)
+      return components.logs.comparison().on_message(now, {from, cookie, fleet}, message);
     apply_event_message(*components.event_gossip, now, from, cookie, message);
   }
   void operator()(const auto& message) {
@@ -386,9 +417,9 @@ bool apply_packet(ShardState& shard, Components& components, Instant now, const 
   shard.envelope_decoder.reset();
   if (const std::string& fleet = shard.options.fleet_label;
       !fleet.empty() && label_of(packet.bytes) == fleet) {
-    RoutedMessage routed{.message = apply_fleet_packet(shard, now, packet)};
-    if (!routed.message.empty())
-      dispatch_messages(shard, components, now, std::span(&routed, 1), packet.from);
+    const Bytes message = open_fleet_packet(shard, now, packet);
+    if (!message.empty() && !apply_fleet_message(shard, components, now, packet.from, message))
+      ++shard.counters.packets_dropped;
     return false;
   }
   const EnvelopeDecoder::Result result = shard.envelope_decoder.decode_envelope(

@@ -39,6 +39,7 @@ class ShardImpl {
   bool has_shard_messages() const { return shard_.queues.waiting(); }
   std::span<const StreamOp> take_stream_ops() { return shard_.out.take_stream_ops(); }
   NodeView& view() { return *shard_.view; }
+  const EngineOptions& options() const { return shard_.options; }
   // See Shard::take_idle_memory.
   MutableBytes take_idle_memory();
 

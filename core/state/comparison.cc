@@ -37,15 +37,16 @@ std::size_t Comparison::entry_bytes_max() const {
          compared_page_header_bytes;
 }
 
-RangeSums Comparison::sums(const SumsRequest& request, std::uint64_t floor) const {
-  Scan result{.range = request.range(), .floor = floor, .parts = request};
+RangeSums Comparison::sums(const SumsRequest& request, std::uint64_t floor,
+                           const Peer& peer) const {
+  Scan result{.range = request.range(), .floor = floor, .fleet = peer.fleet, .parts = request};
   scan(result);
   return result.sums;
 }
 
 std::span<Comparison::Entry> Comparison::lowest(KeyRange range, std::uint64_t floor,
-                                                std::span<Entry> out) const {
-  Scan result{.range = range, .floor = floor, .lowest = out};
+                                                const Peer& peer, std::span<Entry> out) const {
+  Scan result{.range = range, .floor = floor, .fleet = peer.fleet, .lowest = out};
   scan(result);
   std::ranges::sort_heap(out.first(result.count), {}, &Entry::key);
   return out.first(result.count);
@@ -53,7 +54,8 @@ std::span<Comparison::Entry> Comparison::lowest(KeyRange range, std::uint64_t fl
 
 std::size_t Comparison::list(KeyRange range, std::span<Known> out) const {
   std::array<Entry, PageRequest::known_max + 1> buffer;
-  const auto entries = lowest(range, source_.floor, std::span(buffer).first(out.size()));
+  const auto entries =
+      lowest(range, source_.floor, source_.peer, std::span(buffer).first(out.size()));
   std::ranges::transform(entries, out.begin(), [](const Entry& entry) {
     return Known{entry.key, entry.term};
   });
@@ -68,13 +70,17 @@ bool Comparison::merge(Bytes entries) {
 void Comparison::send(const Peer& to, const Body& body, std::uint64_t floor) {
   ComparisonBuffer buffer;
   Writer out(buffer);
-  encode(cookie_for(shard_, to.at.address), ComparisonMessage{set_, to.cookie, floor, body}, out);
+  encode(cookie_for(shard_, to.at.address),
+         ComparisonMessage{to.fleet ? ComparisonMessage::Set::fleet_heads : set_, to.cookie, floor,
+                           body},
+         out);
   CHECK(out.ok());
   // The CRC detects what UDP's checksum misses. Damage before the pull changes no entry.
   const auto* const step = std::get_if<PullStep>(&body);
-  send_to_peer(
-      shard_, to.at, out.written(),
-      {.narrow = step != nullptr && is_narrow_request(step->id), .with_crc = step != nullptr});
+  send_to_peer(shard_, to.at, out.written(),
+               {.narrow = step != nullptr && is_narrow_request(step->id),
+                .fleet = to.fleet,
+                .with_crc = step != nullptr});
 }
 
 bool Comparison::may_scan(SyncCookie cookie) {
@@ -87,9 +93,9 @@ bool Comparison::may_scan(SyncCookie cookie) {
   return true;
 }
 
-void Comparison::survey(const Endpoint& peer) {
+void Comparison::survey(const Peer& peer) {
   surveys_ = true;
-  send({peer}, SetProbe{checksum(), true});
+  send_probe(peer, true);
 }
 
 void Comparison::end_survey() {
@@ -108,24 +114,25 @@ void Comparison::on_message(Instant now, const Peer& from, const ComparisonMessa
   } else if (const auto* const root = std::get_if<SetRoot>(&message.body)) {
     if (verified) on_root(from, *root, common);
   } else if (const auto* const probe = std::get_if<SetProbe>(&message.body)) {
-    if (probe->checksum == checksum()) return probe->wants_reply ? send(from, SetEquals{}) : void();
-    if (verified) return send(from, SetRoot{sums({}, common)}, common);
+    if (probe->checksum == checksum_for(from))
+      return probe->wants_reply ? send(from, SetEquals{}) : void();
+    if (verified) return send(from, SetRoot{sums({}, common, from)}, common);
     if (message.echoed_cookie == SyncCookie{}) send(from, SetDiffers{}, floor());
   } else if (std::holds_alternative<SetEquals>(message.body) && verified) {
     end_survey();
   } else if (std::holds_alternative<SetDiffers>(message.body) || surveys_) {
     // A root would get no response from a peer whose entries above the floor are equal.
-    if (verified && surveys_) return send(from, SetProbe{checksum(), true});
-    if (verified) return send(from, SetRoot{sums({}, common)}, common);
+    if (verified && surveys_) return send_probe(from, true);
+    if (verified) return send(from, SetRoot{sums({}, common, from)}, common);
     // The peer may have responded from another of its addresses.
     if (now < unverified_spent_until_) return;
     unverified_spent_until_ = now + shard_.options.swim.probe_timeout;
-    send(from, SetProbe{checksum(), surveys_});
+    send_probe(from, surveys_);
   }
 }
 
 void Comparison::on_root(const Peer& from, SetRoot root, std::uint64_t floor) {
-  const RangeSums ours = sums({}, floor);
+  const RangeSums ours = sums({}, floor, from);
   if (ours == root.sums) return end_survey();
   // A peer with more entries probably lacks none, which shows after the pull.
   if (entries_in(ours) >= entries_in(root.sums) && !std::exchange(root.last, true))
@@ -158,7 +165,8 @@ void Comparison::begin_pull(const Source& source) {
 
 void Comparison::on_step(const Peer& from, const PullStep& step, std::uint64_t floor) {
   if (const auto* const request = std::get_if<SumsRequest>(&step.body)) {
-    if (may_respond(shard_)) send(from, PullStep{step.id, SumsResponse{sums(*request, floor)}});
+    if (may_respond(shard_))
+      send(from, PullStep{step.id, SumsResponse{sums(*request, floor, from)}});
   } else if (const auto* const wanted = std::get_if<PageRequest>(&step.body)) {
     if (may_respond(shard_)) send_page(from, step.id, *wanted, floor);
   } else if (pull_.running()) {
@@ -176,8 +184,9 @@ void Comparison::send_page(const Peer& to, std::uint32_t id, const PageRequest& 
   std::array<Entry, compared_page_entries_max + 1> entries;
   ComparisonBuffer buffer;
   PageResponse page{.next = request.range.last + 1};
-  Writer out(MutableBytes(buffer).first(entry_bytes_max()));
-  for (const Entry& entry : lowest(request.range, floor, entries)) {
+  Writer out(MutableBytes(buffer).first(
+      entry_bytes_max() - (to.fleet ? label_overhead(shard_.options.fleet_label) : 0)));
+  for (const Entry& entry : lowest(request.range, floor, to, entries)) {
     const bool full = &entry == &entries.back();
     if (!full && !request.knows(entry.key, fingerprint_of(entry.term))) write(entry.handle, out);
     if (full || !out.ok()) {

@@ -22,12 +22,13 @@ class Comparison : private PulledSet {
   struct Peer {
     Endpoint at;
     SyncCookie cookie{};  // issued by the peer
+    bool fleet = false;   // it may be in another cell, so only the entries of the fleet count
   };
 
   // Starts a comparison.
-  void probe(const Endpoint& peer) { send({peer}, SetProbe{checksum()}); }
+  void probe(const Endpoint& peer, bool fleet = false) { send_probe({peer, {}, fleet}, false); }
   // Starts one that ends with on_surveyed(), unless a message is lost.
-  void survey(const Endpoint& peer);
+  void survey(const Peer& peer);
   void on_message(Instant now, const Peer& from, const ComparisonMessage& message);
   // The handler of the constructor's timer.
   void continue_pull(Instant now);
@@ -41,6 +42,7 @@ class Comparison : private PulledSet {
   struct Scan {
     KeyRange range;
     std::uint64_t floor = 0;
+    bool fleet = false;  // see Peer
     SumsRequest parts = {};
     RangeSums sums{};
     std::span<Entry> lowest = {};  // a max-heap of `count` entries
@@ -57,6 +59,7 @@ class Comparison : private PulledSet {
   // The checksum for probes, and the lowest rank that this node can store. Both take constant time.
   virtual std::uint32_t checksum() const = 0;
   virtual std::uint64_t floor() const = 0;
+  virtual std::uint32_t fleet_checksum() const { return 0; }
   // Adds every entry.
   virtual void scan(Scan& scan) const = 0;
   // Encodes an entry in at most entry_bytes_max(). `out` may lack the space.
@@ -78,12 +81,21 @@ class Comparison : private PulledSet {
     std::uint64_t floor = 0;
   };
 
-  RangeSums sums(const SumsRequest& request) const final { return sums(request, source_.floor); }
+  RangeSums sums(const SumsRequest& request) const final {
+    return sums(request, source_.floor, source_.peer);
+  }
   std::size_t list(KeyRange range, std::span<Known> out) const final;
   bool merge(Bytes entries) final;
 
-  RangeSums sums(const SumsRequest& request, std::uint64_t floor) const;
-  std::span<Entry> lowest(KeyRange range, std::uint64_t floor, std::span<Entry> out) const;
+  RangeSums sums(const SumsRequest& request, std::uint64_t floor, const Peer& peer) const;
+  std::span<Entry> lowest(KeyRange range, std::uint64_t floor, const Peer& peer,
+                          std::span<Entry> out) const;
+  std::uint32_t checksum_for(const Peer& peer) const {
+    return peer.fleet ? fleet_checksum() : checksum();
+  }
+  void send_probe(const Peer& to, bool wants_reply) {
+    send(to, SetProbe{checksum_for(to), wants_reply});
+  }
   void send(const Peer& to, const Body& body, std::uint64_t floor = 0);
   void send_page(const Peer& to, std::uint32_t id, const PageRequest& request, std::uint64_t floor);
   bool may_scan(SyncCookie cookie);

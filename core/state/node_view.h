@@ -78,9 +78,11 @@ struct alignas(cache_line_bytes) SharedLogView {
   std::atomic<bool> consumer_lags{false};  // written by Engine::set_consumer_lag()
   std::atomic<bool> peers_paused{false};   // written by Engine::pause_peer_logs()
   // See core/events/custody.h.
-  std::atomic<std::uint32_t> logs_in_custody{0};
+  std::array<std::atomic<std::uint32_t>, 2> logs_in_custody{};  // by LogId::is_fleet()
   std::atomic<bool> departing{false};
   alignas(cache_line_bytes) std::atomic<std::uint64_t> checksum{0};  // of the log heads
+  std::atomic<std::uint64_t> fleet_checksum{0};                      // of the fleet logs among them
+  std::atomic<std::uint64_t> fleet_clock{0};  // the highest LogOrigin::clock since the last append
 };
 
 class NodeView {

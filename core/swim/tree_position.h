@@ -27,6 +27,10 @@ inline constexpr std::uint32_t tree_digit_bits = 3, tree_radix = 1u << tree_digi
 inline constexpr std::uint32_t tree_zone_levels = 5, tree_levels = 21;
 // The depth of a packet that its receiver does not relay.
 inline constexpr std::uint8_t tree_leaf_depth = tree_levels;
+// LogData::depth for depth 0 in the tree of cells (core/events/cells.h).
+inline constexpr std::uint8_t cell_tree_depth = 32;
+// In that tree, the level of a member's own bridges.
+inline constexpr std::uint8_t own_bridges_level = tree_levels - 1;
 // A member sends directly to each member that it still has to cover, if they are in its zone and
 // at most this many.
 inline constexpr std::uint32_t tree_direct_max = 8;

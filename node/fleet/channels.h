@@ -19,8 +19,6 @@ namespace starling::fleet {
 enum class ChannelKind : std::uint32_t {
   cell_feed = 1,
   subscription = 2,
-  recent_events = 3,
-  missing_events = 4,
   // Calls (node/fleet/calls.h).
   cells = 5,
   placement = 6,

@@ -2,7 +2,7 @@
 // thread only.
 #pragma once
 
-#include "node/fleet/event_relay.h"
+#include "node/fleet/events.h"
 #include "node/fleet/placement.h"
 #include "node/fleet/requests.h"
 #include "node/fleet/view.h"
@@ -25,7 +25,7 @@ class Node final : member::FleetLink {
   Roster roster{topology, channels, roll_calls};
   CellMajority majority{topology, roll_calls};
   View view{topology, channels, roster, roll_calls, majority};
-  EventRelay events{topology, channels};
+  Events events{topology};
   CellList cells{topology, channels};
   Requests requests{topology, channels, cells, roll_calls};
 
@@ -34,6 +34,8 @@ class Node final : member::FleetLink {
               const std::shared_ptr<member::EventSender>& sender) override {
     return events.submit(event, sender);
   }
+  void on_event(const events::User& event) override { events.on_event(event); }
+  std::string cell_label() override { return labels_of(topology.options()).cell; }
   std::optional<Endpoint> address_of(std::string_view name) override {
     return roster.address_of(name);
   }
@@ -45,9 +47,9 @@ class Node final : member::FleetLink {
     return topology.backbone() != nullptr && topology.backbone()->mirror().living() > 1;
   }
   std::optional<std::vector<Endpoint>> remote_peers() override { return topology.backbone_peers(); }
-  bool has_staying_remote_peer() override {
-    return topology.backbone() != nullptr &&
-           topology.backbone()->without_ack() == member::Handover::unacked;
+  member::Handover without_remote_ack() override {
+    return topology.backbone() != nullptr ? topology.backbone()->without_ack()
+                                          : member::Handover::no_peer;
   }
   std::optional<Endpoint> random_remote_peer() override {
     if (++peers_chosen_ % 2 == 0 && topology.cell().mirror().living() > 1) return std::nullopt;

@@ -5,6 +5,7 @@
 
 #include "core/swim/detect_time.h"
 #include "core/swim/tree_position.h"
+#include "core/swim/versions.h"
 #include "node/member/base/address_text.h"
 #include "node/member/base/go_text.h"
 #include "node/member/mirror/tag_text.h"
@@ -187,6 +188,7 @@ void Topology::on_member(const events::Member& event) {
     bridges_[rank.second] = gossip;
     last_rank_ = rank;
   }
+  bridge_changes.notify();
   update_role_.after({});
 }
 
@@ -208,13 +210,14 @@ void Topology::on_backbone_member(std::string_view name) {
 
 CellSummary Topology::summarize() {
   CellSummary summary{.serf = options_.serf, .alive = cell_.mirror().living()};
-  std::size_t agents = 0;
+  has_serf_members_ = false;
   std::map<NameHash, Endpoint> successors;
   member::MembersMirror::Walk walk;
   cell_.mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
     summary.failed += row.status == MemberStatus::failed;
+    has_serf_members_ |=
+        member::is_live_status(row.status) && (row.versions.abilities & ability_logs) == 0;
     if (!member::is_live_status(row.status) || !can_bridge(row)) return;
-    ++agents;
     const NameHash hash = hash_name(row.name);
     if (bridges_.contains(hash) ||
         (successors.size() == successors_max && hash > successors.rbegin()->first))
@@ -223,7 +226,6 @@ CellSummary Topology::summarize() {
     if (successors.size() > successors_max) successors.erase(std::prev(successors.end()));
   });
   for (const auto& [hash, gossip] : successors) summary.successors.push_back(gossip);
-  mixed_ = agents < summary.alive;
   return summary;
 }
 
@@ -460,12 +462,6 @@ void Topology::start_backbone() {
           .debug("fleet: Backbone member changed: name={} status={}", row.name,
                  to_text(row.status));
     on_backbone_member(row.name);
-    // Peers that remember this address can add it to the backbone without a join.
-    if (row.change == MemberEventKind::join && backbone_->mirror().living() == 2 &&
-        joining_.empty()) {
-      if (const auto peer = contact_of(*backbone_->mirror().find(row.name)))
-        backbone_joins.notify(*peer);
-    }
   });
   backbone_->direct().read({DirectMessageKind::backbone_ping}, [this](const ReplyTo& from, Bytes) {
     backbone_->direct().reply(from,
@@ -554,7 +550,7 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
         joining_.erase(first.name);
         if (outside && done.result == CommandResult::ok) other_cells_ = OtherCells::joined;
         update_role_.after(std::chrono::milliseconds(100));  // the join monitor's interval
-        if (done.result == CommandResult::ok) return backbone_joins.notify(first);
+        if (done.result == CommandResult::ok) return;
         cell_.context()
             .log.refused("backbone join")
             .warn(

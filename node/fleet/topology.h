@@ -82,8 +82,8 @@ class Topology final : member::Service {
   void request_contacts(const Endpoint& to);
   // Returns true if this member of the cell has a fleet::Node.
   bool can_bridge(const member::MemberView& row) const;
-  // On the backbone, returns true if the cell has live members without a fleet::Node.
-  bool is_mixed() const { return mixed_; }
+  // On the backbone, returns true if the cell has live Serf members.
+  bool has_serf_members() const { return has_serf_members_; }
   // Returns true if the agent is on the backbone, has its table and reaches its members.
   bool connected() const { return link_ == Link::serving; }
   // Returns true once the agent has loaded its cell's member table, or has found on the backbone
@@ -114,9 +114,8 @@ class Topology final : member::Service {
   member::CallbackList<const std::string&> bridge_tag_changes;
   // Reports a change of connected() or of the bridges.
   member::CallbackList<> role_changes;
-  // Reports the peer of each successful join of the backbone, or the first that appears without
-  // one.
-  member::CallbackList<const Contact&> backbone_joins;
+  // Reports a possible change of bridges(), also on an ordinary agent.
+  member::CallbackList<> bridge_changes;
 
  private:
   // The agent's membership in the backbone.
@@ -180,7 +179,7 @@ class Topology final : member::Service {
   Link link_ = Link::off;
   OtherCells other_cells_ = OtherCells::unseen;
   unsigned silent_ticks_ = 0;  // since the last ack
-  bool expects_other_cells_ = false, mixed_ = false, merging_ = false;
+  bool expects_other_cells_ = false, has_serf_members_ = false, merging_ = false;
   Instant needed_at_{};            // when the agent last had a role on the backbone
   std::set<std::string> joining_;  // the peers of the joins in progress
   Instant join_started_{};         // of the latest join

@@ -79,13 +79,14 @@ void Member::route(const Event& event) {
   if (const auto* user = event.as<events::User>()) {
     if (needs_digest(user->payload) && large_events_.hold(event, verified_parts(*user))) return;
     if (!user->log_only && on_event_time) on_event_time(user->time);
+    if (context_.fleet != nullptr) context_.fleet->on_event(*user);
     if (!user->stamp.empty() && !user->benchmark) {
       // The services load their state from peers, and old messages would only mislead them.
       if (user->past && stamp_kind(user->stamp) > StampKind::time) return;
       for (Service* service : services_) {
         if (service->take(*user)) return;
       }
-      if (stamp_kind(user->stamp) >= StampKind::fleet) return route_without_fleet(event.at, *user);
+      if (stamp_kind(user->stamp) >= StampKind::clock) return;
       if (user->name == events::benchmark_name) return;
     }
     if (context_.gate.enabled()) return route_with_policy(event.at, *user);
@@ -104,7 +105,7 @@ void Member::route(const Event& event) {
     if (const auto request = read_message<order::TopicsRequest>(message->content)) {
       const order::TopicsResponse none{request->id,
                                        is_own_log(request->run, request->first + request->count)};
-      return direct_.reply({.at = message->at, .cookie = message->cookie},
+      return direct_.reply({.at = message->at, .cookie = message->cookie, .fleet = message->fleet},
                            as_bytes(encode_fields(none)));
     }
   } else if (const auto* gap = event.as<events::Gap>()) {
@@ -130,22 +131,8 @@ std::vector<Bytes> Member::verified_parts(const events::User& user) const {
   return parts;
 }
 
-// A library member in a cell receives each copy of an event from the bridges, as Serf members do.
-void Member::route_without_fleet(Instant at, events::User user) {
-  Reader in(user.stamp);
-  const StampKind kind{in.u8()};
-  const std::uint8_t flags = in.u8();
-  user.sender = in.u64();
-  if (kind != StampKind::fleet || user.stamp.size() < fleet_header_bytes) return;
-  user.stamp = user.stamp.subspan(fleet_header_bytes);
-  user.auxiliary = (flags & fleet_flag_auxiliary) != 0;
-  if (user.stamp.empty() ? user.repeated : stamp_kind(user.stamp) >= StampKind::fleet) return;
-  if ((flags & fleet_flag_resent) == 0) route({at, user});
-}
-
 bool Member::is_own_log(std::uint32_t run, std::uint64_t events) const {
-  return context_.fleet == nullptr && run == first_run_ && run == engine_.run() &&
-         events <= engine_.log_events();
+  return run == first_run_ && run == engine_.run() && events <= engine_.log_events();
 }
 
 void Member::set_policy(Policy policy) {
@@ -216,11 +203,14 @@ void Member::leave(CommandQueue::OnDone done) {
 void Member::keep_offering() {
   // The report of another member has no abilities. Passing it on would keep it alive forever.
   const bool has_reaped = lost_abilities_.value_or(0) != 0;
+  const Handover remote =
+      context_.fleet != nullptr ? context_.fleet->without_remote_ack() : Handover::no_peer;
   if (course_ == Course::leaves)
-    standing_.ask_peers(has_reaped ||
+    standing_.ask_peers(has_reaped || remote == Handover::peers_failed ||
                         (mirror_.size() <= cut_off_members_max && lists(MemberStatus::failed)));
-  context_.commands.send(commands::OfferLogs{}, [this](const events::Done& logs) {
+  context_.commands.send(commands::OfferLogs{}, [this, remote](const events::Done& logs) {
     Handover result = logs.number > 0 ? without_ack() : Handover::acked;
+    if (logs.event > 0) result = std::max(result, remote);
     for (Service* service : services_) result = std::max(result, service->offer());
     if (course_ == Course::ended) return;
     if (!on_custody_ || (result == Handover::unacked && context_.host.now() < custody_until_))

@@ -166,7 +166,6 @@ class Member {
   void keep_offering();
   void deliver(const Event& event);
   std::vector<Bytes> verified_parts(const events::User& user) const;
-  void route_without_fleet(Instant at, events::User user);
   void route_with_policy(Instant at, events::User user);
   void route_with_policy(Instant at, events::Query query);
 

@@ -39,18 +39,25 @@ std::string head_key_of(const std::string& place_key) {
   return std::string(head_prefix) + place_key.substr(place_prefix.size());
 }
 
+// A disk image may have been copied to another member. After a move, the past of the new cell is
+// not the member's own.
+std::uint64_t identity_of(std::string_view name, const std::string& cell_label) {
+  return to_number(hash_name(std::string(name) + cell_label));
+}
+
 struct SavedTimeline {
   std::uint64_t now_ms = 0, saved_ms = 0, joined_ms = 0;
   Downtime downtime = {};
   std::uint64_t cluster_offset_ms = 0;
 };
 
-std::optional<SavedTimeline> saved_timeline(const Recovered& earlier, std::string_view name) {
+std::optional<SavedTimeline> saved_timeline(const Recovered& earlier,
+                                            const EngineOptions& options) {
   const auto line = earlier.cursors.find(timeline_key);
-  if (line == earlier.cursors.end() || !earlier.cell.empty()) return std::nullopt;
+  if (line == earlier.cursors.end()) return std::nullopt;
   const std::vector<std::uint64_t> numbers = numbers_in(line->second, ' ');
-  // A disk image may have been copied to another member.
-  if (numbers.size() != 5 || numbers[0] != to_number(hash_name(name)) ||
+  if (numbers.size() != 5 ||
+      numbers[0] != identity_of(options.name, options.fleet_label.empty() ? "" : options.label) ||
       numbers[2] > timeline_span_ms << 16)
     return std::nullopt;
   const std::uint64_t wall_ms = earlier.wall_us / 1'000;
@@ -65,7 +72,7 @@ std::optional<SavedTimeline> saved_timeline(const Recovered& earlier, std::strin
 }  // namespace
 
 void resume_events(const Recovered& earlier, EngineOptions& options) {
-  const std::optional<SavedTimeline> timeline = saved_timeline(earlier, options.name);
+  const std::optional<SavedTimeline> timeline = saved_timeline(earlier, options);
   if (!timeline) return;
   const auto before_start = [&](std::uint64_t ms) {
     return Instant{} - timeline_age(timeline->now_ms, ms);
@@ -103,7 +110,7 @@ Checkpoints::Checkpoints(member::Member& member, const Recovered& earlier, Snaps
     cursors_ = earlier.cursors;
     timer_.after(advance_interval_max);
   }
-  const std::optional<SavedTimeline> timeline = saved_timeline(earlier, member_.name());
+  const std::optional<SavedTimeline> timeline = saved_timeline(earlier, member_.engine().options());
   start_ms_ = timeline ? timeline->now_ms : timeline_span_ms;
   if (timeline) {
     has_had_peers_ = timeline->joined_ms != never_joined_ms;
@@ -227,12 +234,13 @@ void Checkpoints::write(const Cursors& changes) {
 }
 
 void Checkpoints::write_times() {
+  member::FleetLink* const fleet = member_.context().fleet;
   member::Host& host = member_.context().host;
   const Instant joined_at =
       resumed_ && resumed_->joined_at ? *resumed_->joined_at : member_.engine().joined_at();
   const std::string times = member::format_text(
-      "{} {} {} {} {}", to_number(hash_name(member_.name())), host.wall_us() / 1'000,
-      to_timeline(host.now()),
+      "{} {} {} {} {}", identity_of(member_.name(), fleet != nullptr ? fleet->cell_label() : ""),
+      host.wall_us() / 1'000, to_timeline(host.now()),
       has_had_peers_ ? std::max(to_timeline(joined_at), dropped_until_ms_) : never_joined_ms,
       cluster_offset_ms_ ? to_timeline(host.now()) + *cluster_offset_ms_
                          : member_.context().time().us / 1'000);
@@ -277,8 +285,6 @@ void Checkpoints::correct_downtime() {
 
 void Checkpoints::advance() {
   if (snapshot_ == nullptr) timer_.after(advance_interval_max);
-  // In a fleet, the bridges repeat events under other places.
-  if (member_.context().fleet != nullptr) return void(member_.engine().events().take_places());
   correct_downtime();
   if (const ClusterTime time = member_.context().time(); time.confirmed) {
     // Within the tolerance, a new offset would let the errors of many runs add up.
@@ -287,8 +293,10 @@ void Checkpoints::advance() {
     if (!cluster_offset_ms_ || offset_ms - *cluster_offset_ms_ + tolerance_ms / 2 > tolerance_ms)
       cluster_offset_ms_ = offset_ms;
   }
+  member::FleetLink* const fleet = member_.context().fleet;
   const bool joins =
-      !has_had_peers_ && member_.mirror().size() > 1 + member_.context().host.hosted_count();
+      !has_had_peers_ && (member_.mirror().size() > 1 + member_.context().host.hosted_count() ||
+                          (fleet != nullptr && fleet->has_remote_peers()));
   has_had_peers_ |= joins;
   const Cursors heads = take_places();
   if (!has_had_peers_ && active_at_.empty()) return;

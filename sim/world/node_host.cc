@@ -20,7 +20,6 @@ void NodeHost::read_files(Start& start, std::uint64_t wall_us) {
   disk.full = full;
   earlier.fault = disk.execute(snapshot, node::FileOp::append_and_sync,
                                node::reserve_incarnations(earlier, start.engine.clock_incarnation));
-  node::restore(earlier, start.engine);
   if (!disk.content(keyring).empty())
     start.engine.keyring = node::decode_keyring(disk.content(keyring), "").value();
   if (!disk.content(tags).empty())
@@ -67,6 +66,7 @@ NodeHost::Start NodeHost::prepare(World& world, NodeId id, NodeSetup setup) {
     engine.label = fleet::labels_of(role).cell;
     engine.fleet_label = fleet::labels_of(role).fleet;
   }
+  if (start.disk != nullptr) node::restore(start.earlier, engine);
   node::FittedTags fitted = node::with_option_tags(start.tags, options).value();
   start.tags = std::move(fitted.tags);
   engine.meta = std::move(fitted.meta);

@@ -10,7 +10,7 @@ namespace {
 void check_fleet_messages(Bytes input) {
   check_round_trips<CellInfo, PlacementRequest, Placement, CellQuery, CellQueryResult,
                     CellKeyRequest, CellKeyResult, CellForceLeave, Contacts, RollCallPing,
-                    RollCallAck, FeedRow, EventStamp, MissingEvents, RetainedEvent>(input);
+                    RollCallAck, FeedRow>(input);
   if (const auto row = read_message<FeedRow>(input)) {
     if (row->status != MemberStatus::none) member::decode_tags(row->tags);
     has_subscribed_tag(row->tags, row->name);

@@ -14,7 +14,7 @@ void check_log_message(Bytes input) {
   std::visit(
       [&](const auto& body) {
         if constexpr (requires { body.log; })
-          CHECK(log_message_subject(as_bytes(bytes)) == body.log.sender);
+          CHECK(log_message_subject(as_bytes(bytes)) == body.log);
       },
       *message);
   if (const auto* data = std::get_if<LogData>(&*message)) {

@@ -4,7 +4,7 @@ node_tests = files(
   'fleet/cell_list_test.cc',
   'fleet/cell_majority_test.cc',
   'fleet/channels_test.cc',
-  'fleet/event_relay_test.cc',
+  'fleet/events_test.cc',
   'fleet/feed_server_test.cc',
   'fleet/messages_test.cc',
   'fleet/node_test.cc',

@@ -106,8 +106,8 @@ TEST(LogMessages, InvalidKindBitmapOrSurplusIsRejected) {
 TEST(LogMessages, SubjectIsTheSender) {
   for (const LogMessage& message : sample_log_messages()) {
     const std::vector<std::byte> bytes = log_bytes(message);
-    EXPECT_EQ(log_message_subject(bytes), sample_log.sender);
-    EXPECT_FALSE(log_message_subject(Bytes(bytes).first(5)));
+    EXPECT_EQ(log_message_subject(bytes), sample_log);
+    EXPECT_FALSE(log_message_subject(Bytes(bytes).first(5)).sender);
   }
 }
 

@@ -8,9 +8,12 @@
 #include <vector>
 
 #include "core/api/commands.h"
+#include "core/api/events.h"
 #include "node/member/commands/event_sender.h"
 
 namespace starling::member {
+
+enum class Handover : std::uint8_t;
 
 class FleetLink {
  public:
@@ -18,6 +21,9 @@ class FleetLink {
   // Like EventQueue::submit(), but the members of all cells receive the event.
   virtual bool submit(const commands::UserEvent& event,
                       const std::shared_ptr<EventSender>& sender) = 0;
+  // Observes each user event that the engine delivers.
+  virtual void on_event(const events::User& event) = 0;
+  virtual std::string cell_label() = 0;
   // Returns the gossip address of a sequencer in another cell.
   virtual std::optional<Endpoint> address_of(std::string_view name) = 0;
   // Returns true if `name` is a member of this cell whose events and requests stay in it.
@@ -27,8 +33,8 @@ class FleetLink {
   // Returns the gossip addresses of those members, or nullopt if this member has yet to join the
   // backbone. Scans the backbone.
   virtual std::optional<std::vector<Endpoint>> remote_peers() = 0;
-  // Returns true if one of those peers is alive and does not leave. Scans the backbone.
-  virtual bool has_staying_remote_peer() = 0;
+  // Returns Member::without_ack() of the backbone, or no_peer. Scans the backbone.
+  virtual Handover without_remote_ack() = 0;
   // Returns a random member of the backbone, or nullopt if the caller should use its own cell.
   virtual std::optional<Endpoint> random_remote_peer() = 0;
   // Returns true if the members of the backbone, and not those of the cell, count in elections.

@@ -160,7 +160,7 @@ Handover KvService::handover() const {
 
 Handover KvService::offer() {
   if (replica_.offer(context_.host.now())) return Handover::acked;
-  if (context_.fleet != nullptr && context_.fleet->has_staying_remote_peer())
+  if (context_.fleet != nullptr && context_.fleet->without_remote_ack() == Handover::unacked)
     return Handover::unacked;
   return member_.without_ack(ability_lacks_kv);
 }

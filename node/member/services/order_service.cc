@@ -153,9 +153,7 @@ void OrderService::broadcast(const commands::UserEvent& event) {
   request_poll();  // which wakes the shard
 }
 
-// In a fleet, the relay also reads the event.
 std::shared_ptr<const void> OrderService::share_buffer(Bytes payload) {
-  if (context_.fleet != nullptr) return {};
   return member_.large_events().share_buffer(payload);
 }
 

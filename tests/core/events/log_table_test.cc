@@ -33,7 +33,7 @@ TEST(LogTable, ListsOnlyTheRunsOfOneSender) {
   for (std::uint32_t i = 0; i < 64; ++i) table.add({i % 32, i});
   for (std::uint64_t sender = 0; sender < 32; ++sender) {
     std::uint64_t sum = 0;
-    table.for_each_run(sender, [&](const SenderLog& log) { sum += log.id.run; });
+    table.for_each_run({sender}, [&](const SenderLog& log) { sum += log.id.run; });
     EXPECT_EQ(sum, 2 * sender + 32);
   }
 }

@@ -44,8 +44,7 @@ TEST_F(FleetTest, ThousandChannelsSendToOneAgentAtOnce) {
 }
 
 TEST_F(FleetTest, OversizedMessageClosesTheChannel) {
-  const auto opened =
-      cluster.fleet_node(5).channels.open(address_of(35), ChannelKind::recent_events);
+  const auto opened = cluster.fleet_node(5).channels.open(address_of(35), ChannelKind::cells);
   bool closed = false;
   opened->on_closed = [&] { closed = true; };
   opened->send(std::string(1u << 20, 'x'));

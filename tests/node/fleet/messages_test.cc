@@ -24,10 +24,6 @@ TEST(FleetMessages, RowWithMalformedTagsIsAnError) {
       as_bytes(encode_row({.name = "n", .status = MemberStatus::alive, .tags = "\x81"}))));
 }
 
-TEST(FleetMessages, StampHasTheSizeThatOtherMembersSkip) {
-  EXPECT_EQ(encode_fields(EventStamp{}).size(), fleet_header_bytes);
-}
-
 TEST(FleetMessages, TruncatedRowIsAnError) {
   const std::string tags = member::encode_tags({{"a", "b"}});
   const std::string encoded =
@@ -39,10 +35,9 @@ TEST(FleetMessages, TruncatedRowIsAnError) {
 
 TEST(FleetMessages, MatchesItsSpecification) {
   EXPECT_EQ(
-      (test::missing_field_table<Contacts, Contact, RollCallPing, RollCallAck, FeedRow, EventStamp,
-                                 CellInfo, CellSummary, PlacementRequest, Placement, CellQuery,
-                                 CellQueryResult, CellKeyRequest, CellKeyResult, CellForceLeave,
-                                 MissingEvents, RetainedEvent>()),
+      (test::missing_field_table<Contacts, Contact, RollCallPing, RollCallAck, FeedRow, CellInfo,
+                                 CellSummary, PlacementRequest, Placement, CellQuery,
+                                 CellQueryResult, CellKeyRequest, CellKeyResult, CellForceLeave>()),
       "");
 }
 

@@ -1,11 +1,11 @@
-#include "node/fleet/event_relay.h"
+#include "node/fleet/events.h"
 
 #include "tests/node/fleet/fixture.h"
 
 namespace starling::fleet {
 namespace {
 
-struct EventRelayTest : FleetTest {
+struct FleetEventsTest : FleetTest {
   // Records the payloads and gaps that `agent` delivers.
   void record(std::size_t agent) {
     cluster.host(agent).event_hook = [this, agent](const Event& event) {
@@ -43,24 +43,24 @@ struct EventRelayTest : FleetTest {
   std::map<std::size_t, std::string> delivered;
 };
 
-TEST_F(EventRelayTest, EventsLeaveACellThatLosesAllBridges) {
+TEST_F(FleetEventsTest, EventsLeaveACellThatLosesAllBridges) {
   expect_series_without_bridges(in_last_cell(sim::FleetRole::ordinary).front());
 }
 
-TEST_F(EventRelayTest, EventsEnterACellThatLosesAllBridges) {
+TEST_F(FleetEventsTest, EventsEnterACellThatLosesAllBridges) {
   expect_series_without_bridges(15);
 }
 
-TEST_F(EventRelayTest, EventsOfALongPartitionArriveAfterItHeals) {
+TEST_F(FleetEventsTest, EventsOfALongPartitionArriveAfterItHeals) {
   record(15);
   const std::string sent = send_series(5, [&] { cluster.isolate(1); });
-  run_for(2 * EventRelay::retention_time);
+  run_for(2min);
   cluster.world().links().heal_all();
   run_for(20s);
   EXPECT_EQ(delivered[15], sent);
 }
 
-TEST_F(EventRelayTest, RestartedBridgeDeliversOnlyLaterEvents) {
+TEST_F(FleetEventsTest, RestartedBridgeDeliversOnlyLaterEvents) {
   const std::size_t bridge = in_last_cell(sim::FleetRole::bridge).front();
   sim::send_fleet_event(cluster.host(15).member(), "e", "before");
   run_for(1s);
@@ -74,46 +74,7 @@ TEST_F(EventRelayTest, RestartedBridgeDeliversOnlyLaterEvents) {
   EXPECT_EQ(delivered[bridge], "after");
 }
 
-TEST_F(EventRelayTest, BridgeThatEntersTheBackboneWithoutAJoinExchangesEvents) {
-  cluster.world().links().add_rule(
-      1, {.action = [](auto from, auto, sim::LinkProtocol protocol) {
-        const bool is_backbone_join = index_of(from) >= 40 && protocol == sim::LinkProtocol::tcp;
-        return is_backbone_join ? sim::LinkAction::reject : sim::LinkAction::pass;
-      }});
-  cluster.power_off(10);
-  cluster.start(10);
-  bool exchanged = false;
-  const auto joins =
-      cluster.fleet_node(10).topology.backbone_joins.add([&](const Contact&) { exchanged = true; });
-  cluster.power_off(in_last_cell(sim::FleetRole::bridge).front());  // its successor is announced
-  EXPECT_TRUE(within(30s, [&] { return exchanged; }));
-}
-
-TEST_F(EventRelayTest, MissingEventsBecomeAGap) {
-  record(35);
-  for (const std::uint64_t number : {1u, 4u}) {
-    const std::string stamp = encode_fields(EventStamp{.sender = 1, .run = 1, .number = number});
-    cluster.host(35).member().route(
-        {{}, events::User{.name = "e", .payload = as_bytes("x"), .stamp = as_bytes(stamp)}});
-  }
-  EXPECT_EQ(delivered[35], "x");
-  run_for(EventRelay::holdback_time_max + 1s);
-  EXPECT_EQ(delivered[35], "xgap2x");
-}
-
-TEST_F(EventRelayTest, NewRunWaitsForTheHeldEventsOfTheEarlierOne) {
-  record(35);
-  for (const auto& [run, number, payload] : {std::tuple(2u, 2u, "a"), {1, 1, "b"}, {1, 2, "c"}}) {
-    const std::string stamp = encode_fields(EventStamp{.sender = 1, .run = run, .number = number});
-    cluster.host(35).member().route(
-        {{}, events::User{.name = "e", .payload = as_bytes(payload), .stamp = as_bytes(stamp)}});
-    run_for(1s);
-  }
-  run_for(EventRelay::holdback_time_max);
-  EXPECT_EQ(delivered[35], "gap1abc");
-}
-
-TEST_F(EventRelayTest, SendersShareTheRateLimit) {
+TEST_F(FleetEventsTest, SendersShareTheRateLimit) {
   record(35);
   for (int i = 0; i < 100; ++i) {
     for (const std::size_t sender : {5u, 15u})
@@ -124,7 +85,7 @@ TEST_F(EventRelayTest, SendersShareTheRateLimit) {
   EXPECT_TRUE(within(5s, [&] { return delivered[35] == std::string(2'000'000, 'x'); }));
 }
 
-TEST_F(EventRelayTest, SaturatingSenderDoesNotStarveAnother) {
+TEST_F(FleetEventsTest, SaturatingSenderDoesNotStarveAnother) {
   record(35);
   for (int i = 0; i < 60; ++i)
     sim::send_fleet_event(cluster.host(5).member(), "e", std::string(100'000, 'x'));
@@ -134,13 +95,53 @@ TEST_F(EventRelayTest, SaturatingSenderDoesNotStarveAnother) {
   EXPECT_EQ(std::ranges::count(delivered[35], 'y'), 200);
 }
 
-TEST_F(EventRelayTest, LargeEventArrivesAndARejectedOneLeavesNoGap) {
+TEST_F(FleetEventsTest, LargeEventArrivesAndARejectedOneLeavesNoGap) {
   record(35);
   const std::string payload(200'000, 'x');
   sim::send_fleet_event(cluster.host(5).member(), std::string(event_name_bytes_max + 1, 'n'),
                         "rejected");
   sim::send_fleet_event(cluster.host(5).member(), "e", payload);
   EXPECT_TRUE(within(2s, [&] { return delivered[35] == payload; }));
+}
+
+TEST_F(FleetEventsTest, OnlyEventOfASenderPassesBridgesThatLostPower) {
+  const std::size_t inside = in_last_cell(sim::FleetRole::ordinary).front();
+  for (const std::size_t bridge : in_last_cell(sim::FleetRole::bridge)) cluster.power_off(bridge);
+  for (const std::size_t agent : {15uz, inside}) {
+    record(agent);
+    sim::send_fleet_event(cluster.host(agent).member(), "e", std::string(100'000, 'x'));
+  }
+  EXPECT_TRUE(within(20s, [&] { return delivered[15].size() + delivered[inside].size() == 400'000; }));
+}
+
+TEST_F(FleetEventsTest, EventPassesBridgesThatStartedAfterIt) {
+  const std::size_t inside = in_last_cell(sim::FleetRole::ordinary).front();
+  const auto bridges = in_last_cell(sim::FleetRole::bridge);
+  record(inside);
+  cluster.isolate(3);
+  sim::send_fleet_event(cluster.host(15).member(), "e", "deploy");
+  for (const std::size_t bridge : bridges) {
+    run_for(15s);
+    cluster.power_off(bridge);
+    cluster.start(bridge);
+    record(bridge);
+  }
+  ASSERT_EQ(delivered[inside], "");
+  cluster.world().links().heal_all();
+  run_for(1min);
+  EXPECT_EQ(delivered[inside], "deploy");
+  for (const std::size_t bridge : bridges) EXPECT_EQ(delivered[bridge], "");
+}
+
+TEST_F(FleetEventsTest, EventForTheCellStaysInIt) {
+  for (const std::size_t agent : {16, 35}) record(agent);
+  for (const bool fleet : {true, false, true}) {
+    cluster.host(15).member().commands().send(commands::UserEvent{.name = "e", .payload = as_bytes(fleet ? "f" : "c"), .fleet = fleet}, {});
+  }
+  run_for(10s);
+  std::ranges::sort(delivered[16]);
+  EXPECT_EQ(delivered[16], "cff");
+  EXPECT_EQ(delivered[35], "ff");
 }
 
 }  // namespace

@@ -1,0 +1,61 @@
+#include "core/events/cells.h"
+
+#include "core/events/heads.h"
+
+namespace starling {
+
+CommandResult set_cell_branch(LogState& state, Instant now,
+                              const commands::SetCellBranch& command) {
+  if (!state.in_fleet() || command.level >= tree_levels || command.digit >= tree_radix)
+    return CommandResult::refused;
+  const BranchId id{static_cast<std::uint8_t>(command.level * tree_radix + command.digit)};
+  Branch branch;
+  for (const Endpoint& at : command.bridges) {
+    if (at.port != 0)
+      branch.members[branch.size++] = {NameHash{hash_bytes(at.address.bytes(), at.port)}, at};
+  }
+  // A cell that has joined or returned may lack events, or have some that this one lacks.
+  if (branch.size > 0 && state.cells.size(id) == 0 && command.level != own_bridges_level) {
+    state.comparison.probe(branch.members[0].at, true);
+    compare_heads_soon(state, now);
+  }
+  state.cells.set(0, id, branch);
+  if (!state.shard.alone()) state.rows.unsent.set(tree_branches + to_number(id));
+  return CommandResult::ok;
+}
+
+bool needs_bridge(const LogState& state) {
+  const std::span<const BranchId> branches = state.cells.occupied();
+  return !branches.empty() && level_of(branches.back()) == own_bridges_level;
+}
+
+std::optional<Endpoint> random_remote_peer(LogState& state) {
+  const std::optional<Endpoint> peer =
+      needs_bridge(state) ? std::nullopt : state.cells.random_candidate(state.rng);
+  if (peer) state.peer(*peer).in_cell = false;
+  return peer;
+}
+
+bool has_peers(const LogState& state, const LogId& log) {
+  return !state.tree.occupied().empty() ||
+         (log.is_fleet() && !state.cells.occupied().empty() && !needs_bridge(state));
+}
+
+void note_origin(LogState& state, SenderLog& log, const LogOrigin& origin) {
+  if (!log.id.is_fleet()) return;
+  if (origin.at.port != 0) log.origin.at = origin.at;
+  log.origin.clock = std::max(log.origin.clock, origin.clock);
+  // These pair with the exchange in begin_append(). The next packet makes up for a lost race.
+  if (origin.clock > state.shared().fleet_clock.load(std::memory_order_relaxed))
+    state.shared().fleet_clock.store(origin.clock, std::memory_order_relaxed);
+}
+
+std::optional<Endpoint> sender_or_origin(const LogState& state, const SenderLog& log) {
+  const std::optional<Endpoint> sender = state.sender_endpoint(log);
+  if (sender || !state.in_fleet() || log.origin.at.port == 0 ||
+      log.id.sender == state.own_id.sender)
+    return sender;
+  return log.origin.at;
+}
+
+}  // namespace starling

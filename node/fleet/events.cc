@@ -1,0 +1,98 @@
+#include "node/fleet/events.h"
+
+#include <algorithm>
+
+namespace starling::fleet {
+
+namespace {
+
+constexpr Duration event_rate_burst = std::chrono::milliseconds(50);
+constexpr Duration event_rate_debt_max = std::chrono::seconds(1);
+constexpr Duration sender_window = std::chrono::seconds(5);
+// Counts an event's CPU time towards the rate limit.
+constexpr std::size_t event_overhead_bytes = 200;
+// A smaller share of the rate than this is not guaranteed.
+constexpr std::size_t counted_senders_max = 16'384;
+// A quarter of the Lamport times that Serf members accept.
+constexpr std::uint64_t unannounced_times_max = 128;
+
+}  // namespace
+
+Events::Events(Topology& topology)
+    : topology_(topology),
+      context_(topology.cell().context()),
+      self_(to_number(hash_name(topology.cell().name()))),
+      resume_(context_,
+              [this] {
+                // Rotating the list lets a different sender start each time.
+                waiting_.splice(waiting_.end(), waiting_, waiting_.begin());
+                for (const auto& sender : std::exchange(waiting_, {})) sender->on_space();
+                context_.commands.flush();
+              }),
+      roles_(topology.role_changes.add([this] { announce_clock(0); })) {}
+
+bool Events::submit(commands::UserEvent event, const std::shared_ptr<member::EventSender>& sender) {
+  topology_.end_start_delay();
+  event.gossip = {};
+  event.bypass_log = false;
+  event.fleet = true;
+  event.starling_only |= !topology_.options().serf;
+  if (!may_send(sender) || !context_.commands.user_events().submit(event, sender)) return false;
+  const std::size_t bytes = event.stamp.size() + event.name.size() + event.content().size();
+  if (bytes > event_bytes_upper) return true;  // the engine rejects it
+  // Each sender may use an equal share of the rate, even while the others exhaust the rest.
+  const Duration pause =
+      spend(bytes) * static_cast<Duration::rep>(std::max({senders_.size(), senders_before_, 1uz}));
+  next_turn_ = std::min(spent_until_, std::max(next_turn_, now() - event_rate_burst) + pause);
+  return true;
+}
+
+bool Events::may_send(const std::shared_ptr<member::EventSender>& sender) {
+  const Instant allowed_at = std::min(spent_until_ - event_rate_burst, next_turn_);
+  if (now() >= allowed_at && waiting_.empty()) return true;
+  if (std::ranges::count(waiting_, sender) == 0) waiting_.push_back(sender);
+  resume_.at(allowed_at + std::chrono::milliseconds(2));  // long enough to fill packets
+  return false;
+}
+
+Duration Events::spend(std::size_t bytes) {
+  const std::uint64_t nanoseconds = (bytes + event_overhead_bytes) * std::uint64_t{1'000'000'000} /
+                                    topology_.options().event_rate;
+  // The bound keeps the backlog of a partition from delaying this agent's events for long.
+  spent_until_ =
+      std::clamp(spent_until_, now(), now() + event_rate_debt_max) + Duration(nanoseconds);
+  return Duration(nanoseconds);
+}
+
+void Events::on_event(const events::User& event) {
+  if (!event.fleet) return announce_clock(to_number(event.time));
+  if (now() >= senders_since_ + sender_window) {
+    senders_before_ = std::exchange(senders_, {}).size();
+    senders_since_ = now();
+  }
+  if (senders_.size() < counted_senders_max) senders_.insert(event.sender);
+  if (event.sender == self_) return;
+  spend(event.stamp.size() + event.name.size() + event.payload.size());
+  if (event.log_only && !event.auxiliary && topology_.has_serf_members() &&
+      topology_.is_first_bridge()) {
+    context_.log.refused("fleet event")
+        .warn(
+            "fleet: Serf members miss an event of the fleet: name={}; it exceeds their size limit "
+            "or the rate of their gossip",
+            event.name);
+  }
+}
+
+// Serf members refuse an event whose time is far behind theirs. Other cells learn this cell's time
+// from any of its fleet logs.
+void Events::announce_clock(std::uint64_t time) {
+  if (!topology_.has_serf_members() ||
+      (announced_time_ && time < *announced_time_ + unannounced_times_max) ||
+      !topology_.is_first_bridge())
+    return;
+  announced_time_ = time;
+  const std::array stamp{static_cast<std::byte>(StampKind::clock)};
+  context_.commands.send(commands::UserEvent{.stamp = stamp, .auxiliary = true, .fleet = true}, {});
+}
+
+}  // namespace starling::fleet
