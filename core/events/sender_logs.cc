@@ -111,10 +111,17 @@ Instant SenderLogs::continue_finish(Instant now) {
   if (finish_request_id_ == 0) return Instant::max();
   std::uint64_t unacked = 0;
   bool waits = false;
+  // A bridge has acked the packets that it forwards.
+  bool lingers = std::ranges::any_of(
+      state_.links.first(state_.links_used),
+      [](const TreeLink& link) { return link.of_cells && !link.flight.empty(); });
   const bool retries = now >= finish_retry_at_;
   for (OwnLog& own : state_.own) {
     const std::uint64_t packets = unacked_packets(state_, own);
     unacked += packets;
+    // The first events of a run wait for the earlier runs everywhere. If all members stop, only
+    // this one's checkpoint can turn them into a gap.
+    lingers |= own.log != nullptr && !own.log->started && own.log->head.event > 0;
     if (packets == 0 || !has_peers(state_, own.id)) continue;
     waits = true;
     // The links were abandoned, or the peers are newer than the log. The last packet makes each
@@ -124,7 +131,7 @@ Instant SenderLogs::continue_finish(Instant now) {
       resend_end_of_log(state_, own, now);
     }
   }
-  if (waits && now < finish_until_)
+  if ((waits || lingers) && now < finish_until_)
     return now < finish_retry_at_ ? std::min(finish_until_, finish_retry_at_) : finish_until_;
   state_.shard.report.done(now, std::exchange(finish_request_id_, 0),
                            waits ? CommandResult::broadcast_timeout : CommandResult::ok, unacked);

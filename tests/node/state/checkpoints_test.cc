@@ -399,5 +399,21 @@ TEST(Checkpoints, RestartRightAfterTheFirstJoinGivesNoGapForThePast) {
   EXPECT_EQ(cluster.seen, EventNames{});
 }
 
+TEST(Checkpoints, FirstEventOfARunIsNotSkippedIfAllMembersStopAtOnce) {
+  RestartedConsumer cluster;
+  ASSERT_TRUE(cluster.start_all());
+  cluster.send(0, "earlier");
+  cluster.exit(0, Exit::stop);
+  cluster.start(0);
+  cluster.run_for(20s);
+  cluster.host(0)->member().commands().send(commands::UserEvent{.name = "last"}, {});
+  cluster.run_for(5ms);
+  for (const std::size_t machine : {1, 2}) cluster.crash(machine);
+  cluster.exit(0, Exit::stop);
+  ASSERT_TRUE(cluster.start_all());
+  cluster.run_for(2min);
+  EXPECT_EQ(cluster.seen.back(), "gap 1");
+}
+
 }  // namespace
 }  // namespace starling::node
