@@ -89,7 +89,7 @@ void begin_event(LogState& state, OwnLog& own, Instant now, const commands::User
   if (command.benchmark || (command.auxiliary && !command.for_serf)) return;
   // This node may gossip faster than Serf members do, so its own queue is not the only measure.
   const bool queue_is_long =
-      shard.peers_without_logs() > 0 &&
+      (shard.peers_without_logs() > 0 || own.id.is_fleet()) &&
       (shard.event_queue.size() >= serf_copy_burst ||
        state.budget.gossip_spent_until > now + serf_copy_burst * serf_copy_interval);
   if (state.budget.copies_spent_until > now + (serf_copy_burst - 1) * serf_copy_interval ||

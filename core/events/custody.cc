@@ -80,6 +80,7 @@ void apply_log_offer(LogState& state, Instant now, const Endpoint& from, const L
   // Pairs with the store in offer_logs().
   if (state.shared().departing.load(std::memory_order_relaxed) || state.writer(offer.end.log))
     return;
+  if (offer.end.log.is_fleet() && !state.in_fleet()) return;  // it cannot reach other cells
   SenderLog& log = find_or_add_log(state, now, offer.end.log, offer.end.epoch);
   apply_log_head(state, now, offer.end);
   update_checksum(state, now, log);

@@ -110,7 +110,7 @@ void apply_log_data(LogState& state, Instant now, const Endpoint& from, const Lo
     return;
   }
   // Without an ack, the sender turns to another bridge.
-  if (data.depth == cell_tree_depth && needs_bridge(state)) return;
+  if (data.depth >= cell_tree_depth && needs_bridge(state)) return;
   if (check_own_log(state, data.log, data.position.packet + 1, from)) {
     ++shard.counters.log_packets_duplicate;
     return;

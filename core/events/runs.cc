@@ -130,7 +130,10 @@ void resume_logs(LogState& state, Instant start) {
 
 void correct_downtime(LogState& state, Instant now) {
   const ShardState& shard = state.shard;
-  const bool decides = !state.downtime_deficit && shard.view->clock.has_voted();
+  // The only member of a cell holds no vote.
+  const bool decides =
+      !state.downtime_deficit &&
+      (shard.view->clock.has_voted() || (state.surveyed && state.tree.occupied().empty()));
   if (decides || (state.downtime_deficit && now < shard.created + Downtime::deficit_time)) {
     state.downtime_deficit = join_correction(shard, now);
     for (std::uint32_t index = 0; decides && index < state.logs.size(); ++index) {
@@ -262,6 +265,9 @@ Instant replace_reverted_run(LogState& state, Instant now) {
   state.shared().run_began.store(now, std::memory_order_relaxed);
   ++state.shard.counters.runs_reverted;
   std::uint64_t resent = 0;
+  for (const OwnLog& own : state.own) {
+    if (own.log != nullptr) state.logs.touch(*own.log);  // a full table must evict another log
+  }
   for (OwnLog& own : state.own) {
     const std::uint64_t first = own.revert ? own.revert->packet : own.acked;
     own.revert.reset();
@@ -272,7 +278,6 @@ Instant replace_reverted_run(LogState& state, Instant now) {
     if (old == nullptr) continue;
     end_relay(state, *old);
     old->fork.reverted = true;
-    state.logs.touch(*old);  // a full table must evict another log
     own.epoch_min = std::max({own.epoch_min, old->epoch, old->epoch + 1});  // saturates
     resent += move_packets(state, now, *old, own_log(state, own, now), first);
   }

@@ -106,10 +106,12 @@ void store_serf_copy(LogState& state, Instant now, const log_shard_messages::Ser
                              : copy.hops == 0                       ? EventSource::repaired
                                                                     : EventSource::tree;
   if (!store_log_event(state.event_gossip, now, event, source, copy.hops)) return;
-  if (shard.peers_without_logs() == 0 && shard.has_live_peers()) return;
+  const bool gossips = shard.peers_without_logs() > 0 || !shard.has_live_peers();
+  if (!gossips && !copy.head.log.is_fleet()) return;  // another cell may have Serf members
   Instant& spent_until = state.budget.gossip_spent_until;
   spent_until = std::clamp(spent_until, now, now + 2 * serf_copy_burst * serf_copy_interval) +
                 serf_copy_interval;
+  if (!gossips) return;
   Writer out(shard.packet_scratch);
   encode(event, out);
   CHECK(out.ok());  // the record's size is bounded

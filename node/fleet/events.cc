@@ -13,8 +13,8 @@ constexpr Duration sender_window = std::chrono::seconds(5);
 constexpr std::size_t event_overhead_bytes = 200;
 // A smaller share of the rate than this is not guaranteed.
 constexpr std::size_t counted_senders_max = 16'384;
-// A quarter of the Lamport times that Serf members accept.
-constexpr std::uint64_t unannounced_times_max = 128;
+// Serf members accept this many Lamport times.
+constexpr std::uint64_t serf_times_max = 512, unannounced_times_max = serf_times_max / 4;
 
 }  // namespace
 
@@ -36,7 +36,7 @@ bool Events::submit(commands::UserEvent event, const std::shared_ptr<member::Eve
   event.gossip = {};
   event.bypass_log = false;
   event.fleet = true;
-  event.starling_only |= !topology_.options().serf;
+  event.starling_only = true;  // the sender cannot know the Serf members of all cells
   if (!may_send(sender) || !context_.commands.user_events().submit(event, sender)) return false;
   const std::size_t bytes = event.stamp.size() + event.name.size() + event.content().size();
   if (bytes > event_bytes_upper) return true;  // the engine rejects it
@@ -65,6 +65,7 @@ Duration Events::spend(std::size_t bytes) {
 }
 
 void Events::on_event(const events::User& event) {
+  latest_time_ = std::max(latest_time_, to_number(event.time));
   if (!event.fleet) return announce_clock(to_number(event.time));
   if (now() >= senders_since_ + sender_window) {
     senders_before_ = std::exchange(senders_, {}).size();
@@ -73,12 +74,13 @@ void Events::on_event(const events::User& event) {
   if (senders_.size() < counted_senders_max) senders_.insert(event.sender);
   if (event.sender == self_) return;
   spend(event.stamp.size() + event.name.size() + event.payload.size());
-  if (event.log_only && !event.auxiliary && topology_.has_serf_members() &&
+  const bool outdated = to_number(event.time) + serf_times_max <= latest_time_;
+  if ((event.log_only || outdated) && !event.auxiliary && topology_.has_serf_members() &&
       topology_.is_first_bridge()) {
     context_.log.refused("fleet event")
         .warn(
-            "fleet: Serf members miss an event of the fleet: name={}; it exceeds their size limit "
-            "or the rate of their gossip",
+            "fleet: Serf members miss an event of the fleet: name={}; it exceeds their limit on "
+            "size, rate or age",
             event.name);
   }
 }

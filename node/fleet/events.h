@@ -40,6 +40,7 @@ class Events {
   std::list<std::shared_ptr<member::EventSender>> waiting_;
   member::Timer resume_;
 
+  std::uint64_t latest_time_ = 0;  // the highest Lamport time of any event
   std::optional<std::uint64_t> announced_time_;
   member::CallbackHandle roles_;
 };

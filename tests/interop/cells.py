@@ -35,13 +35,16 @@ def cells_deliver_events_once_while_bridges_are_killed(stage):
         expect_equal(client.call("event", {"Name": "step", "Payload": payload}), "", "the error of an event")
         if payload.endswith("50"):
             victims.pop().process.kill()
-    sender.do("event", "-coalesce=false", "-scope=cell", "step", "local")
     sender.do("event", "-coalesce=false", "step", "x" * 100_000)
     for agent in fleet.running():
+        fleet.expect(f"{agent.name} delivers all events", lambda: payloads(received[agent]), [*sent, "x" * 100_000])
+    sender.do("event", "-coalesce=false", "-scope=cell", "step", "local")
+    sender.do("event", "-coalesce=false", "step", "all")
+    for agent in fleet.running():
         fleet.expect(
-            f"{agent.name} delivers all events",
-            lambda: payloads(received[agent]),
-            [*sent, *["local"] * (agent in east), "x" * 100_000],
+            f"{agent.name} delivers the events of its scopes",
+            lambda: sorted(payloads(received[agent])[len(sent) + 1 :]),
+            ["all", *["local"] * (agent in east)],
         )
     expect_error(sender.cli("event", "-gossip=hops", "step"), "add -scope=cell")
 
@@ -370,7 +373,7 @@ def cells_take_over_a_running_serf_cluster(stage):
     expect_equal(keys_of(new), {fleet.key: 5}, "the keys")
     expect_error(serf.cli("keys", f"-install={new_key()}"), "one cell only")
     new.do("event", "large", "x" * 500)
-    fleet.agents[0].expect_logged("Serf members miss an event of another cell: name=large members=1")
+    fleet.agents[0].expect_logged("Serf members miss an event of the fleet: name=large")
     flat.kill()
     flat.command += ["-cell=auto", "-zone=east"]
     fleet.start(flat)
