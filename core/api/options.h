@@ -153,6 +153,7 @@ struct EventOptions {
   std::optional<Instant> joined_at = {};
   Downtime downtime = {};
   std::vector<LogPlace> places = {};
+  static constexpr std::size_t places_max = 16'384;  // a run drops the oldest beyond this
   // The earlier run has received these logs up to here, so their events are due even if no peer
   // knows them any more.
   std::vector<LogPlace> heads = {};

@@ -130,7 +130,7 @@ void accepted(DetectorState& detector, Instant now, OutboundLiveness& liveness) 
   liveness.stage = Stage::connected;
   liveness.held = true;
   liveness.held_since = now;
-  liveness.run = 0;
+  liveness.run.reset();
   std::array<std::byte, 1 + liveness_hello_bytes> buffer;
   Writer out(buffer);
   encode(LivenessHello{.target = to_number(liveness.member),
@@ -231,8 +231,8 @@ void request_liveness(DetectorState& detector, Instant now, ShardId observer, By
                    .due = now + Duration(static_cast<Duration::rep>(shard.rng.below(spread)))};
     }
     // A host that has rebooted between two heartbeats has not closed the connection.
-    if (const std::uint32_t run = std::exchange(liveness->run, target.run);
-        run != 0 && run != target.run && liveness->stage == Stage::connected) {
+    if (const auto run = std::exchange(liveness->run, target.run);
+        run && run != target.run && liveness->stage == Stage::connected) {
       close_outbound_liveness(shard, *liveness);
       pause_liveness(*liveness, now);
     }

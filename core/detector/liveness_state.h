@@ -49,8 +49,9 @@ struct OutboundLiveness {
   StreamId stream{};
   Instant due{};
   Instant dialed{}, held_since{};
-  Instant joined_at{};    // of the last LivenessTarget that had one
-  std::uint32_t run = 0;  // of the process that has accepted the connection; 0 if unknown
+  Instant joined_at{};  // of the last LivenessTarget that had one
+  // Of the first LivenessTarget since the connection was accepted. 0 if it was never announced.
+  std::optional<std::uint32_t> run;
 };
 
 // A connection from an observer of a hosted member. All zeros means unused.

@@ -178,8 +178,10 @@ void LogState::skip_old(SenderLog& log, const LogPosition& position, Instant app
   // Pairs with the store in SenderLogs::on_join().
   const Instant joined{Duration(shared().joined_at.load(std::memory_order_relaxed))};
   // In a full table, the time of a packet can also show that only an eviction has made it old.
-  const bool unseen = logs.full() ? appended_at >= joined && appended_at < evicted_until
-                                  : shard.options.events.joined_at.has_value();
+  const bool unseen = logs.full()
+                          ? appended_at >= joined && appended_at < evicted_until
+                          : shard.options.events.joined_at &&
+                                shard.options.events.places.size() < EventOptions::places_max;
   if (certain || !unseen || appended_at < shard.created - log_head_lifetime)
     log.events_accounted = position.event;
   log.skipped = log.delivered > position.packet;

@@ -18,6 +18,8 @@ constexpr Duration scan_cost_per_entry = std::chrono::nanoseconds(125);
 constexpr Duration scan_burst = std::chrono::milliseconds(200);
 // After this many probe timeouts, or one without a response, another peer can replace a pull.
 constexpr int pull_turn_timeouts = 4;
+// Members that start together know equally little, so they survey each other only after this time.
+constexpr Duration unsurveyed_silence = std::chrono::seconds(3);
 
 }  // namespace
 
@@ -114,6 +116,8 @@ void Comparison::on_message(Instant now, const Peer& from, const ComparisonMessa
   } else if (const auto* const root = std::get_if<SetRoot>(&message.body)) {
     if (verified) on_root(from, *root, common);
   } else if (const auto* const probe = std::get_if<SetProbe>(&message.body)) {
+    const bool stale = surveys_ && (shard_.options.events.joined_at || size() == 0);
+    if (probe->wants_reply && stale && now < shard_.created + unsurveyed_silence) return;
     if (probe->checksum == checksum_for(from))
       return probe->wants_reply ? send(from, SetEquals{}) : void();
     if (verified) return send(from, SetRoot{sums({}, common, from)}, common);

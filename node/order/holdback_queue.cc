@@ -228,8 +228,9 @@ Instant HoldbackQueue::wait_for_dependencies(Held& held) {
       continue;
     }
     const auto holds_it = [&](const auto& queue) {
-      const Held& first = queue.second.front();
-      return first.event->run == dependency.run && first.number <= dependency.number;
+      return std::ranges::any_of(queue.second, [&](const Held& each) {
+        return each.event->run == dependency.run && each.number <= dependency.number;
+      });
     };
     const bool may_precede_join =
         run.delivered == 0 && sent_before < joined_at_ + join_margin &&

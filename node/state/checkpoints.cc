@@ -29,6 +29,7 @@ constexpr std::uint64_t age_error_ms_max = 1'000 + clock_tolerance / millisecond
 constexpr std::uint64_t step_ms_min = 100;
 // Replaces the snapshot's tick.
 constexpr Duration advance_interval_max = milliseconds(500);
+constexpr Duration first_advance_interval = milliseconds(20);
 
 // Returns how long ago `then_ms` was.
 Duration timeline_age(std::uint64_t now_ms, std::uint64_t then_ms) {
@@ -298,6 +299,10 @@ void Checkpoints::advance() {
       !has_had_peers_ && (member_.mirror().size() > 1 + member_.context().host.hosted_count() ||
                           (fleet != nullptr && fleet->has_remote_peers()));
   has_had_peers_ |= joins;
+  // The heads from before the join arrive now. Without them, the next run gives gaps for the past.
+  if (has_had_peers_ &&
+      member_.context().host.now() < member_.engine().joined_at() + advance_interval_max)
+    timer_.after(first_advance_interval);
   const Cursors heads = take_places();
   if (!has_had_peers_ && active_at_.empty()) return;
   if (pending_) complete();

@@ -44,7 +44,7 @@ class Checkpoints {
     std::function<void(Cursors& changes)> save = {};
   };
   // Beyond this, the place of the least recently active log is dropped.
-  static constexpr std::size_t places_max = 16'384;
+  static constexpr std::size_t places_max = EventOptions::places_max;
 
   // `member` and `snapshot` must outlive this object. Create it before the first poll of the
   // member. Without a snapshot, the host saves cursors() itself.

@@ -415,5 +415,37 @@ TEST(Checkpoints, FirstEventOfARunIsNotSkippedIfAllMembersStopAtOnce) {
   EXPECT_EQ(cluster.seen.back(), "gap 1");
 }
 
+TEST(Checkpoints, MembersThatRestartTogetherLearnOfTheDowntimeFromAnother) {
+  for (const Duration uptime : {10s, 11s, 12s}) {
+    RestartedConsumer cluster;
+    for (const std::size_t machine : {0, 1, 2, 3, 4}) cluster.start(machine);
+    cluster.run_for(uptime);
+    for (const std::size_t machine : {2, 3, 4}) cluster.exit(machine, Exit::stop);
+    cluster.send(0, "a", 5'000);
+    cluster.exit(0, Exit::stop);
+    cluster.start(0);
+    cluster.run_for(5s);
+    for (const std::size_t machine : {4, 3, 2}) cluster.start(machine);
+    cluster.run_for(100ms);
+    cluster.send(0, "b", 5'000);
+    cluster.run_for(30s);
+    EXPECT_EQ(cluster.seen, (EventNames{"a", "b"}));
+  }
+}
+
+TEST(Restarts, ExitIsDetectedAfterTheRebootOfAMemberThatIsOlderThanItsObservers) {
+  NodeCluster cluster;
+  const NodeSetup setup{.options = {.detect = "1s", .retry_join = {"n002"}}};
+  for (const std::size_t machine : {2, 0, 1}) {
+    cluster.start(machine, setup);
+    cluster.run_for(20s);
+  }
+  cluster.cut_power(2);
+  cluster.start(2, setup);
+  cluster.run_for(3s);
+  cluster.crash(2);
+  EXPECT_TRUE(cluster.within(100ms, [&] { return cluster.host(0)->mirror.living() == 2; }));
+}
+
 }  // namespace
 }  // namespace starling::node
