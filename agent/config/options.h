@@ -233,7 +233,7 @@ inline constexpr auto all_options = std::to_array<Option>({
      &Config::fleet_event_rate,
      {"", "",
       "Bytes per second that all senders together broadcast to\n"
-      "all cells. An event counts as its size plus 234 bytes.\n"
+      "all cells. An event counts as its size plus 200 bytes.\n"
       "Further events wait. Default: 4000000."},
      {.min = 10'000, .max = 1'000'000'000}},
 
