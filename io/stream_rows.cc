@@ -16,6 +16,8 @@ constexpr std::size_t kinds_of_rows = 4;
 // Sizes the task queue. Before the transport empties the queue, each row adds at most one `read`,
 // one `end_output` and one `close_socket` task. An operation from the shard adds only a few more.
 constexpr std::size_t tasks_per_row = 3;
+// The shard issues no operation when it finds a request incomplete.
+constexpr Duration recheck_interval = std::chrono::milliseconds(10);
 
 bool known_to_shard(StreamRows::Phase phase) {
   using enum StreamRows::Phase;
@@ -242,6 +244,12 @@ std::size_t StreamRows::deliver(Instant now, StreamTransport::Sink& sink) {
                    .error_number = ENOBUFS});
   }
   refused_.clear();
+  if (now >= recheck_at_) {
+    recheck_at_ = Instant::max();
+    for (std::size_t row = 0; row < streams_.size(); ++row) {
+      if (streams_[row].peer_ended) make_due(row);
+    }
+  }
   std::swap(due_, delivering_);
   for (const std::size_t row : delivering_) {
     in_due_[row] = false;
@@ -277,7 +285,9 @@ std::size_t StreamRows::report(std::size_t row, Instant now, StreamTransport::Si
   }
   // Delay `closed` until the pending write completes: the peer may be waiting for a response.
   if (stream.peer_ended && !stream.writing) {
-    return reported + end(row, StreamEvent::Kind::closed, sink);
+    if (!sink.owes_response(stream.id)) return reported + end(row, StreamEvent::Kind::closed, sink);
+    recheck_at_ = std::min(recheck_at_, now + recheck_interval);
+    return reported;
   }
   if (stream.finishing && !stream.writing) half_close(row, now);
   if (more) tasks_.push_back({Task::Kind::read, row});
@@ -311,7 +321,7 @@ std::size_t StreamRows::expire(Instant now, StreamTransport::Sink& sink) {
 }
 
 Instant StreamRows::next_due() const {
-  Instant next = Instant::max();
+  Instant next = recheck_at_;
   if (lingering_ == 0) return next;
   for (const Stream& stream : streams_) {
     if (stream.phase == Phase::half_closed || stream.phase == Phase::detached) {

@@ -116,8 +116,8 @@ class StreamRows {
   // Returns true if deliver() may have events now.
   bool due() const { return !due_.empty() || !refused_.empty(); }
   // Returns true if no event is pending and no stream lingers, so deliver() can be skipped.
-  bool idle() const { return !due() && lingering_ == 0; }
-  // Returns the earliest linger deadline, when deliver() must be called, or Instant::max() if none.
+  bool idle() const { return !due() && lingering_ == 0 && recheck_at_ == Instant::max(); }
+  // Returns the earliest deadline, when deliver() must be called, or Instant::max() if none.
   Instant next_due() const;
 
   // Returns the state of `row`. The reference is valid as long as this object.
@@ -155,7 +155,8 @@ class StreamRows {
   std::size_t accepted_ = 0;
   std::size_t long_lived_count_ = 0;
   std::size_t detached_ = 0;
-  std::size_t lingering_ = 0;  // detached and half-closed streams, which have a deadline
+  std::size_t lingering_ = 0;            // detached and half-closed streams, which have a deadline
+  Instant recheck_at_ = Instant::max();  // of the streams whose `closed` the sink has delayed
 };
 
 }  // namespace starling::io

@@ -110,6 +110,8 @@ class StreamTransport {
     // Handles one event, on the thread that called deliver(). `event.bytes` is valid only during
     // the call.
     virtual void on_event(const StreamEvent& event) = 0;
+    // Returning true delays the `closed` event of `stream`; see Shard::owes_response().
+    virtual bool owes_response(StreamId /*stream*/) { return false; }
   };
   // Calls `sink.on_event()` for each pending event and returns the number of events. Each call
   // delivers at most one `readable` chunk per stream. This provides backpressure: further input

@@ -17,6 +17,10 @@ bool Shard::accepts_stream_events() const {
   return impl_->accepts_stream_events();
 }
 
+bool Shard::owes_response(StreamId stream) const {
+  return impl_->owes_response(stream);
+}
+
 bool Shard::has_shard_messages() const {
   return impl_->has_shard_messages();
 }

@@ -57,6 +57,9 @@ class Shard {
   // because stream input is forwarded through them and would be lost. Also false while the stream
   // buffers are nearly full, until polls have decoded their input.
   bool accepts_stream_events() const;
+  // Returns whether an accepted stream has a request that is not yet decoded or answered; shard 0
+  // only. Delay its `closed` event meanwhile, because the peer may have closed only its own side.
+  bool owes_response(StreamId stream) const;
   // Returns whether messages from other shards are waiting for poll(). Check before sleeping.
   bool has_shard_messages() const;
 

@@ -196,6 +196,10 @@ bool ShardImpl::on_stream(Instant now, const StreamEvent& event) {
   return true;
 }
 
+bool ShardImpl::owes_response(StreamId stream) {
+  return serves_request(*components_.sync, stream);
+}
+
 bool ShardImpl::fire_timers(Instant now, const Budget& budget) {
   std::uint32_t left = timers_per_poll;
   return shard_.wheel.advance(

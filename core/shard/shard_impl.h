@@ -30,6 +30,7 @@ class ShardImpl {
   PollResult poll(Instant now, std::span<const RxPacket> rx, std::span<TxPacket> tx,
                   const Budget& budget = {});
   bool on_stream(Instant now, const StreamEvent& event);
+  bool owes_response(StreamId stream);
   // See Shard::accepts_stream_events.
   bool accepts_stream_events() const {
     return (shard_.alone() || shard_.queues.has_headroom()) &&

@@ -536,6 +536,11 @@ void apply_stream_event(SyncState& sync, Instant now, const StreamEvent& event) 
   }
 }
 
+bool serves_request(SyncState& sync, StreamId stream) {
+  const Session* const session = is_accepted(stream) ? sync.sessions.find(stream) : nullptr;
+  return session != nullptr && (session->received || session->has_input());
+}
+
 bool continue_streams(SyncState& sync, Instant now, const Budget& budget) {
   if (!sync.next_session) return continue_local_state_part(sync, now, budget);
   std::uint32_t index = *sync.next_session;

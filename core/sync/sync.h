@@ -54,6 +54,8 @@ void start_push_pulls(SyncState& sync, Instant now);
 
 // Handles an event of any stream other than a liveness connection. Shard 0 only.
 void apply_stream_event(SyncState& sync, Instant now, const StreamEvent& event);
+// See Shard::owes_response().
+bool serves_request(SyncState& sync, StreamId stream);
 // Decodes buffered input and encodes messages, until `budget` is spent but for at least one step.
 // Returns true if work may remain. Any shard.
 bool continue_streams(SyncState& sync, Instant now, const Budget& budget);

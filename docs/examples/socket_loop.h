@@ -18,7 +18,7 @@
 enum { BURST = 64, TX_BYTES = 2048, RX_BYTES = 65536, STREAMS_MAX = 256 };
 
 typedef struct {
-  int open, fd, connecting;
+  int open, fd, connecting, peer_ended;
   int error; /* an errno value that is not yet reported */
   uint32_t id;
   const char* unwritten; /* the rest of the current write, or NULL */
@@ -187,6 +187,8 @@ static void serve_stream(socket_loop* loop, loop_stream* stream, int ready) {
     event.change = STARLING_STREAM_FAILED;
   } else if (stream->finish_by_ns && now_ns() >= stream->finish_by_ns) {
     event.change = STARLING_STREAM_CLOSED;
+  } else if (stream->peer_ended && !starling_stream_owes_response(loop->node, stream->id)) {
+    event.change = STARLING_STREAM_CLOSED;
   } else if (!ready) {
     return;
   } else if (stream->connecting) {
@@ -207,6 +209,8 @@ static void serve_stream(socket_loop* loop, loop_stream* stream, int ready) {
     const ssize_t length = recv(stream->fd, bytes, sizeof bytes, 0);
     if (length < 0 && errno != EAGAIN) stream->error = errno;
     if (length < 0) return;
+    stream->peer_ended = length == 0;
+    if (stream->peer_ended && starling_stream_owes_response(loop->node, stream->id)) return;
     event.length = (size_t)length;
     event.change = length > 0 ? STARLING_STREAM_READABLE : STARLING_STREAM_CLOSED;
   }
@@ -244,6 +248,10 @@ static void loop_step(socket_loop* loop, int other_fd) {
     fds[3 + i].events = stream->connecting || stream->unwritten ? POLLIN | POLLOUT : POLLIN;
     if (stream->finish_by_ns && stream->finish_by_ns < deadline) deadline = stream->finish_by_ns;
     if (stream->error) deadline = 0;
+    if (!stream->peer_ended) continue;
+    fds[3 + i].events = POLLOUT; /* the socket stays readable */
+    if (!stream->unwritten) fds[3 + i].fd = -1;
+    if (!starling_stream_owes_response(loop->node, stream->id)) deadline = 0;
   }
   const uint64_t now = now_ns();
   const uint64_t wait_ms = deadline > now ? (deadline - now) / 1000000u + 1 : 0;

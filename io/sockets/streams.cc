@@ -134,6 +134,8 @@ std::size_t SocketStreams::on_ready(PollTag tag, std::uint32_t events, Instant n
     return 0;
   }
   if ((events & EPOLLOUT) != 0 && !stream.unwritten.empty() && write(row)) watch(row);
+  // recv() does not report a reset that follows a FIN.
+  if (stream.peer_ended && (events & EPOLLERR) != 0) rows_.failed(row, EPIPE);
   constexpr std::uint32_t input = EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR;
   return (events & input) != 0 ? read(row, now, sink) : 0;
 }
@@ -181,7 +183,7 @@ std::size_t SocketStreams::read(std::size_t row, Instant now, StreamTransport::S
   }
   if (got == 0) {
     rows_.peer_ended(row);
-    if (rows_[row].writing) watch(row);
+    watch(row);
   } else if (errno != EAGAIN && errno != EINTR) {
     rows_.failed(row, errno);
   }

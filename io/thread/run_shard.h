@@ -53,6 +53,7 @@ concept Drivable = requires(Driven shard, Instant now, std::span<const RxPacket>
   { shard.take_stream_ops() } -> std::same_as<std::span<const StreamOp>>;
   shard.on_stream(now, event);
   { shard.accepts_stream_events() } -> std::same_as<bool>;
+  { shard.owes_response(event.stream) } -> std::same_as<bool>;
   { shard.has_shard_messages() } -> std::same_as<bool>;
   { shard.take_idle_memory() } -> std::same_as<MutableBytes>;
 };
@@ -77,6 +78,7 @@ void run_shard(Driven& shard, Transport& transport, const std::atomic<bool>& sto
   struct ToShard final : StreamTransport::Sink {
     ToShard(Driven& to, Instant at) : shard(&to), now(at) {}
     void on_event(const StreamEvent& event) override { shard->on_stream(now, event); }
+    bool owes_response(StreamId stream) override { return shard->owes_response(stream); }
     Driven* shard;
     Instant now;
   };

@@ -41,6 +41,7 @@ class PolledNode final : public starling_node {
            std::span<starling_tx> tx, const Budget& budget, starling_poll_result& result);
   int on_stream(std::uint64_t now_ns, const StreamEvent& event);
   int next_stream_op(starling_stream_op& op);
+  int owes_response(StreamId stream) { return engine().shard().owes_response(stream) ? 1 : 0; }
 
   int next_events(std::span<starling_event> events, int timeout_ms) override;
   std::uint64_t deadline_ns() const {
@@ -303,6 +304,11 @@ int starling_on_stream(starling_node* node, uint64_t now_ns, const starling_stre
                                      .bytes = bytes_at(event->bytes, event->length),
                                      .error_number = event->error_number});
   });
+}
+
+int starling_stream_owes_response(starling_node* node, uint32_t stream) {
+  return on_shard(node, 0,
+                  [&](PolledNode& polled) { return polled.owes_response(StreamId{stream}); });
 }
 
 int starling_next_stream_op(starling_node* node, starling_stream_op* op) {

@@ -83,6 +83,7 @@ class LoneNode {
   static EngineOptions options_named(std::string name);
 
   const EngineOptions& options() const { return options_; }
+  Shard& shard() { return engine_->shard(); }
   Instant now() const { return now_; }
 
   // Receives one datagram from `from`, by default 127.0.0.9:7946.

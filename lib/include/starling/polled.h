@@ -121,7 +121,7 @@ STARLING_API uint64_t starling_deadline(const starling_node* node);
    application owns the sockets. It listens on the advertised port, reports socket activity with
    starling_on_stream(), and performs the operations that starling_next_stream_op() returns. The
    node assigns ids below 2^31 to outgoing streams. The application assigns ids from 2^31 up to
-   accepted streams. Call both functions from the thread of shard 0. */
+   accepted streams. Call these functions from the thread of shard 0. */
 
 /* The type of a stream event. Report nothing more for a stream after STARLING_STREAM_CLOSED,
    STARLING_STREAM_FAILED or a STARLING_STREAM_CLOSE operation. */
@@ -165,14 +165,18 @@ typedef struct {
 /* Reports one stream event at time `now_ns`. Drain starling_next_stream_op() afterwards.
    Input above 1 KiB is only copied, and later polls decode it; pass at most 64 KiB per call. A
    large message takes several writes. After STARLING_STREAM_CLOSED, the node still decodes the
-   input, but sends no further part of a response; peers do not close their side before they have
-   read it.
+   input, but sends no further part of a response; see starling_stream_owes_response().
 
    Returns STARLING_OK; STARLING_EINVAL if the node has "disable_streams", `event` is NULL,
    `event->change` is unknown, or an accepted stream has an id below 2^31; STARLING_EBUSY if the
    event was not processed (drain starling_next_stream_op(), poll, and report the event again). */
 STARLING_API int starling_on_stream(starling_node* node, uint64_t now_ns,
                                     const starling_stream_event* event);
+
+/* Returns 1 while the node is decoding or answering the request on `stream`, and otherwise 0. To
+   serve a peer that half-closes after its request, report STARLING_STREAM_CLOSED only once the
+   result is 0. Serf, memberlist and starling members do not half-close. */
+STARLING_API int starling_stream_owes_response(starling_node* node, uint32_t stream);
 
 /* Removes the next pending stream operation and stores it in `*op`. Call until it returns 0 after
    every poll of shard 0 and after every starling_on_stream(). Perform the operations in order.

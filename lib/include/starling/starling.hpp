@@ -311,6 +311,7 @@ class PolledNode : public Node {
     if (code < 0 && count == 0) return detail::failure(code);
     return buffer.first(count);
   }
+  bool owes_response(uint32_t stream) { return starling_stream_owes_response(get(), stream) == 1; }
 
  private:
   using Node::Node;

@@ -451,5 +451,15 @@ TEST_F(BudgetedStreams, RequestThatWaitsForTheBudgetIsNotEvicted) {
   EXPECT_EQ(node_.stats().counters.push_pulls_served, 1u);
 }
 
+TEST_F(BudgetedStreams, ResponseIsOwedForACompleteRequestUntilTheTimeout) {
+  const StreamId other{stream_accepted_bit | 2};
+  node_.stream_event({.kind = StreamEvent::Kind::accepted, .stream = other, .peer = dialer});
+  EXPECT_FALSE(node_.shard().owes_response(other));
+  for (; node_.take_stream_ops().empty(); poll())
+    ASSERT_TRUE(node_.shard().owes_response(accepted));
+  node_.advance(node_.options().swim.stream_timeout + 1s);
+  EXPECT_FALSE(node_.shard().owes_response(accepted));
+}
+
 }  // namespace
 }  // namespace starling::test

@@ -78,6 +78,10 @@ class Recorder final : public StreamTransport::Sink {
     events.push_back({event.kind, event.stream, event.peer, std::string(as_text(event.bytes)),
                       event.error_number});
   }
+  bool owes_response(StreamId) override {
+    asked = true;
+    return responds;
+  }
   std::size_t count(StreamEvent::Kind kind) const;
   std::size_t count(StreamEvent::Kind kind, StreamId stream) const;
   // Returns the first event of `kind`. Aborts if there is none.
@@ -86,6 +90,7 @@ class Recorder final : public StreamTransport::Sink {
   std::string bytes_of(StreamId stream) const;
 
   std::vector<SeenEvent> events;
+  bool responds = false, asked = false;
 };
 
 // A transport and the stream events that it delivered.

@@ -115,6 +115,22 @@ TEST_P(StreamConformance, FinishSendsPendingWriteThenFin) {
   expect_no_events();
 }
 
+TEST_P(StreamConformance, HalfClosedStreamLastsWhileAResponseIsOwed) {
+  OPEN(a, {.bind = loopback_v4(), .linger_max = 6 * io_test_timeout});
+  OPEN(b);
+  b.seen.responds = true;
+  a.connect(dialled, b.transport->bound());
+  a.finish(dialled);
+  ASSERT_TRUE(poll_until([&] { return b.seen.asked; }));
+  b.write(b.seen.first(Kind::accepted).stream, "response");
+  ASSERT_TRUE(poll_until([&] { return a.seen.bytes_of(dialled) == "response"; }));
+  b.seen.asked = false;
+  ASSERT_TRUE(poll_until([&] { return b.seen.asked; }));
+  EXPECT_EQ(b.seen.count(Kind::closed), 0U);
+  b.seen.responds = false;
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed) == 1; }));
+}
+
 TEST_P(StreamConformance, PeerCanRespondAfterFinish) {
   OPEN_PAIR();
   a.write(dialled, "question");

@@ -36,6 +36,7 @@ class EchoShard {
         {.kind = StreamOp::Kind::write, .stream = event.stream, .to = {}, .bytes = as_bytes(held)});
     ops.push_back({.kind = StreamOp::Kind::finish, .stream = event.stream, .to = {}, .bytes = {}});
   }
+  bool owes_response(StreamId) const { return false; }
   bool accepts_stream_events() const { return true; }
   bool has_shard_messages() const { return false; }
   MutableBytes take_idle_memory() { return {}; }
