@@ -10,6 +10,9 @@ namespace {
 
 // A released buffer above this size is freed, so that one large event does not stay resident.
 constexpr std::size_t partial_kept_bytes_max = 16u << 10;
+// Any event gets its whole buffer once this fraction has arrived, so growing copies 256 KiB at
+// most.
+constexpr std::size_t proven_fraction = 64;
 constexpr std::size_t payload_alignment = alignof(std::max_align_t);
 // Entries per generation of the set of recent events. Half are used, which is four times what
 // Serf's buffer holds.
@@ -222,10 +225,12 @@ void LogReader::extend(Partial& partial, Bytes bytes) {
   const std::size_t size = partial.bytes.size() + bytes.size();
   if (size > partial.bytes.capacity()) {
     const std::size_t length = log_event_length(partial.record()).value_or(size);
-    const bool whole = length > std::max(size, partial_kept_bytes_max) &&
-                       partial.bytes.size() >= LogEventPrefix().size() &&
-                       partials_used_ <= partial_bytes_max / event_bytes_upper;
-    partial.bytes.reserve(whole ? length + payload_alignment : std::clamp(length, size, 8 * size));
+    const bool large = length > std::max(size, partial_kept_bytes_max);
+    const std::size_t unproven = large ? length / proven_fraction : length;
+    const bool whole = large && partial.bytes.size() >= LogEventPrefix().size() &&
+                       (size > unproven || partials_used_ <= partial_bytes_max / event_bytes_upper);
+    partial.bytes.reserve(whole ? length + payload_alignment
+                                : std::clamp(unproven, size, 8 * size));
     if (whole) {
       // Decoding reads only the prefix, which has arrived.
       const Decoded<LogEvent> event = decode_log_event({partial.bytes.data(), length});

@@ -166,5 +166,21 @@ TEST_F(LogReaderTest, LargeEventWaitsAtTheLimitAndItsBufferIsTakenWithoutACopy) 
   }
 }
 
+TEST_F(LogReaderTest, BuffersOfManyConcurrentLargeEventsAreTakenWithoutACopy) {
+  const std::string text(100'000, 'p'), record = event_record(text);
+  int taken = 0;
+  for (std::size_t at = 0; at < record.size(); at += 500) {
+    for (std::uint64_t sender = 1; sender <= 20; ++sender) {
+      const std::string part = record.substr(at, 500);
+      at == 0 ? packet(sender, "", part, 1) : packet(sender, part, "", 0);
+      if (const Event* const event = reader_.next()) {
+        const Bytes payload = event->as<events::User>()->payload;
+        taken += as_text(payload) == text && !reader_.take_buffer(payload).empty();
+      }
+    }
+  }
+  EXPECT_EQ(taken, 20);
+}
+
 }  // namespace
 }  // namespace starling
