@@ -129,11 +129,13 @@ void PendingEvents::append_own_turn() {
   ++progress_.accepted;
 }
 
-// Own events have a separate STARLING_OVERFLOW, so that later ones cannot overtake it.
+// Own events have a separate STARLING_OVERFLOW, so that later ones cannot overtake it. Its sender
+// returns it to their queue after a restart.
 void PendingEvents::drop(bool own) {
   PendingEvents& queue = own ? *own_ : *this;
   if (queue.overflow_ == nullptr) {
-    queue.overflow_ = &queue.append_owned({.fields = {.kind = STARLING_OVERFLOW}});
+    queue.overflow_ = &queue.append_owned(
+        {.fields = {.kind = STARLING_OVERFLOW}, .sender = own ? own_name_ : ""});
     if (own) append_own_turn();
   }
   ++queue.overflow_->fields.count;
@@ -238,12 +240,14 @@ void PendingEvents::push_success(starling_request id) {
 }
 
 // The time to free a buffer grows with its resident pages.
+void PendingEvents::release(std::vector<std::byte> buffer) {
+  if (releases_in_steps_ && buffer.size() > 2 * release_step_bytes)
+    releasing_.push_back(std::move(buffer));
+}
+
 inline void PendingEvents::release_read() {
-  for (; owned_read_ > 0; --owned_read_, owned_.pop_front()) {
-    std::vector<std::byte>& buffer = owned_.front().event.buffer;
-    if (releases_in_steps_ && buffer.size() > 2 * release_step_bytes)
-      releasing_.push_back(std::move(buffer));
-  }
+  for (; owned_read_ > 0; --owned_read_, owned_.pop_front())
+    release(std::move(owned_.front().event.buffer));
   if (releasing_.empty()) return;
   std::vector<std::byte>& buffer = releasing_.back();
   if (buffer.size() <= release_step_bytes) return releasing_.pop_back();

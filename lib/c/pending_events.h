@@ -29,7 +29,7 @@ struct OwnedEvent {
 struct EventView {
   starling_event fields{};  // the scalar fields
   std::string_view name, sender, payload, topic, id, cursor, signer;
-  // If not null, keeps `payload` valid, which is aligned like heap memory and followed by a NUL.
+  // If not null, keeps `payload` valid, which has any alignment and is followed by a NUL.
   const std::shared_ptr<const void>* payload_owner = nullptr;
 
   // Copies the data. A `buffer` that is not empty holds the payload, like `payload_owner`.
@@ -56,6 +56,8 @@ class PendingEvents {
 
   // Spreads the release of a large OwnedEvent::buffer over the following calls of pop().
   void release_in_steps() { releases_in_steps_ = true; }
+  // Frees another buffer in the same way.
+  void release(std::vector<std::byte> buffer);
 
   // From now on, the events of requests and a copy of STARLING_READY go to replies(). The open
   // requests bound that queue.

@@ -34,5 +34,19 @@ TEST(UnreadEvents, UserEventsAndLossesAreRestoredUnlessTheFileIsDamaged) {
   EXPECT_EQ(events[3].kind, STARLING_OVERFLOW);
 }
 
+TEST(UnreadEvents, OwnEventsDoNotOvertakeTheirRestoredOverflow) {
+  capi::PendingEvents before(1), after(1);
+  before.separate_own("me");
+  after.separate_own("me");
+  before.push_plain({.sender = "peer"});
+  before.enforce_limit();
+  before.push_plain({.sender = "me"});
+  ASSERT_TRUE(capi::restore_unread(capi::save_unread(before), after));
+  for (int i = 0; i < 2; ++i) after.push_plain({.sender = "me"});
+  starling_event event{};
+  ASSERT_EQ(after.pop_own_first({&event, 1}), 1u);
+  EXPECT_EQ(event.kind, STARLING_OVERFLOW);
+}
+
 }  // namespace
 }  // namespace starling::test
