@@ -6,6 +6,7 @@ capi_sources = files(
   'c/config.cc',
   'c/introspection.cc',
   'c/kv.cc',
+  'c/large_sends.cc',
   'c/managed.cc',
   'c/member_list.cc',
   'c/memberlist.cc',

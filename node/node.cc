@@ -452,7 +452,11 @@ member::EventAdmission Node::submit_event(const commands::UserEvent& event, Scop
   if (Error error = admit(); !error.empty()) return {finished, std::move(error)};
   if (context_.gate.enabled()) {
     std::string denial =
-        context_.gate.check({member::CommandKind::event, event.name, {}, as_text(event.content())});
+        context_.gate.check({member::CommandKind::event,
+                             event.name,
+                             {},
+                             as_text(event.content()),
+                             member_.large_events().digest(member::signed_part(event.content()))});
     if (!denial.empty()) return {finished, {ErrorCode::denied, std::move(denial)}};
   }
   const bool taken = scope == Scope::fleet && context_.fleet != nullptr

@@ -52,6 +52,7 @@ class Node::Broadcasts final : public member::EventSender {
     if (++done_ < burst.events) return true;
     done_ = 0;
     bursts_.pop_front();
+    node_.large_sends.release(burst.id);
     if (failure_) {
       node_.requests.complete(burst.id, std::move(*failure_));
     } else if (missed_ != 0) {
@@ -230,10 +231,25 @@ int Node::admit() const {
 
 int Node::broadcast(starling_request id, commands::UserEvent& event) {
   if (!settings_.sign_key) return submit(id, event);
-  member::ShortText payload;
-  signer()->sign({member::CommandKind::event, event.name, {}, as_text(event.payload)}, payload);
+  if (large_sends.busy()) return fail(STARLING_EBUSY);
+  if (needs_digest(event.content())) {
+    const auto send = [this, id, event, name = std::string(event.name)](const auto& copy) {
+      commands::UserEvent large = event;
+      large.name = name;
+      large.payload = {};
+      large.borrowed_payload = copy.with_header(signer()->header(
+          {member::CommandKind::event, name, {}, as_text(copy.payload), copy.digest}));
+      return submit(id, large);
+    };
+    return large_sends.start({id, event.content(), event.payload.empty(), send, {{"0", ""}}});
+  }
+  member::PayloadText payload;
+  payload +=
+      signer()->header({member::CommandKind::event, event.name, {}, as_text(event.content())});
+  payload += as_text(event.content());
   commands::UserEvent signed_event = event;
   signed_event.payload = as_bytes(payload);
+  signed_event.borrowed_payload = {};
   return submit(id, signed_event);
 }
 

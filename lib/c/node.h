@@ -7,6 +7,7 @@
 
 #include "io/mapped_memory.h"
 #include "lib/c/config.h"
+#include "lib/c/large_sends.h"
 #include "lib/c/member_list.h"
 #include "lib/c/open_requests.h"
 #include "node/kv/kv_file_format.h"
@@ -81,6 +82,7 @@ class Node : public member::Host {
   const NodeKind kind;
   PendingEvents pending;
   OpenRequests requests{pending};
+  LargeSends large_sends{*this};
   std::size_t subscriptions = 0;                  // requests that do not end by themselves
   bool has_left = false;                          // starling_leave() has completed
   std::unique_ptr<OptionalService> kv, ordering;  // null unless enabled

@@ -47,6 +47,7 @@ class Outcomes final : public order::OutcomeListener {
   explicit Outcomes(Node& node) : node_(node) {}
 
   void on_outcome(std::uint64_t tag, const order::Outcome& outcome) override {
+    node_.large_sends.release(static_cast<starling_request>(tag));
     EventView event{.fields = {.count = outcome.serf_members_missed,
                                .order = static_cast<starling_order>(outcome.order)}};
     if (outcome.duplicate) event.fields.flags = STARLING_EVENT_DUPLICATE;
@@ -86,17 +87,15 @@ class OrderedEvents final : public OptionalService {
 
   int publish(starling_request id, order::Publication publication) {
     if (const int code = check_space()) return code;
-    const auto submit = [&] {
-      return accepted(service_.ordering().publish(service_.now(), publication, outcomes_,
-                                                  static_cast<std::uint64_t>(id)));
-    };
-    const auto signer = node_.signer();
-    if (!signer) return submit();
-    const member::SignedPublication signed_event = member::sign_publication(*signer, publication);
+    if (!node_.settings().sign_key) return submit(id, publication);
+    if (node_.large_sends.busy()) return fail(STARLING_EBUSY);
+    if (needs_digest(publication.payload)) return publish_large(id, publication);
+    const member::SignedPublication signed_event =
+        member::sign_publication(*node_.signer(), publication);
     publication.client_id = signed_event.client_id;
     publication.payload = as_bytes(signed_event.payload);
     publication.borrowed = false;
-    return submit();
+    return submit(id, publication);
   }
   int commit(starling_request id, std::string_view name,
              const std::optional<order::Cursor>& cursor) {
@@ -126,6 +125,28 @@ class OrderedEvents final : public OptionalService {
     std::size_t unread_bytes = 0;
   };
 
+  int submit(starling_request id, const order::Publication& event) {
+    return accepted(service_.ordering().publish(service_.now(), event, outcomes_,
+                                                static_cast<std::uint64_t>(id)));
+  }
+  int publish_large(starling_request id, const order::Publication& given) {
+    const auto send = [this, id, given, topic = std::string(given.topic),
+                       name = std::string(given.name),
+                       client_id = std::string(given.client_id)](const LargeSends::Prepared& copy) {
+      if (const int code = check_space()) return code;
+      order::Publication event = given;
+      event.topic = topic;
+      event.name = name;
+      event.client_id = client_id;
+      event.payload = copy.payload;
+      const auto header = member::sign_publication(*node_.signer(), event, copy.digest);
+      event.client_id = header.client_id;
+      event.payload = copy.with_header(header.payload);
+      event.borrowed = true;
+      return submit(id, event);
+    };
+    return node_.large_sends.start({id, given.payload, given.borrowed, send});
+  }
   // The node itself reports the gaps of sender logs.
   void report_as_user_event(const order::Delivery& delivery) {
     if (delivery.kind == Kind::event && !delivery.already_delivered) {

@@ -95,9 +95,11 @@ starling_request starling_join(starling_node* node, const char* seed) {
 
 starling_request starling_leave(starling_node* node) {
   return request(node, [&](starling_request id) {
-    node->inner().leave({Node::drain_max, Node::drain_max}, [=](const Error& error) {
-      node->has_left = true;
-      node->requests.complete(id, error);
+    node->large_sends.when_idle([=] {
+      node->inner().leave({Node::drain_max, Node::drain_max}, [=](const Error& error) {
+        node->has_left = true;
+        node->requests.complete(id, error);
+      });
     });
     return STARLING_OK;
   });
@@ -152,7 +154,9 @@ starling_request starling_broadcast_burst(starling_node* node, const starling_us
       if (const int code = check_payload(payload, bytes, event_bytes_upper)) return code;
       command.name = name;
       command.payload = bytes_at(payload, bytes);
-      const bool borrows = given.borrow_payload != 0 && bytes > PlainEvent::bytes_max && !signs;
+      const bool borrows = given.borrow_payload != 0 && bytes > PlainEvent::bytes_max;
+      // The earlier events could complete the request while this one is being prepared.
+      if (borrows && signs && *count > 0) return fail(STARLING_EBUSY);
       command.borrowed_payload = borrows ? std::exchange(command.payload, {}) : Bytes();
       burst_bytes += command.name.size() + bytes;
       return node->broadcast(id, command);

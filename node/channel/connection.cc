@@ -30,12 +30,34 @@ void refuse(const ReplyTo& from, const Frame& frame, const SendFrame& send) {
   send(from, {!frame.from_server, frame.connection, frame.nonce, needs_cookie, !needs_cookie});
 }
 
+// Leaves space for the NUL of take_popped().
+void Connection::Queue::push(Bytes more) {
+  if (buffer_.size() + more.size() >= buffer_.capacity())
+    buffer_.reserve(buffer_.size() + std::max(buffer_.size(), more.size()) + 1);
+  buffer_.insert(buffer_.end(), more.begin(), more.end());
+}
+
+// Makes space for a large message and for the frames that arrive with its end.
+void Connection::Queue::expect(std::size_t count) {
+  constexpr std::size_t burst_bytes = 2 * flushed_frames_max * Frame::data_bytes_max;
+  if (count > burst_bytes / 2) buffer_.reserve(start_ + count + burst_bytes);
+}
+
+std::vector<std::byte> Connection::Queue::take_popped() {
+  Queue rest;
+  rest.push(bytes());
+  buffer_.resize(start_);
+  buffer_.push_back({});
+  return std::exchange(*this, std::move(rest)).buffer_;
+}
+
 void Connection::Queue::compact() {
   if (start_ == 0 || start_ < buffer_.size() / 2) return;
   buffer_.erase(buffer_.begin(), buffer_.begin() + static_cast<std::ptrdiff_t>(start_));
   start_ = 0;
-  if (buffer_.capacity() > idle_buffer_bytes_max + 8 * buffer_.size())
-    buffer_ = std::vector(buffer_);
+  if (buffer_.capacity() <= idle_buffer_bytes_max + 8 * buffer_.size()) return;
+  const std::vector<std::byte> content = std::exchange(buffer_, {});
+  if (!content.empty()) push(content);
 }
 
 Connection::Connection(Instant now, Budget& budget, const Options& options)
@@ -55,9 +77,9 @@ Connection::~Connection() {
   budget_.reserved -= reserved_;
 }
 
-[[gnu::flatten]] void Connection::write(Bytes header, Bytes body) {
+[[gnu::flatten]] void Connection::write(Bytes header, Bytes body, std::size_t further_bytes) {
   std::array<std::byte, length_bytes> length;
-  Writer(length).u32(static_cast<std::uint32_t>(header.size() + body.size()));
+  Writer(length).u32(static_cast<std::uint32_t>(header.size() + body.size() + further_bytes));
   for (const Bytes part : {Bytes(length), header, body}) output_.push(part);
 }
 
@@ -256,6 +278,8 @@ Instant Connection::check_stall(Instant now) {
 Instant Connection::flush(Instant now, const SendFrame& send) {
   input_.compact();
   output_.compact();
+  // Growing would copy the message. Only a client relies on the length, because it chose its peer.
+  if (!is_server_) input_.expect(std::min(next_message_bytes(), budget_.message_bytes_max));
   reserve(now);
   if (nonce_ != 0) update_window();
   for (const auto& [arrivals, received] : earlier_acks_) {

@@ -64,9 +64,14 @@ class Connection {
   Connection& operator=(const Connection&) = delete;
 
   // Queues one message, which consists of both parts. The caller bounds unsent_bytes().
-  void write(Bytes header, Bytes body);
+  // Calls of append() must supply `further_bytes` of it before the next message.
+  void write(Bytes header, Bytes body, std::size_t further_bytes = 0);
+  void append(Bytes part) { output_.push(part); }
   // Returns the next complete message. It is valid until the next receive() or flush().
   std::optional<Bytes> read();
+  // Call directly after read() to keep its message without a copy. Returns a buffer that ends with
+  // the message and a NUL.
+  std::vector<std::byte> take_message() { return input_.take_popped(); }
   // Returns false if the frame belongs to another connection with this id; see refuse().
   bool receive(Instant now, const ReplyTo& from, const Frame& frame);
   // Sends the frames that are due. Call after the functions above, and at the returned time.
@@ -99,9 +104,11 @@ class Connection {
   class Queue {
    public:
     Bytes bytes() const { return Bytes(buffer_).subspan(start_); }
-    void push(Bytes more) { buffer_.insert(buffer_.end(), more.begin(), more.end()); }
+    void push(Bytes more);
     void pop(std::size_t count) { start_ += count; }
     void compact();
+    void expect(std::size_t count);
+    std::vector<std::byte> take_popped();
 
    private:
     std::vector<std::byte> buffer_;

@@ -7,7 +7,53 @@ namespace starling::member {
 
 void LargeEvents::step(std::size_t bytes) {
   enabled_ = true;
-  reader_.limit_reassembly(hash(bytes));
+  allowances_.fill(bytes);
+  reader_.limit_reassembly(std::exchange(logs_wait_, false) ? 0 : hash(bytes));
+}
+
+void LargeEvents::flush() {
+  allowances_.fill(SIZE_MAX);
+  hash(SIZE_MAX);
+}
+
+bool LargeEvents::admit(const std::shared_ptr<const void>& owner, const Work& work) {
+  if (!enabled_) return true;
+  std::size_t& allowance = allowances_[work.from_logs ? 1 : 0];
+  if (allowance > 0 &&
+      (!needs_digest(work.hashed) || advance(entry_for(owner, work.hashed), allowance))) {
+    allowance -= std::min(allowance, work.bytes);
+    return true;
+  }
+  logs_wait_ |= work.from_logs;
+  if (logs_wait_) reader_.limit_reassembly(0);
+  return false;
+}
+
+LargeEvents::Known* LargeEvents::find(Bytes part) {
+  const auto found = std::ranges::find_if(known_, [part](const Known& known) {
+    return !known.buffer.expired() && known.part.data() == part.data() &&
+           known.part.size() == part.size();
+  });
+  return found == known_.end() ? nullptr : &*found;
+}
+
+LargeEvents::Known& LargeEvents::entry_for(const std::shared_ptr<const void>& owner, Bytes part) {
+  if (Known* const known = find(part)) return *known;
+  std::erase_if(known_, [](const Known& known) { return known.buffer.expired(); });
+  return known_.emplace_back(Known{owner, part});
+}
+
+// Returns true if the digest is complete.
+bool LargeEvents::advance(Known& known, std::size_t& allowance) {
+  if (known.digest) return true;
+  const std::size_t bytes = std::min(allowance, known.part.size() - known.offset);
+  if (!known.hasher) known.hasher.emplace();
+  known.hasher->add(known.part.subspan(known.offset, bytes));
+  known.offset += bytes;
+  hashed_bytes_ += bytes;
+  allowance -= bytes;
+  if (known.offset == known.part.size()) known.digest = known.hasher->finish();
+  return known.digest.has_value();
 }
 
 bool LargeEvents::hold(const Event& event, std::vector<Bytes> parts) {
@@ -16,8 +62,6 @@ bool LargeEvents::hold(const Event& event, std::vector<Bytes> parts) {
   // The reader has no buffer for an event that has been held before.
   std::vector<std::byte> buffer = reader_.take_buffer(event.as<events::User>()->payload);
   if (buffer.empty()) return false;
-  std::erase_if(known_, [](const Known& known) { return known.buffer.expired(); });
-  known_.reserve(known_.size() + parts.size());
   buffer_ = std::make_shared<std::vector<std::byte>>(std::move(buffer));
   parts_ = std::move(parts);
   held_ = event;
@@ -29,16 +73,8 @@ bool LargeEvents::hold(const Event& event, std::vector<Bytes> parts) {
 // Returns the unused allowance.
 std::size_t LargeEvents::hash(std::size_t allowance) {
   if (!held_) return allowance;
-  for (; !parts_.empty(); parts_.pop_back(), hasher_.reset(), offset_ = 0) {
-    const Bytes part = parts_.back();
-    const std::size_t bytes = std::min(allowance, part.size() - offset_);
-    if (!hasher_) hasher_.emplace();
-    hasher_->add(part.subspan(offset_, bytes));
-    offset_ += bytes;
-    hashed_bytes_ += bytes;
-    allowance -= bytes;
-    if (offset_ < part.size()) return 0;
-    known_.push_back({buffer_, part, hasher_->finish()});
+  for (; !parts_.empty(); parts_.pop_back()) {
+    if (!advance(entry_for(buffer_, parts_.back()), allowance)) return 0;
   }
   reader_.pause_logs(false);
   route_(*std::exchange(held_, std::nullopt));
@@ -48,11 +84,8 @@ std::size_t LargeEvents::hash(std::size_t allowance) {
 
 std::optional<PayloadDigest> LargeEvents::digest(Bytes part) {
   if (!needs_digest(part)) return std::nullopt;
-  for (const Known& known : known_) {
-    if (!known.buffer.expired() && known.part.data() == part.data() &&
-        known.part.size() == part.size())
-      return known.digest;
-  }
+  if (const Known* const known = find(part); known != nullptr && known->digest)
+    return known->digest;
   hashed_bytes_ += part.size();
   return PayloadHasher().add(part).finish();
 }

@@ -40,7 +40,7 @@ struct Publication {
   bool fallback = false;    // after the timeout, send the event in FIFO order instead of failing
   bool optimistic = false;  // also deliver the event as tentative; timeout at most a minute
 
-  // The payload stays valid until the outcome, so the other orders need not copy it.
+  // The payload stays valid until the outcome, so the call need not copy it.
   bool borrowed = false;
 };
 

@@ -20,6 +20,7 @@ void Client::disconnect() {
   connection_.reset();
   for (auto& [number, call] : calls_) call.stream_end = UINT64_MAX;
   acked_ = written_ = written_bytes_ = 0;
+  unwritten_ = {};
 }
 
 void Client::add(std::uint64_t number, Call call) {
@@ -36,7 +37,7 @@ Client::Calls::iterator Client::find(std::uint64_t number) {
 
 Client::Call Client::extract(Calls::iterator call) {
   last_ended_ = std::max(last_ended_, call->first);
-  if (call->first <= written_) written_bytes_ -= call->second.body.size();
+  if (call->first <= written_) written_bytes_ -= call->second.bytes();
   return std::move(calls_.extract(call).mapped());
 }
 
@@ -92,8 +93,18 @@ void Client::finish_calls(const OnEnd& on_end) {
   }
 }
 
+// Returns true if the last call is complete in the connection.
+bool Client::write_borrowed() {
+  if (unwritten_.empty()) return true;
+  if (connection_->unsent_bytes() >= unsent_calls_bytes_max) return false;
+  const Bytes part = unwritten_.first(std::min(unwritten_.size(), unsent_calls_bytes_max));
+  connection_->append(part);
+  unwritten_ = unwritten_.subspan(part.size());
+  return unwritten_.empty();
+}
+
 [[gnu::flatten]] void Client::write_calls(const Group& group) {
-  for (auto at = calls_.upper_bound(written_); at != calls_.end(); ++at) {
+  for (auto at = calls_.upper_bound(written_); write_borrowed() && at != calls_.end(); ++at) {
     Call& call = at->second;
     if (written_bytes_ >= window_bytes || connection_->unsent_bytes() >= unsent_calls_bytes_max)
       return;
@@ -102,11 +113,21 @@ void Client::finish_calls(const OnEnd& on_end) {
     const Duration age = state_.now.at - call.age_from.value_or(state_.now.at);
     const auto age_us = static_cast<std::uint64_t>(age / std::chrono::microseconds(1));
     write_fields(Request{call.kind, at->first, group.head, call.sent_after, age_us}, header);
-    connection_->write(header.written(), as_bytes(call.body));
-    call.stream_end = connection_->written();
+    if (call.borrowed.empty()) {
+      connection_->write(header.written(), as_bytes(call.body));
+    } else {
+      std::array<std::byte, sizeof(std::uint64_t)> digits;
+      Writer size(digits);
+      put_varint(call.borrowed.size(), size);
+      connection_->write(header.written(), as_bytes(call.body).first(call.body.size() - 1),
+                         size.size() + call.borrowed.size());
+      connection_->append(size.written());
+      unwritten_ = call.borrowed;
+    }
+    call.stream_end = connection_->written() + unwritten_.size();
     call.sent_after = call.sent_after.value_or(group.head);
     written_ = at->first;
-    written_bytes_ += call.body.size();
+    written_bytes_ += call.bytes();
   }
 }
 
@@ -119,6 +140,8 @@ Instant Client::flush() {
        now >= connection_->heard_at() + client_silence_max)) {
     disconnect();
   }
+  // The message of an expired call cannot be completed.
+  if (!unwritten_.empty() && !calls_.contains(written_)) disconnect();
   if (!connection_) {
     if (calls_.empty()) return Instant::max();
     connection_.emplace(now, state_.client_budget,

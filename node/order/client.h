@@ -29,6 +29,11 @@ class Client {
     std::shared_ptr<OutcomeListener> listener = {};
     std::uint64_t tag = 0;
     bool fallback = false, optimistic = false;
+    // The content of the sized field that ends `body` and is empty there. Valid until the call
+    // ends.
+    Bytes borrowed = {};
+
+    std::size_t bytes() const { return body.size() + borrowed.size(); }
   };
   // Receives a call that has ended, and its response, or nullptr after the deadline. May add calls.
   using OnEnd = std::function<void(GroupId group, std::uint64_t number, Call& call,
@@ -52,6 +57,8 @@ class Client {
   void on_frame(const ReplyTo& from, const Frame& frame);
   // Ends the calls that have a response or have expired.
   void finish_calls(const OnEnd& on_end);
+  // Call from OnEnd to keep its response; see Connection::take_message().
+  Buffer take_response() { return connection_->take_message(); }
   // Sends what is due. Returns when to call both functions again.
   Instant flush();
 
@@ -60,6 +67,7 @@ class Client {
   Calls::iterator find(std::uint64_t number);
   Call extract(Calls::iterator call);
   void write_calls(const Group& group);
+  bool write_borrowed();
   void disconnect();
   void note_progress();
 
@@ -77,6 +85,7 @@ class Client {
   std::string leader_;
   std::uint64_t written_ = 0;  // the last call that was written to this connection
   std::size_t written_bytes_ = 0;
+  Bytes unwritten_;  // the rest of that call's borrowed bytes
 };
 
 }  // namespace starling::order

@@ -239,6 +239,8 @@ Instant HoldbackQueue::wait_for_dependencies(Held& held) {
     const Instant until =
         held.received_at + (may_precede_join ? join_margin : state_.options.gap_time);
     if (state_.now.at < until && !is_full()) return until;
+    // The dependency may be among the postponed events.
+    if ((postponed_ || resumes_) && !is_full()) return state_.now.at;
     run.skipped = dependency.number;
     if (may_precede_join) continue;
     raise_timestamp(after_missing_, held);
@@ -288,12 +290,25 @@ void HoldbackQueue::deliver(const Held& held) {
   log_.append(held.event);
 }
 
+// Returns true if the verification of a due event has to wait for a later poll.
+bool HoldbackQueue::postpones(const LocalEvent& event) {
+  if (!state_.options.authorize || is_full()) return false;
+  // The host can keep no digest of a large payload without an owner.
+  const Bytes payload = event.delivery.payload;
+  if ((needs_digest(payload) && !event.payload_owner) ||
+      state_.host.may_read_entry(event.payload_owner, payload, true))
+    return false;
+  postponed_ = true;
+  return true;
+}
+
 Instant HoldbackQueue::drain(std::pmr::deque<Held>& queue) {
   for (; !queue.empty(); queue.pop_front()) {
     Held& held = queue.front();
     if (held.number != 0) pass_earlier(held);
     const Instant until = held.request ? wait_for_topics(held) : wait_for_dependencies(held);
     if (until != Instant::min()) return until;
+    if (postpones(*held.event)) return state_.now.at;
     held_bytes_ -= held.bytes();
     --held_count_;
     deliver(held);
@@ -308,6 +323,7 @@ Instant HoldbackQueue::release_by_time() {
     if (!by_time_.contains(key)) continue;
     if (due > state_.now.at && !is_full()) return due;
     while (!by_time_.empty() && by_time_.begin()->first <= key) {
+      if (postpones(*by_time_.begin()->second)) return state_.now.at;
       LocalEventPtr event = std::move(by_time_.extract(by_time_.begin()).mapped());
       Delivery& delivery = event->delivery;
       delivery.late = delivery.timestamp < released_timestamps_.of(hash_topic(delivery.topic));
@@ -323,6 +339,7 @@ Instant HoldbackQueue::release_by_time() {
 }
 
 Instant HoldbackQueue::poll() {
+  resumes_ = std::exchange(postponed_, false);
   const Instant time_due = release_by_time();
   // A pass can satisfy the dependencies of a sender that it has already visited, so the loop ends
   // after a pass that follows one without a delivery.

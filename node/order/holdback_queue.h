@@ -86,6 +86,7 @@ class HoldbackQueue {
   void hold(std::uint64_t sender, Held held);
   Instant release_by_time();
   bool is_full() const { return released_ || held_bytes_ > state_.options.retention_bytes; }
+  bool postpones(const LocalEvent& event);
   void forget_future();
   void note_change(std::uint64_t run);
 
@@ -98,6 +99,7 @@ class HoldbackQueue {
   std::uint64_t after_missing_ = 0, last_causal_ = 0;
   std::uint64_t accepted_ = 0;
   bool released_ = false;
+  bool postponed_ = false, resumes_ = false;  // postpones() was true in this poll; in the last one
   // The runs that take_changes() reports, and those that it has reported and not as forgotten.
   std::set<std::uint64_t> changed_, saved_;
   std::size_t held_bytes_ = 0, held_count_ = 0;

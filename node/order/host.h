@@ -52,6 +52,16 @@ class Host : public DirectSender {
   // Returns the owner of the payload in Ordering::on_event(), or nullptr if it has to be copied. A
   // NUL follows an owned payload.
   virtual std::shared_ptr<const void> share_buffer(Bytes /*payload*/) { return {}; }
+  // These two let a host bound its calls. After false, a later poll asks again. `owner` holds the
+  // bytes. With `live`, the host should pass no further events until then.
+  virtual bool may_verify_response(const std::shared_ptr<const void>& /*owner*/,
+                                   Bytes /*content*/) {
+    return true;
+  }
+  virtual bool may_read_entry(const std::shared_ptr<const void>& /*owner*/, Bytes /*payload*/,
+                              bool /*live*/) {
+    return true;
+  }
   // May return the digest of `content`, so that Ordering need not compute it.
   virtual std::optional<PayloadDigest> digest(Bytes /*content*/) { return {}; }
 };

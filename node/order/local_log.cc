@@ -95,7 +95,8 @@ LocalEventPtr LocalLog::take_tentative(Copy& copy) {
 void LocalLog::void_tentative(Copy& copy) {
   const LocalEventPtr tentative = take_tentative(copy);
   if (!tentative) return;
-  auto voided = std::make_shared<LocalEvent>(tentative->delivery);
+  auto voided = std::make_shared<LocalEvent>(tentative->delivery, std::pmr::new_delete_resource(),
+                                             tentative->payload_owner);
   voided->delivery.kind = Delivery::Kind::voided;
   voided->run = tentative->run;
   push(std::move(voided));

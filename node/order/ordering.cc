@@ -146,7 +146,9 @@ std::expected<ReceivedBatch, std::string_view> Ordering::Impl::verify_batch(cons
   if (!batch) return std::unexpected("malformed");
   if (auto owner = state.take_payload(bytes))
     return ReceivedBatch{.storage = std::move(owner), .batch = *batch, .shareable = true};
-  auto copy = state.make_shared<std::pmr::string>(as_text(batch->entries));
+  // The host may keep a weak pointer to a large batch for longer than `state.memory` exists.
+  auto copy = needs_digest(bytes) ? std::make_shared<std::pmr::string>(as_text(batch->entries))
+                                  : state.make_shared<std::pmr::string>(as_text(batch->entries));
   batch->entries = as_bytes(*copy);
   return ReceivedBatch{std::move(copy), *batch};
 }
@@ -375,12 +377,14 @@ void Ordering::rekey(const Keyring& keyring) {
 Instant Ordering::poll(Now now) {
   impl_->set_time(now);
   impl_->state.polling = true;
+  impl_->state.reader_waits = false;
   Instant due = impl_->state.now.at;
   for (int round = 0; round < poll_rounds_max && due <= impl_->state.now.at; ++round) {
     impl_->state.poll_requested = false;
     due = impl_->poll_parts();
   }
   impl_->state.polling = false;
+  if (impl_->state.reader_waits) return due;
   impl_->passed = impl_->holdback.passed();
   impl_->trim();
   return due;

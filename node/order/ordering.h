@@ -25,7 +25,8 @@ struct OrderOptions {
   // Topics that accept only sequenced events.
   std::vector<std::string> verified_topics = {};
   // If set, returns the tokens to accept for a comma-separated topic list; by default, HMACs.
-  std::function<SequencerTrust(std::string_view topics)> sequencer_trust = {};
+  // The result must stay valid until the token has been checked.
+  std::function<const SequencerTrust&(std::string_view topics)> sequencer_trust = {};
   // If set, returns why an event is denied, or "". It may set the signer and shorten the payload,
   // or replace a received event with a gap.
   std::function<std::string(const Authorization&, Delivery&)> authorize = {};

@@ -18,6 +18,7 @@ std::uint64_t nanoseconds_of(Instant time) {
   return static_cast<std::uint64_t>(time.time_since_epoch().count());
 }
 
+// The result lacks a borrowed payload.
 BatchEntry entry_of(const Client::Call& call) {
   Reader in(as_bytes(call.body));
   return read_entry(in);
@@ -46,6 +47,21 @@ struct CommitOutcomes final : OutcomeListener {
   std::size_t left = 0;
   std::string error;
   bool uncertain = false;
+};
+
+// Delays the outcome of an optimistic event until its tentative copy has returned the payload.
+struct LentOutcome final : OutcomeListener {
+  void on_outcome(std::uint64_t tag, const Outcome& given) override {
+    if (given.order != Order::none) {
+      outcome = given;
+      outcome.error = error = given.error;
+    }
+    if (--left == 0) listener->on_outcome(tag, outcome);
+  }
+  std::shared_ptr<OutcomeListener> listener;
+  int left = 2;
+  Outcome outcome;
+  std::string error;
 };
 
 }  // namespace
@@ -120,7 +136,8 @@ std::expected<void, std::string> Publisher::publish(Publication event,
                     .listener = std::move(listener),
                     .tag = tag,
                     .fallback = event.fallback && !state_.is_verified(event.topic),
-                    .optimistic = event.optimistic};
+                    .optimistic = event.optimistic,
+                    .borrowed = event.borrowed ? event.payload : Bytes()};
   // After a revert of this member's memory, a new event must not pass for the retry of an old one.
   if (std::exchange(numbered_at_, state_.now.at) != state_.now.at)
     last_number_ += Rng(nanoseconds_of(state_.now.at)).next() % number_step_max;
@@ -132,9 +149,14 @@ std::expected<void, std::string> Publisher::publish(Publication event,
       .name = event.name,
       .client_id = event.client_id,
       .copy_timestamp = call.fallback || call.optimistic ? holdback_.next_timestamp() : 0,
-      .payload = event.payload};
+      .payload = event.borrowed ? Bytes() : event.payload};
   call.body = body_of(entry, state_.memory);
-  if (call.optimistic) broadcast_copy(StampKind::tentative, entry, {});
+  std::shared_ptr<LentOutcome> lender;
+  if (call.optimistic && event.borrowed) {
+    lender = std::make_shared<LentOutcome>();
+    lender->listener = std::exchange(call.listener, lender);
+  }
+  if (call.optimistic) broadcast_copy(StampKind::tentative, call, {.tag = tag, .lender = lender});
   add_call(owner, entry.number, std::move(call));
   return {};
 }
@@ -190,15 +212,20 @@ void Publisher::broadcast(Stamp stamp, commands::UserEvent event, OrderState::Br
   state_.broadcast(event, std::move(pending));
 }
 
-void Publisher::broadcast_copy(StampKind kind, const BatchEntry& entry,
+void Publisher::broadcast_copy(StampKind kind, const Client::Call& call,
                                OrderState::Broadcast pending) {
+  const BatchEntry entry = entry_of(call);
+  commands::UserEvent event{.name = entry.name};
+  if (kind != StampKind::withdrawn) {
+    event.payload = entry.payload;
+    event.borrowed_payload = call.borrowed;
+  }
   broadcast({.kind = kind,
              .topic = entry.topic,
              .run = entry.run,
              .timestamp = entry.copy_timestamp,
              .fallback = kind == StampKind::fifo},
-            {.name = entry.name, .payload = kind == StampKind::withdrawn ? Bytes() : entry.payload},
-            std::move(pending));
+            event, std::move(pending));
 }
 
 void Publisher::on_broadcast_done(const events::Done& done) {
@@ -207,6 +234,7 @@ void Publisher::on_broadcast_done(const events::Done& done) {
   (pending.of_sequencer ? state_.sequencer_bytes : state_.publication_bytes) -= pending.bytes;
   const bool ok = done.result == CommandResult::ok;
   if (ok && pending.topic) history_.add(*pending.topic, done.event);
+  if (pending.lender) pending.lender->on_outcome(pending.tag, {});
   if (!pending.listener) {
     if (!ok || done.number == 0) return;
     return state_.host.log(Host::Severity::warning, "order-serf",
@@ -238,7 +266,7 @@ TopicsResponse Publisher::topics_for(const TopicsRequest& request) const {
 }
 
 void Publisher::add_call(std::optional<GroupId> group, std::uint64_t number, Client::Call call) {
-  state_.publication_bytes += call.body.size() + call_overhead_bytes;
+  state_.publication_bytes += call.bytes() + call_overhead_bytes;
   if (!group || !waiting_.empty()) return waiting_.push_back({group, number, std::move(call)});
   clients_.try_emplace(*group, state_, *group).first->second.add(number, std::move(call));
 }
@@ -253,7 +281,7 @@ void Publisher::begin_run() {
 void Publisher::submit_again(GroupId group, Client::Call call) {
   BatchEntry entry = entry_of(call);
   if (entry.run == state_.run) begin_run();
-  if (call.optimistic) broadcast_copy(StampKind::withdrawn, entry, {});
+  if (call.optimistic) broadcast_copy(StampKind::withdrawn, call, {});
   entry.run = state_.run;
   entry.number = ++last_number_;
   call.body = body_of(entry, state_.memory);
@@ -325,7 +353,7 @@ std::string Publisher::error_of(GroupId id, const Client::Call& call,
 
 // `group` is GroupId::local for a call that had no group.
 void Publisher::on_end(GroupId group, Client::Call& call, const Response* response) {
-  state_.publication_bytes -= call.body.size() + call_overhead_bytes;
+  state_.publication_bytes -= call.bytes() + call_overhead_bytes;
   const bool is_commit = call.kind == Request::Kind::commit;
   if (!is_commit && response != nullptr && response->status == Response::Status::stale_run) {
     // If the later event is this publisher's own, there was no revert: the response to the first
@@ -355,13 +383,13 @@ void Publisher::on_end(GroupId group, Client::Call& call, const Response* respon
   if (!error.empty() && call.fallback && !too_large && !denied) {
     ++state_.counters.fallbacks;
     const BatchEntry entry = entry_of(call);
-    return broadcast_copy(StampKind::fifo, entry,
+    return broadcast_copy(StampKind::fifo, call,
                           {.listener = std::move(call.listener),
                            .tag = call.tag,
                            .outcome = {.order = Order::fifo, .timestamp = entry.copy_timestamp}});
   }
   if (call.optimistic && (outcome.duplicate || (!error.empty() && !outcome.uncertain))) {
-    broadcast_copy(StampKind::withdrawn, entry_of(call), {});
+    broadcast_copy(StampKind::withdrawn, call, {});
   }
   ++(error.empty() ? state_.counters.published : state_.counters.publish_failures);
   call.listener->on_outcome(call.tag, outcome);

@@ -38,7 +38,7 @@ class Publisher {
  private:
   std::string check(const Publication& publication) const;
   void broadcast(Stamp stamp, commands::UserEvent event, OrderState::Broadcast pending);
-  void broadcast_copy(StampKind kind, const BatchEntry& entry, OrderState::Broadcast pending);
+  void broadcast_copy(StampKind kind, const Client::Call& call, OrderState::Broadcast pending);
   void add_call(std::optional<GroupId> group, std::uint64_t number, Client::Call call);
   void submit_again(GroupId group, Client::Call call);
   Instant route_waiting();

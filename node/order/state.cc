@@ -61,10 +61,10 @@ void OrderState::request_poll() {
 
 bool OrderState::has_valid_token(TokenKeys::Purpose purpose, const BatchStamp& stamp,
                                  Bytes content) {
-  return keys.check(
-      purpose, stamp, content,
-      options.sequencer_trust ? options.sequencer_trust(stamp.topics) : SequencerTrust{},
-      host.digest(content));
+  const SequencerTrust hmacs;
+  return keys.check(purpose, stamp, content,
+                    options.sequencer_trust ? options.sequencer_trust(stamp.topics) : hmacs,
+                    host.digest(content));
 }
 
 bool OrderState::is_verified(std::string_view topic) const {

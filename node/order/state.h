@@ -18,7 +18,8 @@ struct ReceivedBatch {
   Batch batch;
   std::uint64_t arrival = 0;  // see OrderState::arrivals
   LamportTime time{};
-  bool shareable = false;  // `storage` is from Host::share_buffer()
+  bool shareable = false;  // a NUL follows the batch, and `storage` may outlive the Ordering
+  bool fetched = false;
 };
 
 // What a member knows of one group's log.
@@ -54,9 +55,10 @@ struct OrderState {
     std::shared_ptr<OutcomeListener> listener = {};  // if set, receives `outcome` on completion
     std::uint64_t tag = 0;
     Outcome outcome = {};
-    std::optional<TopicHash> topic = {};   // of a FIFO, causal or time order event
-    std::optional<Position> copy_of = {};  // for the Serf copy of a sequenced event
-    std::size_t bytes = 0;                 // set by broadcast()
+    std::optional<TopicHash> topic = {};           // of a FIFO, causal or time order event
+    std::optional<Position> copy_of = {};          // for the Serf copy of a sequenced event
+    std::shared_ptr<OutcomeListener> lender = {};  // if set, receives an empty outcome
+    std::size_t bytes = 0;                         // set by broadcast()
   };
   void broadcast(commands::UserEvent event, Broadcast pending);
 
@@ -104,6 +106,7 @@ struct OrderState {
   std::uint64_t arrivals = 0;
 
   bool polling = false, poll_requested = false;
+  bool reader_waits = false;  // in this poll, Host::may_read_entry() has refused a live entry
   std::pmr::deque<std::pmr::string> loopback{&memory};
   std::pmr::deque<Broadcast> broadcasts{&memory};
   std::size_t publication_bytes = 0;  // of requests and broadcasts without an outcome

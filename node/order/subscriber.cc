@@ -33,7 +33,7 @@ void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::
   CHECK(place.fetch == number);
   place.fetch = 0;
   place.fetch_at = state_.now.at + fetch_retry_interval;
-  const std::uint64_t arrival = ++state_.arrivals;
+  ++state_.arrivals;
   if (response.status == Response::Status::unknown_consumer) {
     if (place.name == Subscriber::Name::unasked) place.name = Subscriber::Name::absent;
     return;
@@ -52,15 +52,42 @@ void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::
                                in_quotes(subscriber.subscription_.name) +
                                "; delete unused ones with 'starling topics -delete-consumer'");
   }
+  Unverified received{group, number, call.tag, {}, response.body};
+  if (needs_digest(response.body)) {
+    received.storage = std::make_shared<Buffer>(clients_.at(group).take_response());
+  } else {
+    auto copy = std::make_shared<std::string>(as_text(response.body));
+    received.body = as_bytes(*copy);
+    received.storage = std::move(copy);
+  }
+  place.fetch = number;
+  if (!try_verify(received)) unverified_.push_back(std::move(received));
+}
 
+// Returns false if the response has to wait. Its fetch may have been canceled meanwhile.
+bool Subscribers::try_verify(const Unverified& response) {
+  const auto found = all_.find(response.subscriber);
+  if (found == all_.end() || found->second->places_.at(response.group).fetch != response.fetch)
+    return true;
+  Reader in(response.body);
+  read_sized(in, stamp_bytes_max);
+  if (!state_.host.may_verify_response(response.storage, in.rest())) return false;
+  verify(response, *found->second);
+  return true;
+}
+
+void Subscribers::verify(const Unverified& response, Subscriber& subscriber) {
+  const GroupId group = response.group;
+  Subscriber::Place& place = subscriber.places_.at(group);
+  place.fetch = 0;
+  const std::uint64_t arrival = ++state_.arrivals;
   Reader in(response.body);
   const Decoded<BatchStamp> stamp = read_message<BatchStamp>(read_sized(in, stamp_bytes_max));
   if (!stamp || stamp->topics != list_text(state_.groups.at(group).topics) ||
       !state_.has_valid_token(TokenKeys::Purpose::fetch, *stamp, in.rest())) {
     return state_.reject("response", "invalid token");
   }
-  const auto storage = std::make_shared<const Buffer>(in.rest().begin(), in.rest().end());
-  const Decoded<Fetched> fetched = read_message<Fetched>(*storage);
+  const Decoded<Fetched> fetched = read_message<Fetched>(in.rest());
   if (!fetched) return state_.reject("response", "malformed");
   std::deque<ReceivedBatch> batches;
   Position position = fetched->start;
@@ -68,7 +95,11 @@ void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::
     const Decoded<Batch> batch = decode_batch(bytes);
     if (!batch || !batch->contains(position)) return state_.reject("response", "malformed");
     position = batch->end();
-    batches.push_back({storage, *batch, arrival});
+    batches.push_back({.storage = response.storage,
+                       .batch = *batch,
+                       .arrival = arrival,
+                       .shareable = &bytes.back() == &response.body.back(),
+                       .fetched = true});
   }
   if (std::max(position, fetched->head).epoch > state_.epoch_limit())
     return state_.reject("response", "epoch above the limit");
@@ -78,6 +109,7 @@ void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::
 }
 
 Instant Subscribers::poll() {
+  std::erase_if(unverified_, [this](const Unverified& response) { return try_verify(response); });
   for (auto& [group, client] : clients_) {
     // A fetch has no deadline, so it always has a response.
     client.finish_calls(
@@ -95,7 +127,7 @@ Instant Subscribers::poll() {
     }
     at = all_.upper_bound(number);
   }
-  Instant due = Instant::max();
+  Instant due = unverified_.empty() ? Instant::max() : state_.now.at;
   for (const auto& [number, subscriber] : all_) {
     if (subscriber->idle_since_) due = std::min(due, subscriber->wake_at_);
   }
@@ -395,7 +427,18 @@ bool Subscriber::prepare(GroupId id, Place& place) {
   return true;
 }
 
-// Returns nullptr for a denied event or one of another topic, as does read_local().
+bool Subscriber::may_read(const Place& place, const BatchEntry& entry) {
+  const bool live = role_ == Role::member || !place.current.fetched;
+  if (state_.host.may_read_entry(place.current.storage,
+                                 matches(entry.topic) ? entry.payload : Bytes(), live))
+    return true;
+  postponed_ = true;
+  wake_at_ = state_.now.at;
+  state_.reader_waits |= live;
+  return false;
+}
+
+// Returns nullptr for an event that is postponed, denied or of another topic.
 const Delivery* Subscriber::read_place(GroupId id, Place& place) {
   if (place.gap) {
     delivery_ = *std::exchange(place.gap, std::nullopt);
@@ -403,7 +446,10 @@ const Delivery* Subscriber::read_place(GroupId id, Place& place) {
     return &delivery_;
   }
   const Batch& batch = place.current.batch;
-  const BatchEntry entry = read_entry(place.entries);
+  Reader rest = place.entries;
+  const BatchEntry entry = read_entry(rest);
+  if (!may_read(place, entry)) return nullptr;
+  place.entries = rest;
   const Position before = std::exchange(place.position, {batch.epoch, place.position.counter + 1});
   moved_ = true;
   if (!matches(entry.topic)) return nullptr;
@@ -522,7 +568,7 @@ const Delivery* Subscriber::read_any() {
     if (first == UINT64_MAX) return void_expired();
     const Delivery* const delivery =
         chosen != nullptr ? read_place(chosen->first, chosen->second) : read_local();
-    if (delivery != nullptr) return delivery;
+    if (delivery != nullptr || std::exchange(postponed_, false)) return delivery;
   }
 }
 

@@ -32,6 +32,15 @@ class Subscribers {
 
  private:
   friend class Subscriber;
+  // The response to a fetch.
+  struct Unverified {
+    GroupId group{};
+    std::uint64_t fetch = 0, subscriber = 0;
+    std::shared_ptr<const void> storage;
+    Bytes body;
+  };
+  bool try_verify(const Unverified& response);
+  void verify(const Unverified& response, Subscriber& subscriber);
   void on_fetched(GroupId group, std::uint64_t number, const Client::Call& call,
                   const Response& response);
   std::uint64_t local_epoch() const { return state_.run >> 32; }
@@ -40,6 +49,7 @@ class Subscribers {
   LocalLog& log_;
   std::map<std::uint64_t, Subscriber*> all_;
   std::map<GroupId, Client> clients_;
+  std::vector<Unverified> unverified_;              // at most one per subscriber and group
   std::map<std::string, std::uint64_t> committed_;  // see on_commit()
   std::uint64_t last_number_ = 0;                   // of subscribers and fetches
 };
@@ -93,6 +103,7 @@ class Subscriber final : public Consumer {
   void apply_fetched(GroupId id, Place& place, const Fetched& fetched,
                      std::deque<ReceivedBatch> batches);
   void set_gap(GroupId id, Place& place, Position after, Position end, std::uint64_t missed);
+  bool may_read(const Place& place, const BatchEntry& entry);
   const Delivery* read_place(GroupId id, Place& place);
   const Delivery* read_local();
   const Delivery* read_any();
@@ -127,7 +138,8 @@ class Subscriber final : public Consumer {
   Instant void_at_ = Instant::max();  // none of them expires earlier
 
   Delivery delivery_;
-  bool moved_ = false;  // the cursor has changed since the last delivery
+  bool postponed_ = false;  // the host has refused the next entry
+  bool moved_ = false;      // the cursor has changed since the last delivery
   Instant progress_at_{};
   // Set while next() has nothing: the value of OrderState::arrivals, and when to try again anyway.
   std::optional<std::uint64_t> idle_since_;

@@ -65,7 +65,7 @@ typedef enum {
   /* A log line in `payload`. `name` is its level: "TRACE", "DEBUG", "INFO", "WARN" or "ERR". */
   STARLING_LOG = 24,
   /* The queue was full, and `count` events were dropped. List the members and the KV store again.
-   */
+     `sender` is set only if all of them were this member's own. */
   STARLING_OVERFLOW = 25,
   /* starling_ready() has become true for the first time. Reported once, and never dropped. */
   STARLING_READY = 26
@@ -144,9 +144,9 @@ STARLING_API int starling_next_event(starling_node* node, starling_event* event,
    their number. It waits only for the first. `events[0].size` gives the size of all elements. A
    result below `count` does not mean that the queue is empty.
 
-   Unordered user events of up to 16 KiB need no allocation unless they are signed. With "data_dir",
-   all returned events count as delivered. After starling_stop(), the next run continues with the
-   first unread user event. */
+   Unordered user events of up to 16 KiB need no allocation, except in OpenSSL if signed. With
+   "data_dir", all returned events count as delivered. After starling_stop(), the next run continues
+   with the first unread user event. */
 STARLING_API int starling_next_events(starling_node* node, starling_event* events, size_t count,
                                       int timeout_ms);
 

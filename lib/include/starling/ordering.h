@@ -24,7 +24,7 @@ typedef struct {
   uint32_t timeout_ms;   /* total order: the wait for a sequencer; 0 selects 5 s */
   int fallback;          /* total order: use FIFO order after the timeout, instead of failing */
   int optimistic;        /* total order: also deliver the event as tentative */
-  int borrow_payload;    /* other orders: as in starling_broadcast_options */
+  int borrow_payload;    /* as in starling_broadcast_options */
 } starling_publish_options;
 
 /* Publishes an ordered event. The completion has its `id`, the `order` used, and `flags`. Returns

@@ -42,7 +42,9 @@ typedef struct {
   int coalesce;          /* receivers may skip the event for a later one of its name */
   int starling_only;     /* accept an event that is too large for Serf members */
   /* Saves the copy of a large payload, which takes about 1 ms per MiB. The payload must then stay
-     unchanged until the completion, or after STARLING_NAME_LOST until the node is freed. */
+     unchanged until the completion, or after STARLING_NAME_LOST until the node is freed. With
+     "sign_key", a polled node copies and hashes a payload above 64 KiB in steps while events are
+     read. Until then, further events return STARLING_EBUSY, and a leave waits. */
   int borrow_payload;
 } starling_broadcast_options;
 

@@ -1,4 +1,4 @@
-// ShortText: a string for temporary messages, which uses the heap only above inline_bytes_max.
+// InlineText: a string for temporary messages, which uses the heap only above inline_bytes_max.
 #pragma once
 
 #include <array>
@@ -7,11 +7,12 @@
 
 namespace starling::member {
 
-class ShortText {
+template <std::size_t InlineBytes>
+class InlineText {
  public:
-  static constexpr std::size_t inline_bytes_max = 2'048;
+  static constexpr std::size_t inline_bytes_max = InlineBytes;
 
-  ShortText& operator+=(std::string_view more) {
+  InlineText& operator+=(std::string_view more) {
     if (size_ + more.size() <= inline_bytes_max) {
       more.copy(inline_.data() + size_, more.size());
     } else {
@@ -21,7 +22,7 @@ class ShortText {
     size_ += more.size();
     return *this;
   }
-  ShortText& operator+=(char letter) { return *this += std::string_view(&letter, 1); }
+  InlineText& operator+=(char letter) { return *this += std::string_view(&letter, 1); }
   // The view is valid until the text changes or moves.
   operator std::string_view() const {
     return {heap_.empty() ? inline_.data() : heap_.data(), size_};
@@ -32,5 +33,9 @@ class ShortText {
   std::string heap_;
   std::size_t size_ = 0;
 };
+
+using ShortText = InlineText<2'048>;
+// Holds a signed event of 16 KiB. The delivery of a larger one allocates in any case.
+using PayloadText = InlineText<17u << 10>;
 
 }  // namespace starling::member

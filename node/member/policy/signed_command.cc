@@ -22,20 +22,21 @@ void append_validity(const CommandValidity& validity, auto& out) {
   }
 }
 
-void append_signed(const Ed25519Key& key, std::string_view domain, const CommandParts& command,
-                   const CommandValidity& validity, auto& out) {
+ShortText header_of(const Ed25519Key& key, std::string_view domain, const CommandParts& command,
+                    const CommandValidity& validity) {
+  ShortText out;
   out += signed_magic;
   out += as_text(Bytes(key.public_key()).first(SignedPayload::key_id_bytes));
   append_validity(validity, out);
   out += as_text(key.sign(as_bytes(signed_message(domain, command, validity))));
-  out += command.payload;
+  return out;
 }
 
 }  // namespace
 
-ShortText signed_message(std::string_view domain, const CommandParts& command,
-                         const CommandValidity& validity) {
-  ShortText message;
+PayloadText signed_message(std::string_view domain, const CommandParts& command,
+                           const CommandValidity& validity) {
+  PayloadText message;
   message += "starling signed command 1";
   message += static_cast<char>(command.kind);
   append_validity(validity, message);
@@ -45,7 +46,7 @@ ShortText signed_message(std::string_view domain, const CommandParts& command,
   }
   const Bytes payload = as_bytes(command.payload);
   append_big_endian(payload.size(), message);
-  if (needs_digest(payload)) {
+  if (needs_digest(payload) && !command.unhashed) {
     message += as_text(command.digest ? *command.digest : PayloadHasher().add(payload).finish());
   } else {
     message += command.payload;
@@ -60,8 +61,8 @@ Bytes signed_part(Bytes payload) {
 
 std::string sign_command(const Ed25519Key& key, std::string_view domain,
                          const CommandParts& command, const CommandValidity& validity) {
-  std::string out;
-  append_signed(key, domain, command, validity, out);
+  std::string out(header_of(key, domain, command, validity));
+  out += command.payload;
   return out;
 }
 
@@ -94,8 +95,8 @@ std::string CommandSigner::sign(const CommandParts& command) const {
   return sign_command(key, domain, command, {now_us, now_us + lifetime_us, id});
 }
 
-void CommandSigner::sign(const CommandParts& command, ShortText& out) const {
-  append_signed(key, domain, command, {now_us, now_us + lifetime_us, id}, out);
+ShortText CommandSigner::header(const CommandParts& command) const {
+  return header_of(key, domain, command, {now_us, now_us + lifetime_us, id});
 }
 
 std::string CommandSigner::sign_kv(const CommandParts& command, std::uint64_t ttl_us) const {

@@ -30,6 +30,7 @@ struct CommandParts {
   std::string_view filters = {};  // a query's encoded filters, or ordered_attributes()
   std::string_view payload = {};
   std::optional<PayloadDigest> digest = {};  // of the payload without a header, if it is known
+  bool unhashed = false;  // the signature covers even a large payload itself, as in version 1.0
 };
 
 struct CommandValidity {
@@ -56,8 +57,8 @@ std::optional<SignedPayload> decode_signed_payload(std::string_view bytes);
 // Returns the bytes after the header, or none if `payload` has no header.
 Bytes signed_part(Bytes payload);
 // Returns the message that the signature covers. `command.payload` has no header.
-ShortText signed_message(std::string_view domain, const CommandParts& command,
-                         const CommandValidity& validity);
+PayloadText signed_message(std::string_view domain, const CommandParts& command,
+                           const CommandValidity& validity);
 
 // Returns the CommandParts::filters of an ordered event. `order` is the value of its Order.
 ShortText ordered_attributes(std::uint8_t order, std::string_view client_id, std::string_view name);
@@ -76,8 +77,8 @@ struct CommandSigner {
 
   // Returns the signed payload, which is valid for lifetime_us.
   std::string sign(const CommandParts& command) const;
-  // The same, appended to `out`.
-  void sign(const CommandParts& command, ShortText& out) const;
+  // Returns only the header, which has SignedPayload::header_bytes.
+  ShortText header(const CommandParts& command) const;
   // Returns the value of a signed kv_set or kv_delete request. A `ttl_us` of 0 means no expiry.
   std::string sign_kv(const CommandParts& command, std::uint64_t ttl_us) const;
 };

@@ -39,7 +39,7 @@ Verifier::Result Verifier::authorize(const CommandParts& command) const {
   for (const Policy::Signer& signer : policy_.signers) {
     if (!as_text(signer.key.public_key()).starts_with(header->key_id)) continue;
     denial = Denial::invalid_signature;
-    const ShortText message = signed_message(policy_.domain, original, header->validity);
+    const PayloadText message = signed_message(policy_.domain, original, header->validity);
     if (!signer.key.verifies(as_bytes(message), as_bytes(header->signature))) continue;
     if (!signer.grants.allow(right, command.name)) return std::unexpected(Denial::not_allowed);
     return VerifiedCommand{&signer, header->payload, header->validity};

@@ -14,7 +14,7 @@ namespace {
 constexpr std::uint64_t sequencer_skew_us_max = 5'000'000;
 
 // Like a batch's token, a claim has no domain.
-ShortText claim_message(const SequencerClaim& claim) {
+PayloadText claim_message(const SequencerClaim& claim) {
   return signed_message({}, {CommandKind::sequencer, claim.topics, claim.since, claim.member}, {});
 }
 
@@ -58,7 +58,7 @@ bool allows_sequencer_tags(const Policy& policy, std::string_view member, Bytes 
   });
   if (!topics) return true;
   const order::SequencerTrust trust = sequencer_trust(policy, *topics);
-  const ShortText message = claim_message({member, *topics, since});
+  const PayloadText message = claim_message({member, *topics, since});
   const std::string signature = base64_decode(proof).value_or("");
   return trust.hmac || std::ranges::any_of(trust.keys, [&](const Ed25519Key* key) {
            return key->verifies(as_bytes(message), as_bytes(signature));
@@ -71,12 +71,17 @@ std::string authorize_ordered(Gate& gate, std::uint64_t now_us, const order::Aut
   Verifier& verifier = gate.verifier();
   const ShortText attributes =
       ordered_attributes(std::to_underlying(event.order), at.client_id, event.name);
-  const CommandParts command{CommandKind::topic, event.topic, attributes, as_text(event.payload),
-                             digest};
+  CommandParts command{CommandKind::topic, event.topic, attributes, as_text(event.payload), digest};
   const bool total = event.order == Order::total;
-  const Verifier::Result result = total                        ? verifier.authorize(command)
-                                  : at.stage == Stage::publish ? verifier.check(now_us, command)
-                                                               : verifier.admit(now_us, command);
+  Verifier::Result result = total                        ? verifier.authorize(command)
+                            : at.stage == Stage::publish ? verifier.check(now_us, command)
+                                                         : verifier.admit(now_us, command);
+  // The journal may be from version 1.0. The signed length tells the two forms apart.
+  if (!result && result.error() == Denial::invalid_signature && at.stage == Stage::read &&
+      needs_digest(signed_part(event.payload))) {
+    command.unhashed = true;
+    result = verifier.authorize(command);
+  }
   if (!result) {
     std::string error = gate.deny(command, result.error());
     // The sender's agent has acknowledged the event, and other members may have accepted it.
@@ -107,14 +112,17 @@ std::string authorize_ordered(Gate& gate, std::uint64_t now_us, const order::Aut
   return {};
 }
 
-SignedPublication sign_publication(const CommandSigner& signer, const order::Publication& event) {
+SignedPublication sign_publication(const CommandSigner& signer, const order::Publication& event,
+                                   const std::optional<PayloadDigest>& digest) {
   SignedPublication out;
   out.client_id += event.client_id;
   if (event.order == Order::total && event.client_id.empty())
     order::append_decimal(signer.id, out.client_id);
   const ShortText attributes =
       ordered_attributes(std::to_underlying(event.order), out.client_id, event.name);
-  signer.sign({CommandKind::topic, event.topic, attributes, as_text(event.payload)}, out.payload);
+  out.payload +=
+      signer.header({CommandKind::topic, event.topic, attributes, as_text(event.payload), digest});
+  if (!digest) out.payload += as_text(event.payload);
   return out;
 }
 

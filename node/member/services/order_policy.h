@@ -31,9 +31,12 @@ std::string authorize_ordered(Gate& gate, std::uint64_t now_us, const order::Aut
 
 // The fields that replace those of a publication.
 struct SignedPublication {
-  ShortText client_id, payload;
+  ShortText client_id;
+  PayloadText payload;
 };
-// Generates a client id for a total order event that has none.
-SignedPublication sign_publication(const CommandSigner& signer, const order::Publication& event);
+// Generates a client id for a total order event that has none. With the `digest` of a large
+// payload, the result has only the header, which the caller puts before that payload.
+SignedPublication sign_publication(const CommandSigner& signer, const order::Publication& event,
+                                   const std::optional<PayloadDigest>& digest = {});
 
 }  // namespace starling::member

@@ -8,6 +8,11 @@ namespace starling::member {
 
 namespace {
 
+// The time to deliver an event and to verify a signature, in hashed bytes.
+constexpr std::size_t entry_cost_bytes = 256, signature_cost_bytes = 48u << 10;
+// Peers choose the topic lists, so the cache is emptied at this size.
+constexpr std::size_t cached_trusts = 256;
+
 void read_order_messages(DirectDispatcher& dispatcher, const DirectDispatcher::Reader& reader) {
   dispatcher.read({DirectMessageKind::failed_request, DirectMessageKind::failed,
                    DirectMessageKind::client_frame, DirectMessageKind::server_frame,
@@ -35,9 +40,7 @@ OrderService::OrderService(Member& member, order::OrderOptions options, Callback
       outbox_(std::make_shared<Outbox>(
           context_, [this](const events::Done& done) { ordering_->on_broadcast_done(done); })) {
   if (context_.gate.enabled()) {
-    options.sequencer_trust = [this](std::string_view topics) {
-      return sequencer_trust(context_.gate.verifier().policy(), topics);
-    };
+    options.sequencer_trust = std::bind_front(&OrderService::trust_for, this);
     options.authorize = [this](const order::Authorization& at, order::Delivery& event) {
       return authorize_ordered(context_.gate, context_.time().us, at, event,
                                member_.large_events().digest(signed_part(event.payload)));
@@ -99,7 +102,15 @@ std::string OrderService::fault() const {
          printable(ordering_->status(context_.host.now()).sequencer_detail);
 }
 
+const order::SequencerTrust& OrderService::trust_for(std::string_view topics) {
+  if (const auto known = trusts_.find(topics); known != trusts_.end()) return known->second;
+  if (trusts_.size() == cached_trusts) trusts_.clear();
+  return trusts_.emplace(topics, sequencer_trust(context_.gate.verifier().policy(), topics))
+      .first->second;
+}
+
 void OrderService::on_policy() {
+  trusts_.clear();
   for (auto& [name, claim] : claims_) {
     claim.event.name = name;
     claim.event.meta = as_bytes(claim.tags);
@@ -155,6 +166,19 @@ void OrderService::broadcast(const commands::UserEvent& event) {
 
 std::shared_ptr<const void> OrderService::share_buffer(Bytes payload) {
   return member_.large_events().share_buffer(payload);
+}
+
+bool OrderService::may_verify_response(const std::shared_ptr<const void>& owner, Bytes content) {
+  return member_.large_events().admit(owner,
+                                      {content, signature_cost_bytes + content.size(), false});
+}
+
+bool OrderService::may_read_entry(const std::shared_ptr<const void>& owner, Bytes payload,
+                                  bool live) {
+  const bool is_signed = context_.gate.enabled() && decode_signed_payload(as_text(payload));
+  const std::size_t cost = payload.size() + (is_signed ? signature_cost_bytes : entry_cost_bytes);
+  return member_.large_events().admit(owner,
+                                      {is_signed ? signed_part(payload) : Bytes(), cost, live});
 }
 
 void OrderService::request_poll() {

@@ -61,6 +61,7 @@ class OrderService final : private Service, private order::Host {
     return ordering_->awaits_sequencer() ? "the sequencer or its journal has not acknowledged them"
                                          : nullptr;
   }
+  const order::SequencerTrust& trust_for(std::string_view topics);
   // `is_peer` is true if the member counts in elections.
   void add_member(const events::Member& event, bool is_peer);
   // Passes the event to the Ordering, without its tags if the policy denies their claim.
@@ -95,6 +96,8 @@ class OrderService final : private Service, private order::Host {
   void warn(std::string_view leader, const channel::Connection::Warning& warning) override;
   void on_space() override;
   std::shared_ptr<const void> share_buffer(Bytes payload) override;
+  bool may_verify_response(const std::shared_ptr<const void>& owner, Bytes content) override;
+  bool may_read_entry(const std::shared_ptr<const void>& owner, Bytes payload, bool live) override;
   std::optional<PayloadDigest> digest(Bytes content) override {
     return member_.large_events().digest(content);
   }
@@ -105,7 +108,8 @@ class OrderService final : private Service, private order::Host {
   const Callbacks callbacks_;
   std::shared_ptr<Outbox> outbox_;
   std::deque<std::function<void()>> waiting_for_space_;
-  std::map<std::string, Claim> claims_;  // only with a policy
+  std::map<std::string, Claim> claims_;                               // only with a policy
+  std::map<std::string, order::SequencerTrust, std::less<>> trusts_;  // by topic list
   Timers::Id requested_poll_ = 0, timed_poll_ = 0;
   Instant timed_poll_at_{};
   std::optional<order::Ordering> ordering_;  // empty only during construction and destruction

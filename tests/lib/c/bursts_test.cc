@@ -102,7 +102,8 @@ class SteadyEvents : public Cluster {
     run(10'000);
   }
   // Each member sends one event per round. Returns the allocations after a warm-up.
-  std::size_t allocations_for(starling_order order) {
+  std::size_t allocations_for(starling_order order, std::size_t bytes = 20) {
+    const std::string text(bytes, 'x');
     const starling_publish_options options{.size = sizeof options, .topic = name, .order = order};
     for (int round = -2 * rounds; round < rounds; ++round, run(1)) {
       if (round == 0) control_allocations_ = 0;
@@ -110,8 +111,8 @@ class SteadyEvents : public Cluster {
         if (round == 0) program.reported.clear();
         const AllocationCounter allocations;
         order == STARLING_ORDER_NONE
-            ? starling_broadcast(program.node, name, first_key, 20, nullptr)
-            : starling_publish(program.node, name, first_key, 20, &options);
+            ? starling_broadcast(program.node, name, text.data(), bytes, nullptr)
+            : starling_publish(program.node, name, text.data(), bytes, &options);
         control_allocations_ += allocations.count();
         poll(port, program);
       }
@@ -130,8 +131,8 @@ TEST_F(SteadyEvents, OrderedOnesNeedNoAllocation) {
 TEST_F(SteadyEvents, SignedOnesOnlyGrowTheSetOfIds) {
   start_pair({{"policy", member::test_policy_text("allow ci event *\nallow ci topic *")},
               {"sign_key", member::base64_encode(std::string(32, 'a'))}});
-  EXPECT_LE(allocations_for(STARLING_ORDER_NONE), 4u);
-  EXPECT_LE(allocations_for(STARLING_ORDER_FIFO), 4u);
+  EXPECT_LE(allocations_for(STARLING_ORDER_NONE, 3'000), 4u);
+  EXPECT_LE(allocations_for(STARLING_ORDER_FIFO, 3'000), 4u);
 }
 
 TEST_F(SteadyEvents, WarningsAboutSerfMembersNeedNoAllocation) {
@@ -175,14 +176,18 @@ class HashedEvents : public SteadyEvents {
     finish(a_,
            capi::request(a_.node, [&](starling_request id) { return a_.node->send(id, event); }));
   }
-  // Sends a batch of one event, as a sequencer does.
-  void sequence(std::string_view payload, bool damaged = false) {
-    std::vector<std::byte> batch(payload.size() + 256), encoded;
+  // Sends a batch of equal events, as a sequencer does.
+  void sequence(std::string_view payload, bool damaged = false, std::uint32_t count = 1) {
+    std::vector<std::byte> batch(count * (payload.size() + 256)), encoded;
     Writer out(batch);
-    put_batch_header({.epoch = 1, .count = 1}, out);
-    put_entry(
-        {.sender = "1", .topic = "t", .name = "e", .client_id = "c", .payload = as_bytes(payload)},
-        out);
+    put_batch_header({.epoch = 1, .count = count}, out);
+    for (std::uint32_t i = 0; i < count; ++i)
+      put_entry({.sender = "1",
+                 .topic = "t",
+                 .name = "e",
+                 .client_id = "c",
+                 .payload = as_bytes(payload)},
+                out);
     BatchStamp stamp{.leader = "1", .topics = "all"};
     const order::Token token =
         order::TokenKeys(a_.node->member().keys().keyring())
@@ -265,6 +270,52 @@ TEST_F(HashedEvents, SignedOneInABatchIsHashedOnceForAllConsumers) {
                .payload);
   expect_one_shared_delivery();
   EXPECT_EQ(hashed_ / text_.size(), 2u);  // the batch and the event
+}
+
+TEST_F(HashedEvents, BatchOfManySignedOnesIsVerifiedInSteps) {
+  start_pair(signing_);
+  std::uint64_t queued = 0;
+  after_read_ = [&](Program&) {
+    const std::uint64_t before = std::exchange(queued, b_.node->pending.progress().accepted);
+    EXPECT_LE(queued - before, 2u);
+  };
+  sequence(
+      member::sign_publication(*a_.node->signer(),
+                               {.order = Order::total, .topic = "t", .name = "e", .client_id = "c"})
+          .payload,
+      false, 50);
+  EXPECT_EQ(all(b_, STARLING_USER_EVENT).size(), 50u);
+  EXPECT_EQ(all(b_, STARLING_ORDERED_EVENT).size(), 50u);
+}
+
+TEST_F(HashedEvents, BorrowedOneIsSignedInStepsBeforeLaterEventsAndTheLeave) {
+  start_pair(signing_);
+  const starling_broadcast_options plain{.size = sizeof plain, .borrow_payload = 1};
+  const starling_publish_options fifo{
+      .size = sizeof fifo, .order = STARLING_ORDER_FIFO, .borrow_payload = 1};
+  for (const bool last : {false, true}) {
+    std::string text = text_;
+    const starling_request id =
+        last ? starling_broadcast(b_.node, "e", text.data(), text.size(), &plain)
+             : starling_publish(b_.node, "e", text.data(), text.size(), &fifo);
+    run(5);
+    text.back() = last ? 'y' : 'z';
+    EXPECT_EQ(broadcast(b_, "e"), STARLING_EBUSY);
+    if (last) starling_leave(b_.node);
+    EXPECT_EQ(finish(b_, id).result, STARLING_OK);
+    run(2'000);
+    EXPECT_TRUE(all(a_, STARLING_USER_EVENT).at(last).text == text);
+  }
+  EXPECT_EQ(names(a_, STARLING_MEMBER_LEAVE).size(), 1u);
+}
+
+TEST_F(HashedEvents, DenialOfABorrowedOneIsItsCompletion) {
+  start_pair({{"policy", member::test_policy_text("allow ci event e")}, signing_[1]});
+  const starling_broadcast_options options{.size = sizeof options, .borrow_payload = 1};
+  const ReportedEvent done =
+      finish(b_, starling_broadcast(b_.node, "other", text_.data(), text_.size(), &options));
+  EXPECT_TRUE(done.result != STARLING_OK && done.name.contains("denied by policy"));
+  EXPECT_EQ(finish(b_, broadcast(b_, "e")).result, STARLING_OK);
 }
 
 TEST_F(HashedEvents, DamagedOneIsDeniedAfterAValidOneOfTheSameSize) {

@@ -123,7 +123,7 @@ class OrderCluster : public testing::Test {
     void broadcast(const commands::UserEvent& event) override {
       for (Node& to : cluster.nodes) {
         if (!cluster.connected(*this, to) || to.drops_broadcasts) continue;
-        to.inbox[number].push_back({std::string(event.name), std::string(as_text(event.payload)),
+        to.inbox[number].push_back({std::string(event.name), std::string(as_text(event.content())),
                                     std::string(as_text(event.stamp))});
       }
       ++incomplete;
@@ -135,6 +135,12 @@ class OrderCluster : public testing::Test {
     void request_poll() override { due = {}; }
     void deliver(const Delivery& delivery) override {
       allocations -= allocations_of([&] { got.add(delivery); });
+    }
+    bool may_verify_response(const std::shared_ptr<const void>&, Bytes) override {
+      return !is_busy;
+    }
+    bool may_read_entry(const std::shared_ptr<const void>&, Bytes, bool) override {
+      return !is_busy;
     }
     void on_space() override { ++space_reports; }
     void log(Severity, const char*, std::string_view text) override { (logged += text) += '\n'; }
@@ -148,6 +154,7 @@ class OrderCluster : public testing::Test {
     int side = 0;                           // of a partition
     std::uint64_t serf_members_missed = 0;  // by each of its broadcasts
     bool drops_broadcasts = false, drops_messages = false, is_serf = false;
+    bool is_busy = false;                  // it postpones all verification
     bool is_held_back = false;             // its broadcasts do not complete
     std::set<std::uint16_t> unreachable;   // members with which it exchanges no direct message
     std::set<std::uint16_t> holds;         // senders whose broadcasts wait

@@ -106,5 +106,57 @@ TEST_F(Publishing, RepeatedSubmissionRepeatsTheWarningAboutSerfMembers) {
   }
 }
 
+TEST_F(Publishing, BorrowedPayloadIsReadInPartsAndKeepsItsPlace) {
+  Node &a = add(), &leader = add_sequencer();
+  a.total("first");
+  run(1s);
+  std::string text(1 << 20, 'a');
+  const auto outcome = a.publish({.order = Order::total,
+                                  .topic = "t",
+                                  .name = "large",
+                                  .payload = as_bytes(text),
+                                  .borrowed = true});
+  run(1ms);
+  text.back() = 'b';
+  run(1s);
+  EXPECT_TRUE(outcome->ok() && leader.got.payload == text);
+  loss_percent = 2;
+  a.publish({.order = Order::total, .name = "next", .payload = as_bytes(text), .borrowed = true});
+  a.total("last");
+  run(5s);
+  EXPECT_EQ(leader.got.names, (Texts{"first", "large", "next", "last"}));
+}
+
+TEST_F(Publishing, BorrowedPayloadThatExpiresInTransitFallsBackAndBlocksNoLaterEvent) {
+  Node &a = add(), &leader = add_sequencer();
+  a.total("first");
+  run(1s);
+  const std::string text(1 << 20, 'a');
+  a.publish({.order = Order::total,
+             .name = "large",
+             .payload = as_bytes(text),
+             .timeout = 3ms,
+             .fallback = true,
+             .borrowed = true});
+  run(1s);
+  EXPECT_TRUE(leader.got.payload == text);
+  a.total("last");
+  run(1s);
+  EXPECT_EQ(leader.got.names, (Texts{"first", "large", "last"}));
+}
+
+TEST_F(Publishing, OutcomeOfABorrowedPayloadWaitsForItsTentativeCopy) {
+  Node &a = add(), &leader = add_sequencer();
+  a.is_held_back = true;
+  const auto outcome = a.publish(
+      {.order = Order::total, .payload = as_bytes("v"), .optimistic = true, .borrowed = true});
+  run(1s);
+  EXPECT_EQ(leader.got.payload, "v");
+  EXPECT_FALSE(outcome->done);
+  a.is_held_back = false;
+  run(1ms);
+  EXPECT_TRUE(outcome->ok() && outcome->position.counter == 1);
+}
+
 }  // namespace
 }  // namespace starling::order

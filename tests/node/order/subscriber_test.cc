@@ -399,5 +399,55 @@ TEST_F(Subscribing, ConsumerThatResumesAtANewMemberGetsAGapForEarlierFifoEvents)
   }
 }
 
+TEST_F(Subscribing, LargeResponseWaitsForTheHostAndIsDeliveredWithoutACopy) {
+  const std::string text(1 << 20, 'x');
+  add_sequencer().publish({.order = Order::total, .name = "e", .payload = as_bytes(text)});
+  run(1s);
+  Node& a = add();
+  a.is_busy = true;
+  TestReader &ended = a.subscribe({.oldest = true}), &reader = a.subscribe({.oldest = true});
+  run(2s);
+  // The first responses have only the empty batch that begins the epoch.
+  a.is_busy = false;
+  run(1ms);
+  a.is_busy = true;
+  run(1s);
+  EXPECT_EQ(a.status().waiting, 2u);
+  ended.consumer.reset();
+  a.is_busy = false;
+  run(1ms);
+  ASSERT_EQ(reader.names, Texts{"e"});
+  EXPECT_TRUE(reader.payload == text && reader.all[0].payload_owner != nullptr);
+}
+
+TEST_F(Subscribing, EventsBehindAPostponedEntryAreNeitherPassedNorTrimmed) {
+  Node &a = add(nullptr, {.retention_bytes = 1}), &leader = add_sequencer();
+  a.is_busy = true;
+  leader.total("1");
+  run(100ms);
+  for (const char* name : {"2", "3"}) leader.publish({.name = name});
+  run(100ms);
+  EXPECT_EQ(a.ordering->passed(), 0u);
+  a.is_busy = false;
+  run(1ms);
+  EXPECT_EQ(a.got.names, (Texts{"1", "2", "3"}));
+  EXPECT_EQ(a.ordering->passed(), 2u);
+}
+
+TEST_F(Subscribing, WaitForAPostponedCauseDoesNotExpire) {
+  Node &a = add(), &b = add();
+  Node& c = add(nullptr, {.authorize = [](auto&, auto&) { return ""; }, .gap_time = 100ms});
+  run(5s);
+  c.is_busy = true;
+  for (Node* const sender : {&a, &b, &a}) {
+    sender->publish({.order = Order::causal, .name = sender->name});
+    run(200ms);
+  }
+  EXPECT_EQ(c.got.names, Texts{"n0"});
+  c.is_busy = false;
+  run(1ms);
+  EXPECT_EQ(c.got.names, (Texts{"n0", "n1", "n0"}));
+}
+
 }  // namespace
 }  // namespace starling::order

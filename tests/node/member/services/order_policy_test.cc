@@ -85,5 +85,20 @@ TEST(SequencerPolicy, AClaimNeedsItsOwnProofAndEveryPrefix) {
   EXPECT_FALSE(allows("m", "all", {"m", "all", "5"}));
 }
 
+TEST_F(OrderPolicy, ALargeEventWithTheSignatureOfVersionOneIsOnlyRead) {
+  std::string payload = CommandSigner{test_signing_key(), "", now_us, 7}.sign(
+      {.kind = CommandKind::topic,
+       .name = "t",
+       .filters = ordered_attributes(std::to_underlying(Order::total), "7", "e"),
+       .payload = std::string(70'000, 'x'),
+       .unhashed = true});
+  const order::Delivery event{
+      .order = Order::total, .topic = "t", .name = "e", .payload = as_bytes(payload)};
+  EXPECT_TRUE(admits({Stage::read, "7"}, event));
+  EXPECT_FALSE(admits({Stage::sequence, "7"}, event));
+  payload.back() = 'y';
+  EXPECT_FALSE(admits({Stage::read, "7"}, event));
+}
+
 }  // namespace
 }  // namespace starling::member
