@@ -14,9 +14,10 @@ namespace starling::fleet {
 
 // Names the cell of a member that can be a bridge, both in its cell and on the backbone.
 inline constexpr const char* cell_tag = "cell";
-// A member with this tag is a bridge only if its cell has no other. One that has lost the backbone
-// sets it to `isolated`.
+// A member with this tag is a bridge only if its cell has no other.
 inline constexpr const char* bridge_tag = "cell-bridge";
+inline constexpr const char* bridge_resigned = "isolated";  // it has lost the backbone or its cell
+inline constexpr const char* bridge_never = "never";        // not even if the cell has no other
 
 // Returns the value of `key` in MemberView::tags.
 std::optional<std::string_view> find_tag(std::string_view tags, std::string_view key);

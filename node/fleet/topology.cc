@@ -18,6 +18,10 @@ namespace {
 constexpr Duration topology_tick = std::chrono::seconds(1);
 // A bridge without an ack first warns, and then resigns. A pause of its own process adds no ticks.
 constexpr unsigned warning_ticks = 3, resignation_ticks = 10;
+// The interval of a bridge's pings in its cell, and the ticks without an ack that make it try TCP.
+constexpr unsigned cell_ping_ticks = 10, cell_silence_ticks = cell_ping_ticks + 5;
+constexpr std::array bridge_ping{static_cast<std::byte>(DirectMessageKind::backbone_ping)},
+    bridge_ack{static_cast<std::byte>(DirectMessageKind::backbone_ack)};
 // After this time, a new agent in a cell that stays split serves the part that it knows.
 constexpr Duration cell_merge_time_max = std::chrono::seconds(30);
 constexpr Duration contacts_refresh_interval = std::chrono::seconds(30);
@@ -95,11 +99,19 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
       return cell_.direct().reply(from, repeated_contacts_request);
     on_contacts(response->contacts.to_vector());
   });
+  cell_.direct().read({DirectMessageKind::backbone_ping}, [this](const ReplyTo& from, Bytes) {
+    cell_.direct().reply(from, bridge_ack);
+  });
+  cell_.direct().read({DirectMessageKind::backbone_ack}, [this](const ReplyTo& from, Bytes) {
+    if (from.proven) cell_ticks_ = 0;
+  });
   tick_.after(std::chrono::milliseconds(rng_.below(1000)));
 }
 
 Topology::~Topology() {
-  cell_.direct().read({DirectMessageKind::contacts_request, DirectMessageKind::contacts}, {});
+  cell_.direct().read({DirectMessageKind::contacts_request, DirectMessageKind::contacts,
+                       DirectMessageKind::backbone_ping, DirectMessageKind::backbone_ack},
+                      {});
   if (backbone_ != nullptr) stop_backbone();
   cell_.detach(*this);
 }
@@ -108,7 +120,7 @@ void Topology::assign_cell(std::string cell) {
   options_.cell = std::move(cell);
   started_ = now();
   if (delayed_until_ != Instant{}) delayed_until_ = started_ + start_delay;
-  bridges_ = {{hash_name(cell_.name()), options_.advertise}};
+  if (!declines_) bridges_ = {{hash_name(cell_.name()), options_.advertise}};
   update_role_.after({});
 }
 
@@ -169,8 +181,22 @@ bool Topology::is_first_bridge() const {
          });
 }
 
+std::optional<std::string_view> Topology::own_bridge_tag() const {
+  const auto own = cell_.mirror().find(cell_.name());
+  return own ? find_tag(own->tags, bridge_tag) : std::nullopt;
+}
+
+std::string Topology::loading() const {
+  if (!lacks_bridge()) return {};
+  return "no member of the cell can be a bridge: cell=" + options_.cell +
+         "; start an agent or a managed node in it";
+}
+
 void Topology::on_member(const events::Member& event) {
-  if (event.name == cell_.name()) update_role_.after({});
+  if (event.name == cell_.name()) {
+    declines_ = own_bridge_tag() == bridge_never;
+    update_role_.after({});
+  }
   if (bridges_.size() == bridges_per_cell && Rank(false, hash_name(event.name)) > last_rank_)
     return;
   std::map<Rank, Endpoint> ranked;
@@ -180,7 +206,9 @@ void Topology::on_member(const events::Member& event) {
     const bool outranked =
         ranked.size() == bridges_per_cell && Rank(false, hash) > ranked.rbegin()->first;
     if (row.status != MemberStatus::alive || outranked || !can_bridge(row)) return;
-    ranked[{find_tag(row.tags, bridge_tag).has_value(), hash}] = row.endpoint;
+    const auto tag = find_tag(row.tags, bridge_tag);
+    if (tag == bridge_never) return;
+    ranked[{tag.has_value(), hash}] = row.endpoint;
     if (ranked.size() > bridges_per_cell) ranked.erase(std::prev(ranked.end()));
   });
   bridges_.clear();
@@ -274,6 +302,14 @@ void Topology::tick() {
     repair_backbone();
     ping_backbone();
     merge_cell();
+  } else if (!lacks_bridge() || !has_cell()) {
+    silent_ticks_ = 0;
+  } else if (++silent_ticks_ == warning_ticks) {
+    cell_.context().log.warn("fleet: Other cells are unreachable: {}", loading());
+  }
+  if (!finishing_) {
+    ping_cell();
+    review_resignation();
   }
   if (now() < next_request_) return;
   if (backbone_ != nullptr && !seeds_.empty()) return request_from_seed();
@@ -285,27 +321,72 @@ void Topology::ping_backbone() {
   if (bridges_.size() <= 1 && backbone_->mirror().living() <= 1) acked_at_ = now();
   const Duration silence = now() - acked_at_;
   silent_ticks_ = silence > topology_tick * 3 / 2 && !is_leaving() ? silent_ticks_ + 1 : 0;
-  const auto tag = find_tag(cell_.mirror().find(cell_.name())->tags, bridge_tag);
-  if (silent_ticks_ >= resignation_ticks && !tag && bridge_rank() &&
-      cell_.mirror().living() > bridges_per_cell) {
-    bridge_tag_changes.notify("isolated");
-  } else if (silent_ticks_ == 0 && connected() && tag == "isolated") {
-    bridge_tag_changes.notify("");
-  }
   if (silent_ticks_ == warning_ticks) {
     cell_.context()
         .log.refused("backbone")
         .warn("fleet: No member of the backbone responds; allow UDP and TCP on the backbone port");
   }
   // The members of the own cell suffice, and their traffic stays in the zone.
-  const std::array ping{static_cast<std::byte>(DirectMessageKind::backbone_ping)};
   const bool overdue = silent_ticks_ > 0;
   for (const auto& [name, gossip] : siblings_) {
     if (name == cell_.name()) continue;
-    backbone_->direct().send(name, ping);
+    backbone_->direct().send(name, bridge_ping);
     if (!overdue) return;
   }
-  for (int i = 0; i < (overdue ? 8 : 1); ++i) backbone_->direct().send_to_random_peer(ping);
+  for (int i = 0; i < (overdue ? 8 : 1); ++i) backbone_->direct().send_to_random_peer(bridge_ping);
+}
+
+// TCP probes keep a bridge alive in its cell, but its duties need UDP. A push/pull shows that the
+// silent successors run, and a later one carries the resignation to them.
+void Topology::ping_cell() {
+  if (!bridge_rank() && own_bridge_tag() != bridge_resigned) cell_ticks_ = 0;
+  if (++cell_ticks_ < cell_ping_ticks) return;
+  std::vector<Endpoint> peers = summarize().successors;
+  if (!bridge_rank()) peers = bridges();
+  if (peers.empty()) return void(cell_ticks_ = 0);
+  std::ranges::rotate(peers, peers.begin() + cell_ticks_ % std::ssize(peers));
+  if (cell_ticks_ == cell_ping_ticks) peers.resize(1);
+  for (const Endpoint& peer : peers) cell_.direct().reply({.at = peer}, bridge_ping);
+  if (cell_ticks_ < cell_silence_ticks || backbone_ == nullptr || std::exchange(dialing_, true))
+    return;
+  cell_.commands().send(commands::Join{.at = peers.front()}, [this](const events::Done& done) {
+    // After a partition, an ack arrives meanwhile.
+    cell_.context().timers.after(4 * topology_tick, [this, ok = done.result == CommandResult::ok] {
+      dialing_ = false;
+      if (!ok || cell_ticks_ < cell_silence_ticks || own_bridge_tag()) return;
+      cell_.context().log.warn(
+          "fleet: Resigning as a bridge, because the cell responds only to TCP; allow UDP on the "
+          "gossip port");
+      bridge_tag_changes.notify(bridge_resigned);
+    });
+  });
+}
+
+void Topology::review_resignation() {
+  if (const auto tag = own_bridge_tag(); tag == bridge_resigned) {
+    const bool works = connected() && silent_ticks_ == 0 && acked_at_ > backbone_started_ &&
+                       cell_ticks_ <= cell_ping_ticks;
+    const bool outranked =
+        bridges_.size() == bridges_per_cell && Rank(false, hash_name(cell_.name())) > last_rank_;
+    if (works || outranked) bridge_tag_changes.notify("");
+  } else if (!tag && backbone_ != nullptr && silent_ticks_ >= resignation_ticks && bridge_rank() &&
+             cell_.mirror().living() > bridges_per_cell) {
+    bridge_tag_changes.notify(bridge_resigned);
+  }
+}
+
+// A resigned bridge keeps its engine, to notice the backbone's return. Only three per cell do so,
+// because a long outage makes every member resign.
+bool Topology::is_on_probation() const {
+  if (own_bridge_tag() != bridge_resigned || cell_ticks_ >= cell_silence_ticks) return false;
+  unsigned earlier = 0;
+  member::MembersMirror::Walk walk;
+  cell_.mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
+    earlier += row.status == MemberStatus::alive &&
+               find_tag(row.tags, bridge_tag) == bridge_resigned &&
+               hash_name(row.name) < hash_name(cell_.name());
+  });
+  return earlier < bridges_per_cell;
 }
 
 void Topology::request_from_seed() {
@@ -324,7 +405,7 @@ void Topology::update_role() {
   const bool alive = lists_alive(cell_, cell_.name());
   if (link_ == Link::left && alive)
     stop_backbone();  // an agent that leaves still needs it for finish_events()
-  if (alive && (permanent || bridge_rank() || awaits_successor())) {
+  if (alive && (permanent || bridge_rank() || awaits_successor() || is_on_probation())) {
     needed_at_ = now();
     if (backbone_ == nullptr) start_backbone();
   } else if (backbone_ != nullptr && !is_leaving() &&
@@ -464,8 +545,7 @@ void Topology::start_backbone() {
     on_backbone_member(row.name);
   });
   backbone_->direct().read({DirectMessageKind::backbone_ping}, [this](const ReplyTo& from, Bytes) {
-    backbone_->direct().reply(from,
-                              std::array{static_cast<std::byte>(DirectMessageKind::backbone_ack)});
+    backbone_->direct().reply(from, bridge_ack);
   });
   backbone_->direct().read({DirectMessageKind::backbone_ack}, [this](const ReplyTo& from, Bytes) {
     if (from.proven) acked_at_ = now();

@@ -1,9 +1,9 @@
 // Topology: decides whether an agent is a bridge, runs its backbone member, and finds the backbone.
 //
 // The bridges of a cell are the three live members with the lowest name hashes among those that
-// carry the cell's tag. Those with bridge_tag rank last. Every member computes them from its own
-// table, so there is no election. An ordinary agent keeps a few backbone contacts, in case it
-// becomes a bridge. Control thread only.
+// carry the cell's tag. Those with bridge_tag rank last, or not at all. Every member computes them
+// from its own table, so there is no election. An ordinary agent keeps a few backbone contacts, in
+// case it becomes a bridge. Control thread only.
 #pragma once
 
 #include <map>
@@ -74,6 +74,11 @@ class Topology final : member::Service {
   member::Member* backbone() { return backbone_; }  // null unless it runs
   // Returns the agent's position among the bridges of its cell, if it is one.
   std::optional<unsigned> bridge_rank() const;
+  // Returns true if every live member of the cell declines with bridge_never, or none is listed
+  // yet.
+  bool lacks_bridge() const { return bridges_.empty() && declines_; }
+  // Explains lacks_bridge(), or returns "".
+  std::string loading() const override;
   // Returns the gossip addresses of the cell's bridges, in random order.
   std::vector<Endpoint> bridges();
   // Returns the gossip addresses of the other live members that the cell has on the backbone.
@@ -144,6 +149,10 @@ class Topology final : member::Service {
   void publish_tags();
   void update_link();
   void ping_backbone();
+  void ping_cell();
+  void review_resignation();
+  bool is_on_probation() const;
+  std::optional<std::string_view> own_bridge_tag() const;
   void merge_cell();
   void request_from_seed();
   void tick();
@@ -178,7 +187,10 @@ class Topology final : member::Service {
   std::map<std::string, Endpoint> lost_directories_;  // failed or left
   Link link_ = Link::off;
   OtherCells other_cells_ = OtherCells::unseen;
-  unsigned silent_ticks_ = 0;  // since the last ack
+  unsigned silent_ticks_ = 0;  // since the last ack on the backbone
+  unsigned cell_ticks_ = 0;    // since the last ack of a successor
+  bool declines_ = true;       // the own row has bridge_never, or is missing
+  bool dialing_ = false;       // see ping_cell()
   bool expects_other_cells_ = false, has_serf_members_ = false, merging_ = false;
   Instant needed_at_{};            // when the agent last had a role on the backbone
   std::set<std::string> joining_;  // the peers of the joins in progress

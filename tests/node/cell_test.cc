@@ -194,5 +194,54 @@ TEST(Cell, CutOffCellThatLeavesInTurnDeliversOrReportsItsWrites) {
   }
 }
 
+TEST(Cell, BridgesWithoutUdpAreReplacedUntilItReturns) {
+  for (std::uint64_t seed = 0; seed < 4; ++seed) {
+    NodeCluster cluster(seed);
+    for (std::size_t machine = 0; machine < NodeCluster::size; ++machine)
+      cluster.start(machine, in_zone(machine == 0 ? "east" : "west", {"n000"}));
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.run_for(20s);
+    const auto bridges = [&] {
+      std::set<std::size_t> found;
+      for (std::size_t machine = 1; machine < NodeCluster::size; ++machine) {
+        if (cluster.host(machine)->cell->fleet.topology.backbone() != nullptr)
+          found.insert(machine);
+      }
+      return found;
+    };
+    const std::set<std::size_t> first = bridges();
+    cluster.world.links().add_rule(
+        1, {.action = [first](sim::NodeId from, sim::NodeId to, sim::LinkProtocol protocol) {
+          const bool blocked = first.contains(index_of(from)) || first.contains(index_of(to));
+          return blocked && protocol == sim::LinkProtocol::udp ? sim::LinkAction::drop
+                                                               : sim::LinkAction::pass;
+        }});
+    cluster.run_for(1min);
+    ASSERT_TRUE(cluster.host(0)->store->write({.key = "k"}));
+    cluster.run_for(1s);
+    EXPECT_EQ(bridges().size(), 3U) << seed;
+    for (const std::size_t bridge : bridges()) {
+      EXPECT_FALSE(first.contains(bridge)) << seed;
+      EXPECT_EQ(keys_of(*cluster.host(bridge)), 1U) << seed;
+    }
+    cluster.world.links().heal_all();
+    EXPECT_TRUE(cluster.within(1min, [&] { return bridges() == first; })) << seed;
+  }
+}
+
+TEST(Cell, MembersThatAllDeclineAreNotReadyUntilABridgeStarts) {
+  NodeCluster cluster;
+  cluster.start(0, in_zone("east", {"n000"}));
+  NodeSetup declines = in_zone("west", {"n000"});
+  declines.options.tags[fleet::bridge_tag] = fleet::bridge_never;
+  const NodeHost& west = cluster.start(1, declines);
+  cluster.start(2, declines);
+  EXPECT_FALSE(cluster.within(2min, [&] { return west.ready(); }));
+  EXPECT_TRUE(west.node.status().not_ready.contains("can be a bridge"));
+  cluster.start(3, in_zone("west", {"n000"}));
+  EXPECT_TRUE(cluster.all_ready());
+  EXPECT_EQ(west.mirror.living(), 3U);
+}
+
 }  // namespace
 }  // namespace starling::node

@@ -33,7 +33,7 @@ TEST_F(FleetTest, OnlyFleetMessagesCrossCells) {
   EXPECT_EQ(sender.mirror().size(), 10u);
 }
 
-TEST_F(FleetTest, BridgesThatLoseTheBackboneAreReplaced) {
+TEST_F(FleetTest, BridgesThatLoseTheBackboneAreReplacedUntilItReturns) {
   const auto bridges = in_last_cell(sim::FleetRole::bridge);
   sim::World& world = cluster.world();
   const auto is_blocked = [&](sim::NodeId port) {
@@ -47,7 +47,12 @@ TEST_F(FleetTest, BridgesThatLoseTheBackboneAreReplaced) {
   EXPECT_TRUE(cluster.fleet_node(0).view.unreachable_cells().empty());
   for (const std::size_t bridge : bridges) EXPECT_FALSE(cluster.bridge_rank(bridge));
   EXPECT_EQ(cluster.checker().violations(), 0u);
+  EXPECT_FALSE(within(20s, [&] { return cluster.bridge_rank(bridges[0]).has_value(); }));
   world.links().heal_all();
+  EXPECT_TRUE(within(2min, [&] {
+    return std::ranges::all_of(bridges,
+                               [&](auto each) { return cluster.bridge_rank(each).has_value(); });
+  }));
 }
 
 }  // namespace
