@@ -7,18 +7,11 @@
 namespace starling::agent {
 
 fleet::FleetOptions fleet_options(const Config& config, const Endpoint& advertise) {
-  fleet::FleetOptions options{.label = config.label,
-                              .cell = config.cell,
-                              .zone = config.zone,
-                              .advertise = advertise,
-                              .directory = config.view == "all",
-                              .sequencer = !config.sequencer.empty(),
-                              .serf = config.cell_serf,
-                              .subscriptions = config.subscribe,
-                              .cell_size = static_cast<std::uint32_t>(config.cell_size),
-                              .event_rate = static_cast<std::uint64_t>(config.fleet_event_rate),
-                              .rows_max = static_cast<std::uint32_t>(config.directory_rows_max),
-                              .seed = random_seed()};
+  fleet::FleetOptions options = node::fleet_options_of(config);
+  options.advertise = advertise;
+  options.directory = config.view == "all";
+  options.sequencer = !config.sequencer.empty();
+  options.seed = random_seed();
   const std::vector<std::string> value_tags =
       config.service_tags.empty() ? std::vector<std::string>{"role"} : config.service_tags;
   for (const std::string& key : config.subscribe) {

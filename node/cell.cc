@@ -8,6 +8,38 @@
 
 namespace starling::node {
 
+std::optional<std::string> cell_options_error(const Options& options) {
+  if (!fleet::is_valid_cell_name(options.cell))
+    return "-cell must have at most 63 letters, digits, '-', '_' and '.'; not " + options.cell;
+  if (options.cell == "auto") {
+    if (options.zone.empty() || !fleet::is_valid_cell_name(options.zone + "-000000"))
+      return "-cell auto requires a -zone of at most 56 letters, digits, '-', '_' and '.'";
+    if (options.cell_serf) return "-cell-serf requires a cell name, not auto";
+  }
+  if (options.tags.contains(fleet::cell_tag)) return "-cell sets the tag 'cell'; rename your tag";
+  if (options.protocol < 4) return "-cell requires -protocol 4 or 5";
+  if (options.skip_inbound_label_check)
+    return "-cell cannot be combined with skip_inbound_label_check";
+  if (options.subscribe.size() > 256) return "-subscribe is given too often; use -view all";
+  for (const std::string& tag : options.subscribe) {
+    if (tag.empty() || tag.starts_with('=') || tag.size() > 200)
+      return "-subscribe must be key or key=value with at most 200 bytes, such as svc.web; not " +
+             tag;
+  }
+  return std::nullopt;
+}
+
+fleet::FleetOptions fleet_options_of(const Options& options) {
+  return {.label = options.label,
+          .cell = options.cell,
+          .zone = options.zone,
+          .serf = options.cell_serf,
+          .subscriptions = options.subscribe,
+          .cell_size = static_cast<std::uint32_t>(options.cell_size),
+          .event_rate = static_cast<std::uint64_t>(options.fleet_event_rate),
+          .rows_max = static_cast<std::uint32_t>(options.directory_rows_max)};
+}
+
 std::string cell_without_seeds(const Options& options, const Recovered& earlier) {
   if (fleet::is_valid_cell_name(earlier.cell) && fleet::is_assigned_in(earlier.cell, options.zone))
     return earlier.cell;
@@ -153,7 +185,7 @@ void Cell::redirect(member::JoinTarget target, const member::Lookup& lookup) {
   if (seeds.empty()) return lookup.done(target);
   // Bridges merge a split cell. Partition checks of all agents would overload the seeds.
   const member::MembersMirror& cell = node_.member().mirror();
-  if (lookup.background && cell.living() > 1) {
+  if (lookup.background && cell.living() > 1 && !fleet.topology.lacks_bridge()) {
     if (!options.serf) {
       for (const Endpoint& seed : seeds) fleet.topology.add_seed(seed);
       return lookup.done(member::JoinTarget{});

@@ -2,7 +2,7 @@
 //
 // It runs the fleet's protocols, directs each join to the node's own cell, and saves contacts in
 // other cells. With fleet::unassigned_cell, a join first asks the seeds for a cell. Node does not
-// refer to it, so the library omits it. Sans-I/O; control thread only.
+// refer to it, so a static link can omit it. Sans-I/O; control thread only.
 #pragma once
 
 #include "node/fleet/node.h"
@@ -12,6 +12,11 @@ namespace starling::node {
 
 // Returns true for an address at which this node listens, or that it advertises.
 using IsOwn = std::function<bool(const Endpoint&)>;
+
+// Returns why the options of a node with Options::cell are invalid, if they are.
+std::optional<std::string> cell_options_error(const Options& options);
+// Converts valid options. The host adds the address, the seed and the roles.
+fleet::FleetOptions fleet_options_of(const Options& options);
 
 // Returns the cell for `-cell auto` that needs no seed: that of the previous run if it is in the
 // same zone, or without join targets the zone's first. Otherwise returns fleet::unassigned_cell.

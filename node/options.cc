@@ -165,4 +165,12 @@ std::expected<EngineOptions, std::string> engine_options(const Options& config, 
   return options;
 }
 
+std::expected<std::uint16_t, std::string> backbone_port_of(const Options& options,
+                                                           std::uint16_t gossip_port) {
+  int port = options.backbone_port;
+  if (port == 0 && !options.bind.ends_with(":0")) port = gossip_port + 1000;
+  if (port > UINT16_MAX) return std::unexpected("the gossip port is too high; set -backbone-port");
+  return static_cast<std::uint16_t>(port);
+}
+
 }  // namespace starling::node

@@ -79,6 +79,14 @@ struct Options {
   int gossip_nodes = 0;
   Duration push_pull_interval{};
   Duration tcp_timeout{};
+  // See node/cell.h.
+  std::string cell;  // empty: a flat cluster. A host may replace "auto" with the assigned name.
+  bool cell_serf = false;
+  int cell_size = 1024;
+  int backbone_port = 0;  // see backbone_port_of()
+  std::vector<std::string> subscribe;
+  int directory_rows_max = 1 << 21;
+  int fleet_event_rate = 4'000'000;  // bytes per second
 };
 
 struct Bounds {
@@ -163,6 +171,13 @@ inline constexpr auto option_table = std::to_array<Option>({
     {"gossip_nodes", &Options::gossip_nodes, {.max = 14}},
     {"push_pull_interval", &Options::push_pull_interval},
     {"tcp_timeout", &Options::tcp_timeout},
+    {"cell", &Options::cell},
+    {"cell_serf", &Options::cell_serf},
+    {"cell_size", &Options::cell_size, {.min = 4, .max = 16'384}},
+    {"backbone_port", &Options::backbone_port, {.max = 65'535}},
+    {"subscribe", &Options::subscribe},
+    {"directory_rows_max", &Options::directory_rows_max, {.min = 1, .max = 1 << 24}},
+    {"fleet_event_rate", &Options::fleet_event_rate, {.min = 10'000, .max = 1'000'000'000}},
 });
 
 // Checks the syntax of the texts, and returns the first error. Moves a time that is out of range to
@@ -172,5 +187,9 @@ std::optional<std::string> normalize(Options& options, std::vector<std::string>&
 // Converts normalized options, or returns why they are inconsistent. `label` replaces
 // Options::label in a cell. The host adds the address, the keys, the tags and the entropy.
 std::expected<EngineOptions, std::string> engine_options(const Options& options, std::string label);
+
+// Returns the port of the backbone's engine, or 0 for any. Fails if the default exceeds 65535.
+std::expected<std::uint16_t, std::string> backbone_port_of(const Options& options,
+                                                           std::uint16_t gossip_port);
 
 }  // namespace starling::node

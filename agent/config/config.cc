@@ -20,7 +20,7 @@
 #include "core/state/node_view.h"
 #include "core/swim/detect_time.h"
 #include "core/swim/tree_position.h"
-#include "node/fleet/placement.h"
+#include "node/cell.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::agent {
@@ -123,25 +123,11 @@ std::optional<std::string> validate_cell_options(const Config& config) {
     if (!config.cell_serf && config.view != "all" && config.subscribe.empty()) return std::nullopt;
     return "-cell-serf, -view all and -subscribe require -cell";
   }
-  if (!fleet::is_valid_cell_name(config.cell))
-    return "-cell must have at most 63 letters, digits, '-', '_' and '.'; not " + config.cell;
-  if (config.cell == "auto") {
-    if (config.zone.empty() || !fleet::is_valid_cell_name(config.zone + "-000000"))
-      return "-cell auto requires a -zone of at most 56 letters, digits, '-', '_' and '.'";
-    if (config.cell_serf) return "-cell-serf requires a cell name, not auto";
-    if (!config.discover.empty()) return "-cell auto cannot use -discover; use -retry-join";
-  }
-  if (config.tags.contains(fleet::cell_tag)) return "-cell sets the tag 'cell'; rename your tag";
-  if (config.protocol < 4) return "-cell requires -protocol 4 or 5";
-  if (config.skip_inbound_label_check)
-    return "-cell cannot be combined with skip_inbound_label_check";
+  if (auto error = node::cell_options_error(config)) return error;
+  if (config.cell == "auto" && !config.discover.empty())
+    return "-cell auto cannot use -discover; use -retry-join";
   if (config.subscribe.size() * (2 + config.service_tags.size()) > 256)
     return "-subscribe is given too often; use -view all";
-  for (const std::string& tag : config.subscribe) {
-    if (tag.empty() || tag.starts_with('=') || tag.size() > 200)
-      return "-subscribe must be key or key=value with at most 200 bytes, such as svc.web; not " +
-             tag;
-  }
   return std::nullopt;
 }
 

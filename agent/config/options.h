@@ -26,14 +26,7 @@ namespace starling::agent {
 struct Config : node::Options {
   std::string role;
   std::string tags_file;
-  std::string cell;  // empty: a flat cluster. The agent replaces "auto" with the assigned name.
-  bool cell_serf = false;
-  int cell_size = 1024;
-  int backbone_port = 0;  // 0: derived from the gossip port
   std::string view = "cell";
-  std::vector<std::string> subscribe;
-  int directory_rows_max = 1 << 21;
-  int fleet_event_rate = 4'000'000;  // bytes per second
   std::string interface;
   std::string rpc_addr = "127.0.0.1:7373";
   std::string rpc_socket_mode = "0600";  // for a UNIX socket
@@ -189,53 +182,35 @@ inline constexpr auto all_options = std::to_array<Option>({
                              "be repeated; one matching tag is enough."}),
 
     // Cells.
-    {"cell",
-     &Config::cell,
-     {"cell", "name|auto",
-      "Cell of this member. 'auto' takes a cell of -zone that has\n"
-      "capacity. -join then accepts an agent of any cell.\n"
-      "Default: none; the cluster is flat."}},
-    {"cell_serf",
-     &Config::cell_serf,
-     {"cell-serf", "",
-      "Let Serf agents, and starling agents without -cell, be\n"
-      "members of the named cell. The cell may span zones."}},
-    {"cell_size",
-     &Config::cell_size,
-     {"cell-size", "1024",
-      "Live members at which a cell is full, 4 to 16384. '-cell\n"
-      "auto' skips a full cell. Default: 1024."},
-     {.min = 4, .max = 16'384}},
-    {"backbone_port",
-     &Config::backbone_port,
-     {"backbone-port", "8946",
-      "TCP and UDP port for gossip between cells. Any agent may\n"
-      "come to use it. Default: the gossip port plus 1000."},
-     {.max = 65'535}},
+    shared("cell", {"cell", "name|auto",
+                    "Cell of this member. 'auto' takes a cell of -zone that has\n"
+                    "capacity. -join then accepts an agent of any cell.\n"
+                    "Default: none; the cluster is flat."}),
+    shared("cell_serf", {"cell-serf", "",
+                         "Let Serf agents, and starling agents without -cell, be\n"
+                         "members of the named cell. The cell may span zones."}),
+    shared("cell_size", {"cell-size", "1024",
+                         "Live members at which a cell is full, 4 to 16384. '-cell\n"
+                         "auto' skips a full cell. Default: 1024."}),
+    shared("backbone_port", {"backbone-port", "8946",
+                             "TCP and UDP port for gossip between cells. Any agent may\n"
+                             "come to use it. Default: the gossip port plus 1000."}),
     {"view",
      &Config::view,
      {"view", "cell|all",
       "'all' makes the agent a directory, which stores the members\n"
       "of all cells and serves other agents. Default: cell."},
      {.choice = true}},
-    {"subscribe",
-     &Config::subscribe,
-     {"subscribe", "key[=value]",
-      "Store the members of other cells that have this tag, such\n"
-      "as svc.web, and run handlers for them. May be repeated."}},
-    {"directory_rows_max",
-     &Config::directory_rows_max,
-     {"", "",
-      "Members that a directory or subscriber stores, up to\n"
-      "16777216. Default: 2097152."},
-     {.min = 1, .max = 1 << 24}},
-    {"fleet_event_rate",
-     &Config::fleet_event_rate,
-     {"", "",
-      "Bytes per second that all senders together broadcast to\n"
-      "all cells. An event counts as its size plus 200 bytes.\n"
-      "Further events wait. Default: 4000000."},
-     {.min = 10'000, .max = 1'000'000'000}},
+    shared("subscribe", {"subscribe", "key[=value]",
+                         "Store the members of other cells that have this tag, such\n"
+                         "as svc.web, and run handlers for them. May be repeated."}),
+    shared("directory_rows_max", {"", "",
+                                  "Members that a directory or subscriber stores, up to\n"
+                                  "16777216. Default: 2097152."}),
+    shared("fleet_event_rate", {"", "",
+                                "Bytes per second that all senders together broadcast to\n"
+                                "all cells. An event counts as its size plus 200 bytes.\n"
+                                "Further events wait. Default: 4000000."}),
 
     // The network.
     shared("bind", {"bind", "0.0.0.0:7946",

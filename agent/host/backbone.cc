@@ -19,10 +19,9 @@ struct BackboneRunner final : Runner {
 
 std::expected<std::unique_ptr<io::Transport>, std::string> Backbone::open_port(
     io::TransportOptions options) const {
-  int port = parts_.config.backbone_port;
-  if (port == 0 && !parts_.config.bind.ends_with(":0")) port = parts_.bind.port + port_offset;
-  if (port > UINT16_MAX) return std::unexpected("the gossip port is too high; set -backbone-port");
-  options.bind = {parts_.bind.address, static_cast<std::uint16_t>(port)};
+  const auto port = node::backbone_port_of(parts_.config, parts_.bind.port);
+  if (!port) return std::unexpected(port.error());
+  options.bind = {parts_.bind.address, *port};
   // Unlike io_uring, sockets release their port at once, so the engine can start again.
   options.choice = io::TransportChoice::sockets;
   auto opened = io::open_transport(options);

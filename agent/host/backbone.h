@@ -12,8 +12,6 @@ namespace starling::agent {
 
 class Backbone {
  public:
-  static constexpr int port_offset = 1000;  // of the default port from the gossip port
-
   // All references must outlive this object and its engines.
   struct Parts {
     const Config& config;

@@ -9,7 +9,8 @@ namespace starling::agent {
 namespace {
 
 TEST(Cells, SubscriptionToAServiceCoversItsValueTags) {
-  const Config config{.subscribe = {"svc.web", "rack"}};
+  Config config;
+  config.subscribe = {"svc.web", "rack"};
   EXPECT_EQ(fleet_options(config, {}).subscriptions,
             (std::vector<std::string>{"svc.web", "rack", "role=web"}));
 }

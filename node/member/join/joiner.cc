@@ -183,7 +183,7 @@ void Joiner::try_endpoint(const AttemptPtr& attempt, std::size_t target, const E
       context_.log.routine("join-failed")
           .warn(
               "memberlist: Stream closed without a response: {} has a different cluster label or "
-              "is not a cluster member",
+              "is not a cluster member; if it runs in a cell, set the option cell",
               format_endpoint(endpoint));
     }
     on_step_done(attempt, target);
