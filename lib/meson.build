@@ -2,7 +2,9 @@
 install_subdir('include/starling', install_dir: get_option('includedir'), install_tag: 'devel')
 
 capi_sources = files(
+  'c/backbone.cc',
   'c/base.cc',
+  'c/cells.cc',
   'c/config.cc',
   'c/introspection.cc',
   'c/kv.cc',
@@ -21,11 +23,15 @@ capi_sources = files(
   'c/saved_state.cc',
   'c/unread_events.cc',
 )
+# In a unity build, guessed targets of virtual calls and GCC's shared pool of vector constants would make every static
+# link include the optional parts.
+separable = get_option('unity') != 'on' ? [] : meson.get_compiler('cpp').get_supported_arguments(
+  '-fno-devirtualize-speculatively', '-fno-tree-slp-vectorize')
 capi_lib = static_library('starling_capi', capi_sources, include_directories: [root, public_include],
-  dependencies: xxhash, cpp_args: [engine_arguments, version_argument], gnu_symbol_visibility: 'hidden')
+  dependencies: xxhash, cpp_args: [engine_arguments, version_argument, separable], gnu_symbol_visibility: 'hidden')
 
 # The programs link the same objects. No part may depend on `wire`, which would add the programs' backends.
-library_parts = [capi_lib, io_base_lib, node_lib, core_lib, wire_lib]
+library_parts = [capi_lib, io_base_lib, fleet_lib, node_lib, core_lib, wire_lib]
 
 # A static link must not need ipsec-mb, ISA-L or RE2, because appliances may lack them.
 static_backends = get_option('accelerated_library') ? backends_lib : portable_backends_lib

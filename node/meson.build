@@ -87,11 +87,7 @@ if re2.found()
   regex = declare_dependency(dependencies: re2, link_with: static_library('starling_regex',
     'member/base/bounded_regex.cc', include_directories: root, dependencies: re2, cpp_args: engine_arguments))
 endif
-if not get_option('agent')
-  subdir_done()
-endif
 
-# Cells are not part of libstarling.
 fleet_sources = files(
   'cell.cc',
   'fleet/calls.cc',
@@ -110,5 +106,6 @@ fleet_sources = files(
   'fleet/topology.cc',
   'fleet/view.cc',
 )
-fleet = declare_dependency(dependencies: node,
-  link_with: static_library('starling_fleet', fleet_sources, dependencies: node, override_options: simulated_options))
+fleet_lib = static_library('starling_fleet', fleet_sources, include_directories: root,
+  dependencies: [openssl, xxhash], cpp_args: engine_arguments, override_options: simulated_options)
+fleet = declare_dependency(link_with: fleet_lib, dependencies: node)

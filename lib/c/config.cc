@@ -14,6 +14,7 @@ namespace {
 Settings polled_defaults() {
   Settings settings;
   settings.members_max = 1'024;
+  settings.directory_rows_max = 16'384;
   settings.broadcast_queue_bytes = 1 << 19;
   settings.event_retention = 2 << 20;
   settings.message_size_limit = 1u << 20;
@@ -57,6 +58,7 @@ void restore(const SavedState& saved, Settings& settings) {
                       .event_clock = saved.event_time,
                       .query_clock = saved.query_time,
                       .incarnation = saved.incarnation};
+  settings.earlier.cell = saved.cell;
   for (const Endpoint& peer : saved.peers)
     settings.earlier.nodes.push_back({.address = member::format_endpoint(peer)});
   node::restore(settings.earlier, settings.engine);
@@ -83,6 +85,15 @@ Result<std::string> initial_meta(const starling_config& config, const Settings& 
   return encode_own_tags(settings.tags, settings);
 }
 
+Result<std::string> initial_label(const starling_config& config, const Settings& settings) {
+  if (settings.cell.empty()) {
+    if (!settings.cell_serf && settings.subscribe.empty()) return settings.label;
+    return invalid("\"cell_serf\" and \"subscribe\" need \"cell\"");
+  }
+  if (config.cells == nullptr) return invalid("\"cell\" needs starling_config_enable_cells()");
+  return config.cells->check(settings);
+}
+
 }  // namespace
 
 Result<std::string> encode_own_tags(member::Tags tags, const Settings& settings) {
@@ -100,7 +111,9 @@ Result<Settings> settings_of(const starling_config& config, NodeKind kind) {
   }
   if (!settings.data_dir.empty() && (kind == NodeKind::polled || config.saved))
     return invalid("\"data_dir\" needs a managed node, and excludes starling_config_restore()");
-  auto common = node::engine_options(settings, settings.label);
+  const Result<std::string> label = initial_label(config, settings);
+  if (!label) return std::unexpected(label.error());
+  auto common = node::engine_options(settings, *label);
   if (!common) return invalid(common.error());
   EngineOptions& engine = settings.engine = std::move(*common);
   engine.environment = io::system_environment();
@@ -117,6 +130,11 @@ Result<Settings> settings_of(const starling_config& config, NodeKind kind) {
   if (!meta) return std::unexpected(meta.error());
   engine.meta = *meta;
   engine.services = {.kv = config.kv != nullptr, .ordering = config.ordering != nullptr};
+  if (!settings.cell.empty()) {
+    engine.services.kv |= kind == NodeKind::managed;
+    if (const auto cell = config.cells->enter(settings, kind); !cell)
+      return std::unexpected(cell.error());
+  }
   engine.memberlist.state_bytes_max = engine.messages.bytes_max;
   if (kind == NodeKind::polled) derive_polled_capacity(config, engine);
   return settings;

@@ -34,6 +34,27 @@ using ServiceFactory = std::unique_ptr<OptionalService> (*)(Node& node);
 
 enum class NodeKind : std::uint8_t { managed, polled };
 
+// A node's membership in a fleet.
+class CellService {
+ public:
+  virtual ~CellService() = default;
+  virtual std::string name() const = 0;
+  // Returns STARLING_ENOTREADY if an event could not leave the cell.
+  virtual int admit_event() const = 0;
+  // Adds the cell's own tags to those of the application.
+  virtual void keep_tags(member::Tags& tags) const = 0;
+};
+// The steps of a start with "cell". Only starling_config_enable_cells() refers to their code.
+struct CellSteps {
+  // Validates the options, and returns a label of the final length.
+  Result<std::string> (*check)(const Settings& settings);
+  // Chooses the cell with Settings::earlier, sets the labels and tags, and returns its name.
+  Result<std::string> (*enter)(Settings& settings, NodeKind kind);
+  std::unique_ptr<CellService> (*start)(Node& node);
+  ServiceFactory kv;  // for a bridge
+};
+std::unique_ptr<OptionalService> start_store(Node& node);
+
 // Returns the settings without the advertised endpoint and the entropy, and so not yet validated.
 Result<Settings> settings_of(const starling_config& config, NodeKind kind);
 
@@ -53,5 +74,6 @@ struct starling_config {
   std::optional<std::string> meta;
   starling::capi::Callbacks callbacks;
   starling::capi::ServiceFactory kv = nullptr, ordering = nullptr;
+  const starling::capi::CellSteps* cells = nullptr;
   bool separates_replies = false;
 };

@@ -91,6 +91,7 @@ OwnedEvent state_event(Node& node, const Stats& stats) {
                    .event_time = seen(stats.event_time),
                    .query_time = seen(stats.query_time),
                    .keyring = node.member().keys().keyring()};
+  if (node.cell && !node.settings().cell_serf) state.cell = node.cell->name();
   std::set<std::string_view> taken{node.member().name()};
   const auto add_peer = [&](const member::MemberView& peer) {
     if (peer.endpoint.address.empty() || !taken.insert(peer.name).second) return false;

@@ -56,11 +56,13 @@ int read_store(starling_node* node, Body<const kv::LwwMap&> body) {
 
 }  // namespace
 
+std::unique_ptr<OptionalService> capi::start_store(Node& node) {
+  return std::make_unique<Store>(node);
+}
+
 int starling_config_enable_kv(starling_config* config) {
   if (config == nullptr) return fail_null();
-  config->kv = [](Node& node) -> std::unique_ptr<OptionalService> {
-    return std::make_unique<Store>(node);
-  };
+  config->kv = start_store;
   return STARLING_OK;
 }
 

@@ -20,6 +20,7 @@
 #include "io/thread/doorbell.h"
 #include "io/thread/run_shard.h"
 #include "io/thread/thread.h"
+#include "lib/c/backbone.h"
 #include "lib/c/node.h"
 #include "lib/c/unread_events.h"
 
@@ -111,9 +112,18 @@ class ManagedNode final : public starling_node {
     if (!polling_) work_.ring();
   }
   void resolve(member::Lookup lookup) override;
+  bool is_own(const Endpoint& at) const override {
+    return starling_node::is_own(at) ||
+           io::listens_at(transports_.front()->bound(), at, io::interface_addresses());
+  }
+  std::expected<std::unique_ptr<member::Runner>, std::string> start_engine(
+      EngineOptions options, member::MemberOptions member) override {
+    return backbone_.start(std::move(options), member);
+  }
   void on_name_lost(const std::string& name) override {
     starling_node::on_name_lost(name);
     wake_shards();
+    work_.ring();
   }
 
   const Transports transports_;
@@ -129,6 +139,7 @@ class ManagedNode final : public starling_node {
   std::atomic<bool> reading_ = false;
   std::optional<io::FileStorage> storage_;
   std::optional<io::AddressWatch> address_watch_;
+  Backbone backbone_{*this, settings(), transports_.front()->bound(), work_};
   std::vector<io::Thread> threads_;
 
   bool polling_ = false, was_readable_ = false, had_replies_ = false, out_of_memory_ = false;
@@ -239,6 +250,9 @@ Result<void> ManagedNode::start_threads() {
   if (!work_.open() || !readable_.open() || !reader_wakeup_.open() ||
       (pending.replies() != nullptr && !replied_.open()))
     return system_failure("failed to create an eventfd");
+  if (cell) {
+    if (const auto port = backbone_.open_port({}); !port) return system_failure(port.error());
+  }
   std::vector<std::function<void()>> bodies{[this] { run_control(); }};
   for (std::size_t i = 0; i < transports_.size(); ++i) {
     bodies.push_back([this, i] {
@@ -259,12 +273,10 @@ Result<void> ManagedNode::start_threads() {
 Result<void> ManagedNode::join_at_start() {
   std::unique_lock guard(shared_->mutex);
   polled_.wait(guard, [this] { return members().mirror().size() > 0 || stopped_; });
-  const auto is_own = [bound = transports_.front()->bound()](const Endpoint& endpoint) {
-    return io::listens_at(bound, endpoint, io::interface_addresses());
-  };
   address_watch_.emplace(inner(), settings().engine.advertise.address);
-  inner().start({.is_own = is_own, .on_started = [this](std::size_t, const Error& error) {
-                   join_error_ = error.text;
+  inner().start({.is_own = std::bind_front(&ManagedNode::is_own, this),
+                 .on_started = [this](std::size_t, const Error& error) {
+                   join_error_ = with_join_advice(error).text;
                  }});
   work_.ring();  // the node may be ready now
   polled_.wait(guard, [this] { return join_error_ || stopped_; });
@@ -290,7 +302,7 @@ int ManagedNode::leave_within(Duration timeout) {
 void ManagedNode::run_control() {
   while (true) {
     work_.acknowledge();
-    if (stopped_) return;
+    if (stopped_) break;
     Instant due{};
     lock();
     polling_ = true;
@@ -304,6 +316,8 @@ void ManagedNode::run_control() {
     polled_.notify_all();
     if (const Instant at = now(); due > at) work_.wait(due - at);
   }
+  const std::lock_guard guard(shared_->mutex);
+  backbone_.halt();
 }
 
 // An application that waits for a reply reads no events, and its request may need the logs.
@@ -366,13 +380,14 @@ Instant ManagedNode::drain_member() {
 }
 
 Instant ManagedNode::poll_member() {
+  backbone_.poll();
   const Instant drain_at = drain_member();
   if (storage_) storage_->complete();
   const Instant due = member().run_timers();
   report_readiness();
   if (has_left && drain_at == Instant::max()) reader_wakeup_.ring();  // its wait may end now
   member().commands().flush();
-  return std::min(due, drain_at);
+  return std::min({due, drain_at, backbone_.due()});
 }
 
 // The exchange pairs with that in wait_for_events().
@@ -492,7 +507,7 @@ Result<Transports> open_transports(const Settings& settings) {
   // The options size the sockets' buffers, and the real address is known only after the bind.
   EngineOptions engine = settings.engine;
   engine.advertise = {IpAddress::v4(127, 0, 0, 1), default_port};
-  if (const auto valid = Node::footprint(engine); !valid) return std::unexpected(valid.error());
+  if (const auto valid = Node::footprint(engine, 0); !valid) return std::unexpected(valid.error());
   io::TransportOptions options{.bind = *bind,
                                .shards = engine.shards,
                                .tx_buffer_bytes = engine.tx_buffer_bytes(),

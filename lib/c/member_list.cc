@@ -32,30 +32,31 @@ Pairs pairs_of(const member::Tags& tags) {
 
 }  // namespace
 
-MemberList::MemberList(Arena& arena, const EngineOptions& options, std::uint64_t secret)
+MemberList::MemberList(Arena& arena, const EngineOptions& options, std::uint64_t secret,
+                       std::uint32_t remote_max)
     : raw_meta_(options.plain_memberlist()),
       mirror_(options.capacity.members_max, secret),
-      table_(arena, Engine::member_index_limit(options)) {
+      table_(arena, Engine::member_index_limit(options) + remote_max) {
   indexes_.reserve(mirror_.capacity());
   if (raw_meta_) metas_.reserve(mirror_.capacity());
 }
 
-std::size_t MemberList::footprint(const EngineOptions& options) {
-  return SharedTable::footprint(Engine::member_index_limit(options));
+std::size_t MemberList::footprint(const EngineOptions& options, std::uint32_t remote_max) {
+  return SharedTable::footprint(Engine::member_index_limit(options) + remote_max);
 }
 
 std::optional<OwnedEvent> MemberList::apply(const events::Member& event) {
   const std::string meta(as_text(event.meta));
-  const std::optional<std::uint32_t> row = mirror_.row_of(event.name);
+  const std::optional<std::uint32_t> row = listed_->row_of(event.name);
   const std::uint64_t hash = to_number(hash_name(event.name));
   last_hash_ = 0;
   last_name_.clear();
   if (!row) rows_.erase(hash);
   if (row) {
     rows_[hash] = *row;
-    indexes_.resize(mirror_.rows());
+    indexes_.resize(listed_->rows());
     indexes_[*row] = event.number;
-    metas_.resize(raw_meta_ ? mirror_.rows() : 0);
+    metas_.resize(raw_meta_ ? listed_->rows() : 0);
     if (raw_meta_) metas_[*row] = meta;
   }
   if (!event.change) return std::nullopt;
@@ -74,15 +75,15 @@ std::string_view MemberList::name_of(std::uint64_t hash) {
   last_name_.clear();
   if (const auto row = rows_.find(hash); row != rows_.end()) {
     member::MembersMirror::Walk walk(row->second);
-    mirror_.visit_more(walk, 1,
-                       [this](const member::MemberView& member) { last_name_ = member.name; });
+    listed_->visit_more(walk, 1,
+                        [this](const member::MemberView& member) { last_name_ = member.name; });
     replace_nuls(last_name_);
   }
   return last_name_;
 }
 
 Pairs MemberList::tags_of(const member::MemberView& member) const {
-  if (raw_meta_) return {{"meta", metas_[*mirror_.row_of(member.name)]}};
+  if (raw_meta_) return {{"meta", metas_[*listed_->row_of(member.name)]}};
   return pairs_of(member::decode_tags(member.tags));
 }
 
@@ -90,7 +91,7 @@ int MemberList::snapshot(starling_member** members) const {
   std::map<std::string_view, std::pair<member::MemberView, Pairs>> sorted;
   std::size_t tag_count = 0, text_bytes = 0;
   member::MembersMirror::Walk walk;
-  mirror_.visit_more(walk, SIZE_MAX, [&](const member::MemberView& member) {
+  listed_->visit_more(walk, SIZE_MAX, [&](const member::MemberView& member) {
     Pairs tags = tags_of(member);
     tag_count += tags.size();
     text_bytes += member.name.size() + 1;
@@ -106,7 +107,7 @@ int MemberList::snapshot(starling_member** members) const {
     *next++ = {.name = block.add(name),
                .address = address_of(member.endpoint),
                .state = state_of(member.status),
-               .member_index = indexes_[*mirror_.row_of(name)],
+               .member_index = indexes_[*listed_->row_of(name)],
                .tags = next_tag,
                .tag_count = tags.size()};
     for (const auto& [key, value] : tags) *next_tag++ = block.add(key, value);

@@ -1,6 +1,7 @@
 // MemberList: the member mirror, and the views of it that the C API needs.
 //
-// Guarded by the node's lock, except for table(). Bounded by the engine's member table.
+// Guarded by the node's lock, except for table(). Bounded by the engine's member table and the
+// subscribed members.
 #pragma once
 
 #include "core/api/options.h"
@@ -12,11 +13,15 @@ namespace starling::capi {
 
 class MemberList {
  public:
-  // Takes footprint(options) bytes from `arena`. `secret` keys the mirror's hash tables.
-  MemberList(Arena& arena, const EngineOptions& options, std::uint64_t secret);
-  static std::size_t footprint(const EngineOptions& options);
+  // Takes footprint() bytes from `arena`. `secret` keys the mirror's hash tables. `remote_max`
+  // bounds the members of other cells.
+  MemberList(Arena& arena, const EngineOptions& options, std::uint64_t secret,
+             std::uint32_t remote_max);
+  static std::size_t footprint(const EngineOptions& options, std::uint32_t remote_max);
 
-  // Call after the mirror has applied the event. Returns the application's event, if there is one.
+  // Lists `view` instead of mirror(). Call before the first apply(); `view` must stay valid.
+  void list(const member::MembersMirror& view) { listed_ = &view; }
+  // Call after the listed mirror has applied the event. Returns the application's event, if any.
   std::optional<OwnedEvent> apply(const events::Member& event);
   // Returns the name for events::User::sender, or an empty string if no member has it.
   // The view has no NUL, and is valid until the next call.
@@ -32,6 +37,7 @@ class MemberList {
 
   const bool raw_meta_;
   member::MembersMirror mirror_;
+  const member::MembersMirror* listed_ = &mirror_;
   SharedTable table_;
   std::vector<std::uint32_t> indexes_;           // by mirror row
   std::vector<std::string> metas_;               // by mirror row, if `raw_meta_`

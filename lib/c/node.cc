@@ -106,18 +106,20 @@ Node::~Node() = default;
 void Node::destroy_member() {
   kv.reset();
   ordering.reset();
+  cell.reset();
   node_.reset();
   member_.reset();
 }
 
-Result<std::size_t> Node::footprint(EngineOptions options) {
+Result<std::size_t> Node::footprint(EngineOptions options, std::uint32_t remote_max) {
   const Bytes address = options.advertise.address.bytes();
   if (std::ranges::count(address, std::byte{}) == std::ssize(address)) {
     return invalid("\"advertise\" must be a specific address that peers can reach");
   }
   options.entropy.fill(std::byte{1});  // create() supplies the real one
   if (auto error = validate(options)) return invalid(std::move(*error));
-  return round_up(Engine::footprint(options), cache_line_bytes) + MemberList::footprint(options);
+  return round_up(Engine::footprint(options), cache_line_bytes) +
+         MemberList::footprint(options, remote_max);
 }
 
 Result<void> Node::create(starling_config& config, MutableBytes memory) {
@@ -147,7 +149,14 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
   }
   const Result<node::Storage*> storage = open_storage(settings_);
   if (!storage) return std::unexpected(storage.error());
-  const Result<std::size_t> bytes = footprint(options);
+  if (!settings_.cell.empty()) {  // again, because the data directory may name the cell
+    const std::string label = options.label;
+    const Result<std::string> name = config.cells->enter(settings_, kind);
+    if (!name) return std::unexpected(name.error());
+    settings_.cell = *name;
+    if (options.label != label) node::resume_events(settings_.earlier, options);
+  }
+  const Result<std::size_t> bytes = footprint(options, settings_.remote_max());
   if (!bytes) return std::unexpected(bytes.error());
   if (memory.empty()) {
     auto mapped = io::MappedMemory::map({.bytes = *bytes});
@@ -159,7 +168,7 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
   auto created = Engine::create(options, arena.bytes(Engine::footprint(options)), now());
   if (!created) return invalid(created.error());
   engine_ = std::move(*created);
-  members_.emplace(arena, options, random());
+  members_.emplace(arena, options, random(), settings_.remote_max());
   const bool votes = !settings_.disable_name_resolution && !options.plain_memberlist();
   member_.emplace(*engine_, options, members_->mirror(), *this,
                   member::MemberOptions{.resolve_name_conflicts = votes,
@@ -171,6 +180,7 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
                                   .advertise = options.advertise,
                                   .storage = *storage,
                                   .earlier = settings_.earlier,
+                                  .cell = settings_.cell_serf ? "" : settings_.cell,
                                   .saves_cursors = true,
                                   .seed = random()});
   if (!options.plain_memberlist())
@@ -180,7 +190,8 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
     node_->checkpoints()->watch(node::Checkpoints::Stage::consumers,
                                 {[this] { return pending.progress(); }});
   }
-  if (config.kv != nullptr) kv = config.kv(*this);
+  if (!settings_.cell.empty()) cell = config.cells->start(*this);
+  if (options.services.kv) kv = (cell ? config.cells->kv : config.kv)(*this);
   if (config.ordering != nullptr) ordering = config.ordering(*this);
   return {};
 }
@@ -221,6 +232,14 @@ bool Node::resolve_numeric(const member::Lookup& lookup) {
   return true;
 }
 
+// A seed sends nothing to a peer with another label, so the causes look alike.
+Error with_join_advice(Error error) {
+  if (error.text.contains(": EOF\n"))
+    error.text +=
+        "If the seed runs in a cell, set \"cell\" to a name or to auto. Otherwise check \"label\".";
+  return error;
+}
+
 int Node::admit() const {
   if (stopped_) return fail(STARLING_ESTOPPED);
   const Error error = node_->admit();
@@ -255,6 +274,7 @@ int Node::broadcast(starling_request id, commands::UserEvent& event) {
 
 int Node::submit(starling_request id, const commands::UserEvent& event) {
   using enum member::EventAdmission::Status;
+  if (const int code = cell ? cell->admit_event() : STARLING_OK) return code;
   const member::EventAdmission admission =
       node_->submit_event(event, node::Scope::fleet, broadcasts_);
   if (admission.status == full) return fail(STARLING_EBUSY);
@@ -392,6 +412,7 @@ void Node::on_event(const Event& event) {
 }
 
 void Node::on_member(const Event& event, MemberStatus) {
+  if (!settings_.subscribe.empty()) return;  // the cell reports its merged view
   if (auto changed = members_->apply(*event.as<events::Member>())) report(std::move(*changed));
 }
 
@@ -428,7 +449,7 @@ void Node::on_user_event(const events::User& user) {
     event.id = event_id_;
   }
   std::vector<std::byte> buffer;
-  if (user.payload.size() > PlainEvent::bytes_max)
+  if (user.payload.size() > PlainEvent::bytes_max && !cell)  // a bridge also reads the event
     buffer = member_->large_events().take_buffer(user.payload);
   buffer.empty() ? pending.push_view(event) : report(event.to_owned(std::move(buffer)));
 }
@@ -447,7 +468,8 @@ void Node::report_batch(const events::User& user) {
     event_id_.clear();
     order::append_id(group, at, event_id_);
     std::shared_ptr<const void> owner;
-    if (order::may_share(*batch, entry)) owner = member_->large_events().share_buffer(user.payload);
+    if (!cell && order::may_share(*batch, entry))
+      owner = member_->large_events().share_buffer(user.payload);
     pending.push_view({.fields = {.kind = STARLING_USER_EVENT,
                                   .lamport_time = to_number(user.time),
                                   .flags = STARLING_EVENT_UNORDERED,

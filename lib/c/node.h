@@ -41,7 +41,7 @@ class Node : public member::Host {
   ~Node() override;
 
   // Returns the size of the memory block for `options`, or why they are invalid.
-  static Result<std::size_t> footprint(EngineOptions options);
+  static Result<std::size_t> footprint(EngineOptions options, std::uint32_t remote_max);
   // Creates the engine in `memory`, or in a new mapping if that is empty. Consumes the entropy of
   // `config`.
   Result<void> create(starling_config& config, MutableBytes memory);
@@ -67,6 +67,8 @@ class Node : public member::Host {
   void report(OwnedEvent event) { pending.push(std::move(event)); }
   // Returns the counters of the node's own sockets, if it has any.
   virtual Pairs transport_counters() const { return {}; }
+  // Returns true if the node listens at this address, or advertises it.
+  virtual bool is_own(const Endpoint& at) const { return at == settings_.engine.advertise; }
   std::uint64_t random();
   // Returns the signer for one command, or nullopt without "sign_key".
   std::optional<member::CommandSigner> signer();
@@ -86,6 +88,7 @@ class Node : public member::Host {
   std::size_t subscriptions = 0;                  // requests that do not end by themselves
   bool has_left = false;                          // starling_leave() has completed
   std::unique_ptr<OptionalService> kv, ordering;  // null unless enabled
+  std::unique_ptr<CellService> cell;              // null in a flat cluster
   std::optional<kv::MapFile> saved_kv;            // until the store takes it
 
  protected:
@@ -162,6 +165,9 @@ starling_request request(starling_node* node, Body<starling_request> start);
 // Like request(), but fails unless the node uses `protocol`.
 starling_request request(starling_node* node, ClusterProtocol protocol,
                          Body<starling_request> start);
+
+// Adds the remedy to the error of a join whose seed has closed the stream.
+Error with_join_advice(Error error);
 
 // A flag that marks a call which only one thread at a time may make.
 class ExclusiveCall {

@@ -31,6 +31,11 @@ struct Settings : node::Options {
   node::Recovered earlier;
   node::RuntimeTags saved_tags;
   std::vector<std::string> warnings;
+
+  // Returns the bound on the listed members of other cells.
+  std::uint32_t remote_max() const {
+    return subscribe.empty() ? 0 : static_cast<std::uint32_t>(directory_rows_max);
+  }
 };
 
 // Returns all keys, as static strings.

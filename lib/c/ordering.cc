@@ -231,6 +231,7 @@ starling_request starling_publish(starling_node* node, const char* name, const v
   }
   return request_ordered(node, [&](OrderedEvents& ordered, starling_request id) {
     if (const int code = check_payload(payload, bytes, sequenced_bytes_max)) return code;
+    if (const int code = node->cell ? node->cell->admit_event() : STARLING_OK) return code;
     return ordered.publish(
         id, {.order = static_cast<Order>(given.order),
              .topic = text_or_empty(given.topic),

@@ -207,7 +207,7 @@ Result<std::pair<Settings, std::size_t>> polled_settings(const starling_config& 
   for (const std::string& seed : settings->retry_join) {
     if (!io::endpoint_from(seed, default_port)) return invalid("not a numeric address: " + seed);
   }
-  const Result<std::size_t> bytes = Node::footprint(settings->engine);
+  const Result<std::size_t> bytes = Node::footprint(settings->engine, settings->remote_max());
   if (!bytes) return std::unexpected(bytes.error());
   return std::pair(std::move(*settings), *bytes);
 }

@@ -36,8 +36,12 @@ member::QueryCallbacks query_callbacks(Node* node, starling_request id) {
                   .sender = std::string(from),
                   .payload = std::string(payload)});
   };
+  const auto missing = std::make_shared<Error>();
+  callbacks.on_incomplete = [=](std::string_view cell, std::string_view reason) {
+    *missing = member::format_text("the results are incomplete: cell={}: {}", cell, reason);
+  };
   callbacks.on_done = [=] {
-    node->requests.complete(id, OwnedEvent{.fields = {.count = *responses}});
+    node->requests.complete(id, *missing, OwnedEvent{.fields = {.count = *responses}});
   };
   return callbacks;
 }
@@ -86,7 +90,7 @@ starling_request starling_join(starling_node* node, const char* seed) {
     if (const int code = node->admit()) return code;
     node->inner().join({seed}, node->settings().replay_on_join,
                        [=, text = std::string(seed)](std::size_t reached, const auto& error) {
-                         node->requests.complete(id, error,
+                         node->requests.complete(id, with_join_advice(error),
                                                  {.fields = {.count = reached}, .sender = text});
                        });
     return STARLING_OK;
@@ -118,6 +122,7 @@ starling_request starling_set_tags(starling_node* node, const char* const* keys_
   if (has_null(keys_and_values, 2 * count)) return fail_null();
   return request(node, serf, [&](starling_request id) -> int {
     member::Tags tags = tags_from(keys_and_values, count);
+    if (node->cell) node->cell->keep_tags(tags);
     if (const auto meta = encode_own_tags(tags, node->settings()); !meta) return fail(meta.error());
     node->inner().tags.set(std::move(tags), completion(node, id));
     return STARLING_OK;

@@ -1,10 +1,11 @@
 // The state that a node keeps across restarts, and its encoding. Values and pure functions.
 //
 //   version u8, incarnation u32, three clocks u64, key count u8, keys, peer count u8, peers,
-//   cursors, hash u64
+//   cursors, cell, hash u64
 //
 // A key is a length byte and its bytes. A peer is an address in that form, and a port u16. The
-// cursors are a field::List, which version 1 lacks.
+// cursors are a field::List, which version 1 lacks. The cell is a string field, which only a member
+// of a cell has.
 #pragma once
 
 #include <optional>
@@ -24,6 +25,7 @@ struct SavedState {
   Keyring keyring;
   std::vector<Endpoint> peers;  // at most peers_max
   node::Cursors cursors;        // see node::Checkpoints
+  std::string cell;
 };
 
 std::string encode_state(const SavedState& state);

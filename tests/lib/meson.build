@@ -23,7 +23,7 @@ test_programs += {
   'program': executable('lib_test', lib_tests, dependencies: [capi_static, test_support, alloc_counter, gtest]),
 }
 # A separate program, because it uses the shared library, and ThreadSanitizer needs its own operator new.
-threads_tests = files('c/managed_test.cc', 'c/threads_test.cc')
+threads_tests = files('c/cells_test.cc', 'c/managed_test.cc', 'c/threads_test.cc')
 test_programs += {
   'program': executable('threads_test', threads_tests, dependencies: [capi, gtest], include_directories: root),
 }

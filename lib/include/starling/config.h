@@ -24,6 +24,12 @@ STARLING_API void starling_config_free(starling_config* config);
    call is enough. */
 STARLING_API int starling_config_set(starling_config* config, const char* key, const char* value);
 
+/* Allows the option "cell", which makes the node a member of a fleet (docs/guides/cells.md). A
+   statically linked program that does not call this function omits the code. A managed node in a
+   cell may become a bridge, and therefore always has the KV store. A polled node never does: while
+   its cell has no bridge, it is not ready, and its events fail with STARLING_ENOTREADY. */
+STARLING_API int starling_config_enable_cells(starling_config* config);
+
 /* Applies the result of starling_save_state() from an earlier run. The node starts above its
    earlier incarnation and clocks, and rejoins its earlier peers. Saved keys replace configured
    ones. Returns STARLING_EINVAL if the state is damaged, with the effect described above. */

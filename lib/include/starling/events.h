@@ -31,8 +31,8 @@ typedef enum {
   STARLING_COMPLETE = 10,
 
   /* A user event: `name`, `payload`, `lamport_time`, `flags`, and `sender` unless it arrived by
-     gossip. An ordered event also has `order`, `topic`, `id` and `timestamp_us`. With a policy, a
-     signed event or query has the pair "signer". */
+     gossip or from an unlisted member of another cell. An ordered event also has `order`, `topic`,
+     `id` and `timestamp_us`. With a policy, a signed event or query has the pair "signer". */
   STARLING_USER_EVENT = 11,
   /* `count` user events will never be reported; 0 if unknown. `sender` is empty if unknown. */
   STARLING_USER_EVENT_GAP = 12,

@@ -1,4 +1,5 @@
-/* The member list of a node, which includes the local member. */
+/* The member list of a node, which includes the local member. In a fleet, it has the node's cell
+ * and the members that match "subscribe". */
 #ifndef STARLING_MEMBERS_H
 #define STARLING_MEMBERS_H
 
@@ -69,7 +70,8 @@ STARLING_API size_t starling_get_member_changes(const starling_node* node, starl
                                                 starling_member_info* infos, size_t infos_max);
 
 /* Returns the exclusive upper bound on member indexes, which is constant for a node. It equals
-   "members_max" with one shard, and is larger with several. */
+   "members_max" with one shard, and is larger with several. "subscribe" adds "directory_rows_max".
+ */
 STARLING_API uint32_t starling_member_index_limit(const starling_node* node);
 
 #ifdef __cplusplus

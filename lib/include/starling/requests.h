@@ -31,8 +31,8 @@ STARLING_API starling_request starling_force_leave(starling_node* node, const ch
                                                    int prune);
 
 /* Replaces the local member's tags. `keys_and_values` holds 2 * `count` strings: key, value, key,
-   value and so on. The tag of the option "detect" stays unless this call sets it. Fails with
-   STARLING_ETOOLARGE if the encoded tags exceed 512 bytes. */
+   value and so on. The tag of the option "detect" stays unless this call sets it, as do those of a
+   cell. Fails with STARLING_ETOOLARGE if the encoded tags exceed 512 bytes. */
 STARLING_API starling_request starling_set_tags(starling_node* node,
                                                 const char* const* keys_and_values, size_t count);
 
@@ -79,7 +79,7 @@ STARLING_API starling_request starling_broadcast_burst(starling_node* node,
 
    Fails with STARLING_ENOTFOUND, STARLING_ETOOLARGE, STARLING_ETIMEOUT or STARLING_EFAILED, and
    with STARLING_EBUSY while too many messages are in transit. A member that is known only through a
-   Serf peer gives STARLING_ENOTFOUND until its first probe. */
+   Serf peer gives STARLING_ENOTFOUND until its first probe, and a member of another cell always. */
 STARLING_API starling_request starling_send(starling_node* node, const char* to,
                                             const void* payload, size_t bytes, int reliable);
 
@@ -98,7 +98,7 @@ typedef struct {
 /* Sends a query. `options` may be NULL. STARLING_QUERY_ACK and STARLING_QUERY_RESPONSE events
    follow. Completes at the timeout, or once all members have responded, with the responses in
    `count`. Fails with STARLING_ETOOLARGE above "query_size_limit", and STARLING_EINVAL for a
-   reserved name. */
+   reserved name. In a fleet, it ends with STARLING_EFAILED if the results of a cell are missing. */
 STARLING_API starling_request starling_query(starling_node* node, const char* name,
                                              const void* payload, size_t bytes,
                                              const starling_query_options* options);

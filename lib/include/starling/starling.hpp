@@ -107,6 +107,10 @@ class Config {
     starling_config_restore(get(), state.data(), state.size());
     return *this;
   }
+  Config& enable_cells() {
+    starling_config_enable_cells(get());
+    return *this;
+  }
   Config& enable_kv() {
     starling_config_enable_kv(get());
     return *this;

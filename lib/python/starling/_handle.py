@@ -44,6 +44,7 @@ def _start(
             for value in _values(option):
                 native.call("config_set", config, key, value)
         native.call("config_separate_replies", config)
+        native.call("config_enable_cells", config)
         if kv:
             native.call("config_enable_kv", config)
         if ordering:

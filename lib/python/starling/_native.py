@@ -146,6 +146,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "config_set": (c_int, c_void_p, c_char_p, c_char_p),
     "config_restore": (c_int, c_void_p, c_char_p, c_size_t),
     "config_set_meta": (c_int, c_void_p, c_char_p, c_size_t),
+    "config_enable_cells": (c_int, c_void_p),
     "config_enable_kv": (c_int, c_void_p),
     "config_enable_ordering": (c_int, c_void_p),
     "config_separate_replies": (c_int, c_void_p),

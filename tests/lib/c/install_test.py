@@ -150,10 +150,10 @@ class Installation(unittest.TestCase):
         self.assertEqual(loaded_by(self.build(APPLIANCE, "starling-static")) - RUNTIME - optional, {"crypto"})
 
     def test_static_link_omits_unused_components(self):
-        components = {"KvReplica::", "Sequencer::", "SocketTransport::"}
+        components = {"KvReplica::", "Sequencer::", "SocketTransport::", "Topology::"}
         for binary, expected in (
             (self.shared, components),
-            (self.build(APPLICATION / "smoke.c", "starling-static"), components - {"Sequencer::"}),
+            (self.build(APPLICATION / "smoke.c", "starling-static"), components - {"Sequencer::", "Topology::"}),
             (self.build(APPLIANCE, "starling-static"), set()),
         ):
             symbols = run("nm", "-C", "--defined-only", binary)

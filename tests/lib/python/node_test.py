@@ -236,7 +236,7 @@ class NodeTest(unittest.TestCase):
         node.close(0)
         self.assert_continues(self.node("two", state=state, **options), repeated="0")
 
-    def start_sequencer(self, node):
+    def start_sequencer(self, node, *flags):
         directory = tempfile.TemporaryDirectory()
         self.addCleanup(directory.cleanup)
         agent = subprocess.Popen(
@@ -249,6 +249,7 @@ class NodeTest(unittest.TestCase):
                 f"-rpc-addr={directory.name}/rpc",
                 "-sequencer=all",
                 f"-journal={directory.name}/journal",
+                *flags,
             ],
             stdout=subprocess.DEVNULL,
         )
@@ -256,6 +257,22 @@ class NodeTest(unittest.TestCase):
         self.addCleanup(agent.kill)
         wait(lambda: len(node.members()) == 2)
         return agent
+
+    def test_member_of_a_cell_subscribes_and_publishes_across_cells(self):
+        east = self.node(cell="east", tags={"role": "web"}, ordering=True)
+        west = self.node("two", cell="west", subscribe=["role=web"], retry_join=[east.address], ordering=True)
+        self.start_sequencer(east, "-cell=east", "-view=all")
+        west.wait_ready(SECONDS)
+        self.assertEqual([member.name for member in west.members()], ["one", "two"])
+        with east.subscribe("t", after="oldest") as subscription:
+            west.publish("job", order=Order.TOTAL, topic="t", timeout=SECONDS)
+            while not (event := subscription.next(SECONDS).event):
+                pass
+            self.assertEqual(event.name, "job")
+        east.broadcast("hello")
+        self.assertEqual(next_of(west, starling.UserEvent, lambda event: event.name == "hello").sender, "one")
+        east.leave()
+        self.assertEqual(next_of(west, starling.MemberLeave).member.name, "one")
 
     @mock.patch("starling._subscription._TENTATIVE_SECONDS", 0.5)
     def test_paused_subscription_voids_only_the_unconfirmed_event(self):
