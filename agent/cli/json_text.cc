@@ -52,6 +52,8 @@ std::string query_json(const QueryResults& results) {
     first = false;
   }
   if (!results.acks.empty()) acks += "\n  ]";
+  if (results.counted_acks > 0)
+    acks += ",\n  \"CountedAcks\": " + std::to_string(results.counted_acks);
   return "{\n  \"Acks\": " + acks + ",\n  \"Responses\": " + object(results.responses, "  ") +
          "\n}";
 }

@@ -36,7 +36,8 @@ std::optional<nlohmann::ordered_json> record_json(std::string_view body);
 // The results of a query. Acks are in order of arrival.
 struct QueryResults {
   std::vector<std::string> acks;
-  Tags responses;  // payload by member name
+  Tags responses;                // payload by member name
+  std::size_t counted_acks = 0;  // in addition to `acks`
 };
 std::string query_json(const QueryResults& results);
 

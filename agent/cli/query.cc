@@ -8,6 +8,7 @@
 #include "node/member/base/durations.h"
 #include "node/member/base/go_text.h"
 #include "node/member/query/query_manager.h"
+#include "wire/base/number.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -55,6 +56,10 @@ Help query_help() {
                    options.flags());
 }
 
+std::size_t counted_acks_of(const QueryRecord& record) {
+  return number_from<std::size_t>(record.payload).value_or(0);
+}
+
 // Prints one line for each ack and response, then the totals.
 class QueryTextPrinter {
  public:
@@ -66,6 +71,10 @@ class QueryTextPrinter {
     if (record.type == "ack") {
       ++acks_;
       out_ << "Ack from '" << printable(record.from) << "'\n";
+    } else if (record.type == "counted-acks") {
+      acks_ += counted_acks_of(record);
+      out_ << counted_acks_of(record) << " further acks from cell '" << printable(record.from)
+           << "'\n";
     } else {
       ++responses_;
       std::string_view text = record.payload;
@@ -168,6 +177,8 @@ int run_query(std::span<const std::string> arguments, Console& console) {
       text.add(*reply);
     } else if (reply->type == "ack") {
       results.acks.push_back(reply->from);
+    } else if (reply->type == "counted-acks") {
+      results.counted_acks += counted_acks_of(*reply);
     } else {
       results.responses[reply->from] = reply->payload;
     }

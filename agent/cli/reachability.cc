@@ -166,6 +166,8 @@ int run_reachability(std::span<const std::string> arguments, Console& console) {
     const auto reply = decode_as<QueryRecord>(as_bytes((*record)->body));
     if (!reply || reply->type == "done") break;
     if (reply->type == "incomplete") result.incomplete[reply->from] = reply->payload;
+    if (reply->type == "counted-acks")
+      result.incomplete[reply->from] = reply->payload + " further acks are not named";
     // A Serf agent may send spurious acks without a sender; see query.cc.
     if (reply->type != "ack" || reply->from.empty()) continue;
     if (options.verbose && !json)

@@ -25,6 +25,7 @@ struct QueryForwarder {
   }
   void add(const CellQueryResult& result) {
     const std::string encoded = encode_fields(result);
+    std::size_t& bytes_left = result.ack ? ack_bytes_left : response_bytes_left;
     if (encoded.size() >= bytes_left) {
       ++(result.ack ? acks_omitted : responses_omitted);
       return;
@@ -33,17 +34,23 @@ struct QueryForwarder {
     reply.send(encoded);
   }
   void finish() {
-    if (acks_omitted + responses_omitted == 0) return reply.finish(split_error(topology));
-    reply.finish(member::format_text(
-        "{} further acks and {} further responses exceed the size limit; use a filter",
-        acks_omitted, responses_omitted));
+    if (acks_omitted > 0)
+      reply.send(encode_fields(CellQueryResult{true, {}, encode_fields(acks_omitted)}));
+    if (responses_omitted == 0) return reply.finish(split_error(topology));
+    const std::string error = member::format_text(
+        "{} further responses exceed the size limit; use a filter", responses_omitted);
+    topology.cell()
+        .context()
+        .log.refused("limit:cell_responses")
+        .warn("fleet: Truncated a query's results: {}", error);
+    reply.finish(error);
   }
 
   Topology& topology;
   Reply& reply;
-  std::size_t bytes_left;
+  std::size_t ack_bytes_left, response_bytes_left;
   member::QueryTicket ticket = 0;
-  std::size_t acks_omitted = 0, responses_omitted = 0;
+  std::uint32_t acks_omitted = 0, responses_omitted = 0;
 };
 
 CellKeyResult result_of(const member::KeyOutcome& outcome) {
@@ -122,7 +129,8 @@ void RequestServer::serve(CellQuery query, const std::shared_ptr<Reply>& reply) 
   if (!params.nodes.empty() && std::ranges::none_of(params.nodes, is_here)) return reply->finish();
   params.timeout = Duration(query.timeout_ns);
   const auto state = std::make_shared<QueryForwarder>(
-      topology_, *reply, std::min(query.result_bytes_max, result_bytes_max));
+      topology_, *reply, std::min(query.ack_bytes_max, result_bytes_max),
+      std::min(query.response_bytes_max, result_bytes_max));
   reply->state = state;
   QueryForwarder& results = *state;
   results.ticket = cell.queries().send_query(

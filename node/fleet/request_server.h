@@ -11,7 +11,7 @@ namespace starling::fleet {
 struct CellQuery {
   member::QueryParams params;
   std::int64_t timeout_ns = 0;
-  std::uint32_t result_bytes_max = 0;  // the bridge only counts further results
+  std::uint32_t ack_bytes_max = 0, response_bytes_max = 0;  // the bridge only counts the rest
 
   static constexpr const char* label = "cell_query";
   static void fields(auto& self, auto&& field) {
@@ -22,9 +22,11 @@ struct CellQuery {
     field("want_acks", self.params.want_acks);
     field("relay_factor", self.params.relay_factor);
     field("timeout_ns", self.timeout_ns);
-    field("result_bytes_max", self.result_bytes_max);
+    field("ack_bytes_max", self.ack_bytes_max);
+    field("response_bytes_max", self.response_bytes_max);
   }
 };
+// An ack without a sender has the number of unnamed acks as its payload, a u32.
 struct CellQueryResult {
   bool ack = false;
   std::string from, payload;
@@ -83,7 +85,7 @@ void request_keys(member::Member& member, const CellKeyRequest& request,
 
 class RequestServer {
  public:
-  static constexpr std::uint32_t result_bytes_max = 4u << 20;
+  static constexpr std::uint32_t result_bytes_max = 4u << 20;  // of named acks, and of responses
 
   // The arguments must outlive the server.
   RequestServer(Topology& topology, Channels& channels, const CellMajority& majority);

@@ -22,6 +22,21 @@ void add_key_result(const CellKeyResult& result, const Keyring& own, member::Key
   }
 }
 
+void report_query_result(const member::QueryCallbacks& callbacks, std::string_view cell,
+                         Bytes response) {
+  const auto result = read_message<CellQueryResult>(response);
+  if (!result) return;
+  if (!result->ack) {
+    if (callbacks.on_response) callbacks.on_response(result->from, result->payload);
+  } else if (!result->from.empty()) {
+    if (callbacks.on_ack) callbacks.on_ack(result->from);
+  } else if (const auto acks = read_message<std::uint32_t>(as_bytes(result->payload))) {
+    if (callbacks.on_counted_acks) return callbacks.on_counted_acks(cell, *acks);
+    callbacks.on_incomplete(
+        cell, member::format_text("{} further acks exceed the size limit; use a filter", *acks));
+  }
+}
+
 }  // namespace
 
 void Requests::call(Id id, const CellInfo& cell, std::string request) {
@@ -38,8 +53,9 @@ void Requests::call(Id id, const CellInfo& cell, std::string request) {
                     .servers = cell.bridges,
                     .request = std::move(request),
                     .response_timeout = fan_out.timeout,
-                    .response_bytes_max = RequestServer::result_bytes_max,
-                    .on_response = [&fan_out](Bytes response) { fan_out.on_response(response); },
+                    .response_bytes_max =
+                        std::size_t{2} * RequestServer::result_bytes_max + Call::message_bytes_max,
+                    .on_response = std::bind_front(std::cref(fan_out.on_response), cell.name),
                     .on_end = end});
 }
 
@@ -96,27 +112,24 @@ void Requests::finish_step(Id id) {
 member::QueryTicket Requests::send_query(const member::QueryParams& params,
                                          member::QueryCallbacks callbacks, Done asked) {
   const Id id = ++last_id_;
-  const auto add = [callbacks](Bytes response) {
-    const auto result = read_message<CellQueryResult>(response);
-    if (result && result->ack && callbacks.on_ack) callbacks.on_ack(result->from);
-    if (result && !result->ack && callbacks.on_response)
-      callbacks.on_response(result->from, result->payload);
-  };
+  const std::size_t ack_bytes_max = callbacks.named_ack_bytes_max;
   if (!callbacks.on_incomplete) callbacks.on_incomplete = [](std::string_view, std::string_view) {};
-  open_[id] = {ChannelKind::query, add, callbacks.on_incomplete, callbacks.on_done};
+  open_[id] = {ChannelKind::query, std::bind_front(report_query_result, callbacks),
+               callbacks.on_incomplete, callbacks.on_done};
   callbacks.on_done = [this, id] { finish_step(id); };
   // The local engine validates the query before other cells receive it.
   const member::QueryTicket local = topology_.cell().queries().send_query(
-      params, std::move(callbacks), [this, id, params, asked](const Error& error) {
+      params, std::move(callbacks), [=, this](const Error& error) {
         if (!error.empty()) open_.erase(id);
-        if (open_.contains(id)) query_other_cells(id, params);
+        if (open_.contains(id)) query_other_cells(id, params, ack_bytes_max);
         asked(error);
       });
   if (open_.contains(id)) open_.at(id).local_query = local;
   return id;
 }
 
-void Requests::query_other_cells(Id id, const member::QueryParams& params) {
+void Requests::query_other_cells(Id id, const member::QueryParams& params,
+                                 std::size_t ack_bytes_max) {
   const auto is_local = [this](const std::string& name) {
     const auto row = topology_.cell().mirror().find(name);
     return row && member::is_live_status(row->status);
@@ -126,11 +139,14 @@ void Requests::query_other_cells(Id id, const member::QueryParams& params) {
   if (params.timeout > Duration::zero())
     open_.at(id).timeout =
         std::min<Duration>(params.timeout, std::chrono::years(1)) + Channels::timeout;
-  cells_.fetch([this, id, params](const CellList::Result& cells) {
+  cells_.fetch([=, this](const CellList::Result& cells) {
     if (!open_.contains(id)) return;
     if (cells) {
-      const std::size_t share = query_result_bytes_max / std::max<std::size_t>(cells->size(), 1);
-      const CellQuery query{params, params.timeout.count(), static_cast<std::uint32_t>(share)};
+      const auto share = [&](std::size_t bytes) {
+        return static_cast<std::uint32_t>(bytes / std::max<std::size_t>(cells->size(), 1));
+      };
+      const CellQuery query{params, params.timeout.count(), share(ack_bytes_max),
+                            share(response_bytes_max)};
       call_other_cells(id, *cells, encode_fields(query));
     } else {
       open_.at(id).on_failure("*", cells.error());
@@ -172,7 +188,7 @@ void Requests::request_remote_keys(const CellKeyRequest& request,
                                    const std::string& local_error, member::KeyManager::Done done) {
   const auto total = std::make_shared<member::KeyOutcome>(std::move(local));
   const auto failed_cells = std::make_shared<std::size_t>();
-  const auto add = [this, total](Bytes response) {
+  const auto add = [this, total](std::string_view, Bytes response) {
     if (const auto result = read_message<CellKeyResult>(response))
       add_key_result(*result, topology_.cell().keys().keyring(), *total);
   };
@@ -206,7 +222,7 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
     const auto error = std::make_shared<std::string>();
     const auto removed = std::make_shared<bool>();
     const Id id = ++last_id_;
-    open_[id] = {ChannelKind::force_leave, [removed](Bytes) { *removed = true; },
+    open_[id] = {ChannelKind::force_leave, [removed](std::string_view, Bytes) { *removed = true; },
                  [error](std::string_view cell, std::string_view reason) {
                    *error = member::format_text("cell {}: {}", cell, reason);
                  },

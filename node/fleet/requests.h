@@ -12,8 +12,8 @@ namespace starling::fleet {
 
 class Requests {
  public:
-  // The other cells share this many bytes of a query's acks and responses equally.
-  static constexpr std::size_t query_result_bytes_max = 16u << 20;
+  // The other cells share this many bytes of a query's responses equally.
+  static constexpr std::size_t response_bytes_max = 16u << 20;
   using Done = std::function<void(const Error& error)>;
 
   // The arguments must outlive this object.
@@ -34,7 +34,7 @@ class Requests {
   // One request to many cells.
   struct FanOut {
     ChannelKind kind{};
-    std::function<void(Bytes)> on_response;
+    std::function<void(std::string_view cell, Bytes)> on_response;
     std::function<void(std::string_view cell, std::string_view error)> on_failure;
     std::function<void()> on_done;
     std::list<Call> calls = {};
@@ -49,7 +49,7 @@ class Requests {
   void call_without_bridges(Id id, const CellInfo& cell, std::string request);
   void call_other_cells(Id id, const std::vector<CellInfo>& cells, const std::string& request);
   void finish_step(Id id);
-  void query_other_cells(Id id, const member::QueryParams& params);
+  void query_other_cells(Id id, const member::QueryParams& params, std::size_t ack_bytes_max);
   void request_remote_keys(const CellKeyRequest& request, const std::vector<CellInfo>& cells,
                            member::KeyOutcome local, const std::string& local_error,
                            member::KeyManager::Done done);

@@ -200,6 +200,10 @@ void ask(const QueryBody::Parts& parts, const QueryRequest& query, const HttpDon
     append_json_bytes(text, "payload", payload);
     lines->add(text + "}");
   };
+  callbacks.named_ack_bytes_max = QueryBody::waiting_bytes_max / 2;
+  callbacks.on_counted_acks = [=](std::string_view cell, std::uint64_t acks) {
+    lines->add(fmt::format("{}, \"count\": {}}}", line("counted_acks", cell), acks));
+  };
   callbacks.on_incomplete = [=](std::string_view cell, std::string_view reason) {
     lines->add(line("incomplete", cell) + ", \"reason\": " + json_quote(reason) + "}");
   };

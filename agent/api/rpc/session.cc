@@ -425,6 +425,9 @@ void RpcSession::query(const QueryRequest& request) {
   callbacks.on_response = [record](std::string_view from, std::string_view payload) {
     record({.from = std::string(from), .payload = std::string(payload), .type = "response"});
   };
+  callbacks.on_counted_acks = [record](std::string_view cell, std::uint64_t acks) {
+    record({.from = std::string(cell), .payload = std::to_string(acks), .type = "counted-acks"});
+  };
   callbacks.on_incomplete = [record](std::string_view cell, std::string_view reason) {
     record({.from = std::string(cell), .payload = std::string(reason), .type = "incomplete"});
   };

@@ -66,6 +66,8 @@ class NameConflictResolver {
   // `at` is Event::at.
   void on_conflict(Instant at, const events::Conflict& event);
   void on_member(Instant at, const events::Member& event);
+  // Returns Options::enabled.
+  bool enabled() const { return options_.enabled; }
 
  private:
   bool is_local(std::string_view name) const;

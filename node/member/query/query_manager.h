@@ -58,6 +58,10 @@ struct QueryCallbacks {
   std::function<void()> on_done;
   // In a fleet, reports a cell whose results are missing or truncated.
   std::function<void(std::string_view cell, std::string_view reason)> on_incomplete = {};
+  // In a large fleet, reports how many acks of a cell were counted instead of passed to on_ack.
+  // Without this callback, such a cell is incomplete.
+  std::function<void(std::string_view cell, std::uint64_t acks)> on_counted_acks = {};
+  std::size_t named_ack_bytes_max = 16u << 20;  // the other cells share it equally
 };
 
 // Identifies an open query. Zero means none.

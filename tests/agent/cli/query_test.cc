@@ -103,5 +103,16 @@ TEST(QueryCommand, RejectsUnknownFormatBeforeSendingQuery) {
   EXPECT_EQ(outcome.out, "Invalid format: z\n");
 }
 
+TEST(QueryCommand, AddsCountedAcksToTheTotal) {
+  const std::vector<QueryRecord> records{
+      {"a", "", "ack"}, {"east-1", "999999", "counted-acks"}, {"", "", "done"}};
+  const Outcome text = run_with_records(records, {"load"});
+  EXPECT_EQ(text.status, 0);
+  EXPECT_TRUE(text.out.ends_with("Total Acks: 1000000\nTotal Responses: 0\n")) << text.out;
+  EXPECT_EQ(
+      nlohmann::json::parse(run_with_records(records, {"-format=json", "load"}).out)["CountedAcks"],
+      999999);
+}
+
 }  // namespace
 }  // namespace starling::agent::cli

@@ -85,5 +85,25 @@ TEST_F(RequestsTest, NewKeyReachesAllCellsAndTheBackbone) {
               member::decode_key(key).value());
 }
 
+TEST_F(RequestsTest, AcksBeyondTheLimitAreCountedOrReportedPerCell) {
+  std::map<std::string, std::uint64_t> counted;
+  member::QueryCallbacks callbacks{
+      .on_ack = [this](std::string_view) { ++acks; },
+      .on_done = [this] { done = true; },
+      .on_incomplete = [this](std::string_view cell, std::string_view) { incomplete += cell; },
+      .on_counted_acks = [&](std::string_view cell,
+                             std::uint64_t count) { counted.emplace(cell, count); },
+      .named_ack_bytes_max = 320};
+  for (const bool counts : {true, false}) {
+    if (!counts) callbacks.on_counted_acks = {};
+    cluster.fleet_node(5).requests.send_query({.name = "_serf_ping", .want_acks = true}, callbacks,
+                                              [](const auto&) {});
+    ASSERT_TRUE(within(10s, [&] { return std::exchange(done, false); }));
+    EXPECT_EQ(std::exchange(acks, 0), 10 + 3 * 2);
+    EXPECT_EQ(incomplete.empty(), counts);
+  }
+  EXPECT_EQ(counted, (decltype(counted){{"cell-1", 8}, {"cell-2", 8}, {"cell-3", 8}}));
+}
+
 }  // namespace
 }  // namespace starling::fleet
