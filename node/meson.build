@@ -98,6 +98,7 @@ fleet_sources = files(
   'fleet/events.cc',
   'fleet/feed_server.cc',
   'fleet/messages.cc',
+  'fleet/name_conflicts.cc',
   'fleet/placement.cc',
   'fleet/request_server.cc',
   'fleet/requests.cc',

@@ -29,6 +29,8 @@ enum class ChannelKind : std::uint32_t {
   member_lookup = 11,
   http_lookup = 12,
   dns_lookup = 13,
+  name_conflict = 14,
+  name_age = 15,
 };
 
 class Channels;

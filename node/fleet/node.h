@@ -3,6 +3,7 @@
 #pragma once
 
 #include "node/fleet/events.h"
+#include "node/fleet/name_conflicts.h"
 #include "node/fleet/placement.h"
 #include "node/fleet/requests.h"
 #include "node/fleet/view.h"
@@ -59,6 +60,7 @@ class Node final : member::FleetLink {
   bool elects_on_backbone() override { return topology.options().sequencer; }
 
   PlacementServer placement_{topology, channels, cells};
+  NameConflicts name_conflicts_{topology, channels};
   RequestServer request_server_{topology, channels, majority};
   unsigned peers_chosen_ = 0;  // alternates between the backbone and the cell
 };

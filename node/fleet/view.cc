@@ -15,6 +15,8 @@ constexpr std::ptrdiff_t loading_feeds_max = 256;
 constexpr std::size_t directories_max = 256, subscribers_max = 4096, duplicate_checks_max = 1024;
 // Longer than a roll call of a live cell, and much shorter than that of a silent one.
 constexpr Duration feed_probe_delay = std::chrono::milliseconds(300);
+// Longer than a call to a silent member.
+constexpr Duration duplicate_check_interval = std::chrono::seconds(10);
 // The members of a cell that has left stay listed for this long.
 constexpr Duration left_cell_time = std::chrono::minutes(1);
 // About a quarter of a millisecond with a million rows.
@@ -23,6 +25,10 @@ constexpr std::size_t applied_rows_max = 64;
 // Such a member ignores roll calls.
 bool is_serf_member(const member::MemberView& row) {
   return row.versions.abilities == 0;
+}
+
+bool is_duplicate(const member::MemberView& listed, const member::MemberView& rival) {
+  return listed.status == MemberStatus::alive && listed.endpoint != rival.endpoint;
 }
 
 std::optional<MemberEventKind> change_between(MemberStatus before, MemberStatus after) {
@@ -56,7 +62,8 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
                    [this](const auto& row) { return exported(row, false); }),
       connect_(context_, [this] { connect_feeds(); }),
       apply_(context_, [this] { resume_feeds(); }),
-      probe_(context_, [this] { probe_feeds(); }) {
+      probe_(context_, [this] { probe_feeds(); }),
+      recheck_(context_, [this] { check_duplicates(); }) {
   confirmations_ = majority.confirmations.add([this](std::string_view name) {
     cell_server_.send_row(name);
     if (directory_server_) directory_server_->send_row(name);
@@ -369,37 +376,63 @@ void View::apply_competing(Source source, const member::MemberView& row, std::ui
   if (was_hidden) hidden_.erase(earlier);
   if (!member::is_live_status(row.status)) return;
   const member::MemberView listed = *rows_->find(row.name);
-  if (was_hidden) {
-    hidden_.emplace(row.name, HiddenRow{source, encode_row(row)});
-    return;
-  }
-  if (listed.status == MemberStatus::alive && listed.endpoint != row.endpoint)
-    check_duplicate(listed, row);
+  const bool stays = was_hidden || is_duplicate(listed, row);
   if (member::is_live_status(listed.status) && hidden_.size() < topology_.options().rows_max)
-    hidden_.emplace(row.name, HiddenRow{sources_[index], encode_row(listed)});
-  store(source, row, index);
+    hidden_.emplace(row.name,
+                    HiddenRow{stays ? source : sources_[index], encode_row(stays ? row : listed)});
+  if (!stays) return store(source, row, index);
+  check_duplicate(listed, row);
 }
 
-// A member that has moved no longer responds in its former cell.
 void View::check_duplicate(const member::MemberView& listed, const member::MemberView& rival) {
-  if (duplicate_checks_.size() >= duplicate_checks_max) return;
-  const std::string name(listed.name), cell(find_tag(listed.tags, cell_tag).value_or(""));
-  const std::string both = member::format_text("name={} cells={},{} addresses={},{}", name, cell,
-                                               find_tag(rival.tags, cell_tag).value_or(""),
-                                               member::format_endpoint(listed.endpoint),
-                                               member::format_endpoint(rival.endpoint));
-  const auto done = [this, name, both](const std::vector<Endpoint>& present) {
-    duplicate_checks_.erase(name);
-    if (!present.empty())
-      context_.log.refused("duplicate name")
-          .err(
-              "fleet: Two cells have a member with one name: {}; lookups return the second, so "
-              "rename it",
-              both);
+  if (!is_duplicate(listed, rival) || rival.status != MemberStatus::alive) return;
+  recheck_.after(duplicate_check_interval);
+  const auto claim_of = [](const member::MemberView& row) {
+    return NameConflict{std::string(row.name),
+                        std::string(find_tag(row.tags, cell_tag).value_or("")), row.endpoint};
   };
-  duplicate_checks_.try_emplace(
-      name, roll_calls_,
-      RollCall::Options{.cell = cell, .agents = {listed.endpoint}, .done = done});
+  const NameConflict first = claim_of(listed), second = claim_of(rival);
+  context_.log.refused("duplicate name")
+      .warn(
+          "fleet: Two cells have a member with one name: name={} cells={},{} addresses={},{}; "
+          "unless it has moved, rename the newer one",
+          first.name, first.rival_cell, second.rival_cell, member::format_endpoint(first.rival),
+          member::format_endpoint(second.rival));
+  if (duplicate_checks_.size() >= duplicate_checks_max || is_serf_member(listed) ||
+      is_serf_member(rival))
+    return;
+  const auto notify = [this](const Endpoint& to, const NameConflict& conflict) {
+    duplicate_checks_.emplace_back(
+        channels_, Call::Options{.kind = ChannelKind::name_conflict,
+                                 .servers = {to},
+                                 .request = encode_fields(conflict),
+                                 .on_response = [=, this](Bytes) { list_rival(conflict, to); },
+                                 .on_end = [](std::string_view) {}});
+  };
+  notify(listed.endpoint, second);
+  notify(rival.endpoint, first);
+}
+
+void View::check_duplicates() {
+  duplicate_checks_.clear();
+  for (const auto& [name, hidden] : hidden_) {
+    if (duplicate_checks_.size() >= duplicate_checks_max) return;
+    const auto listed = rows_->find(name);
+    const auto rival = read_message<FeedRow>(as_bytes(hidden.row));
+    if (listed && rival) check_duplicate(*listed, *rival);
+  }
+}
+
+void View::list_rival(const NameConflict& conflict, const Endpoint& loser) {
+  const auto index = rows_->row_of(conflict.name);
+  if (!index || row_at(*index).endpoint != loser) return;
+  for (auto [entry, last] = hidden_.equal_range(conflict.name); entry != last; ++entry) {
+    const HiddenRow hidden = entry->second;
+    const auto rival = read_message<FeedRow>(as_bytes(hidden.row));
+    if (!rival || rival->endpoint != conflict.rival) continue;
+    entry->second = {sources_[*index], encode_row(row_at(*index))};
+    return store(hidden.source, *rival, index);
+  }
 }
 
 void View::store(Source source, member::MemberView row, std::optional<std::uint32_t> index) {

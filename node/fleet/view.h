@@ -4,12 +4,13 @@
 // A directory has one feed from a bridge of each other cell, and a subscriber has one from a
 // directory. Rows keep their last status while their feed is down. The members of a cell
 // fail if it has no live bridge and ignores a roll call. If two cells list one name, the
-// latest live row wins. Received rows are applied in short batches, so that lookups do not wait for
-// them. Control thread only.
+// first live row stays until its member yields (node/fleet/name_conflicts.h). Received rows are
+// applied in short batches, so that lookups do not wait for them. Control thread only.
 #pragma once
 
 #include "node/fleet/cell_majority.h"
 #include "node/fleet/feed_server.h"
+#include "node/fleet/name_conflicts.h"
 #include "node/fleet/roster.h"
 
 namespace starling::fleet {
@@ -88,7 +89,7 @@ class View {
     std::uint32_t position = 0;  // in Feed::rows
   };
 
-  // A live row whose name another cell has claimed since. It returns if that claim ends.
+  // A live row whose name has another cell's row. It is listed once that claim ends.
   struct HiddenRow {
     Source source;
     std::string row;  // encode_row()
@@ -118,6 +119,9 @@ class View {
   // Applies `state` to the rows that `feed` supplied before its current attempt.
   void expire_rows(Feed& feed, CellState state, bool confirmed = true);
   void check_duplicate(const member::MemberView& listed, const member::MemberView& rival);
+  void check_duplicates();
+  // Exchanges the row at `loser` with the hidden row of its rival.
+  void list_rival(const NameConflict& conflict, const Endpoint& loser);
 
   Topology& topology_;
   Channels& channels_;
@@ -136,10 +140,10 @@ class View {
   std::size_t feeds_loaded_ = 0;  // when the view last had all snapshots
   std::size_t retained_rows_ = 0;
   Instant minority_at_{}, alone_at_{};  // when the directory last lacked a majority, or any peer
-  std::map<std::string, RollCall> duplicate_checks_;  // by name
+  std::list<Call> duplicate_checks_;    // since check_duplicates()
   FeedServer cell_server_;
   std::unique_ptr<FeedServer> directory_server_;
-  member::Timer connect_, apply_, probe_;
+  member::Timer connect_, apply_, probe_, recheck_;
   member::CallbackHandle cell_rows_, backbone_, backbone_rows_, confirmations_, yielded_;
 };
 

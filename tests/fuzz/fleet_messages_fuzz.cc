@@ -1,5 +1,6 @@
 // Fuzzes the decoders of the messages between cells.
 #include "node/fleet/feed_server.h"
+#include "node/fleet/name_conflicts.h"
 #include "node/fleet/placement.h"
 #include "node/fleet/request_server.h"
 #include "tests/fuzz/round_trip.h"
@@ -8,7 +9,7 @@ namespace starling::fleet {
 namespace {
 
 void check_fleet_messages(Bytes input) {
-  check_round_trips<CellInfo, PlacementRequest, Placement, CellQuery, CellQueryResult,
+  check_round_trips<CellInfo, PlacementRequest, Placement, NameConflict, CellQuery, CellQueryResult,
                     CellKeyRequest, CellKeyResult, CellForceLeave, Contacts, RollCallPing,
                     RollCallAck, FeedRow>(input);
   if (const auto row = read_message<FeedRow>(input)) {

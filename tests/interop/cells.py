@@ -176,11 +176,15 @@ def cells_report_a_lost_cell_until_it_is_removed(stage):
 def cells_report_a_duplicate_name(stage):
     fleet = Fleet(stage)
     directory = fleet.add("directory", "hub", "-view=all")
-    fleet.add("web", "east")
+    web = fleet.add("web", "east")
     fleet.add_cell("west", 3)
     fleet.expect_formed()
-    fleet.agent("other", "west", "-node=web", "-tag=cell-bridge=no").start([directory], wait=False)
+    other = fleet.agent("other", "west", "-node=web", "-tag=cell-bridge=no")
+    other.start([directory], wait=False)
     fleet.expect("the directory logs it", lambda: "one name: name=web cells=east,west" in directory.log(), True)
+    expect_equal(fleet.dig(directory, "web.node.starling"), ("NOERROR", [web.address]), "the record")
+    other.expect_exit(1, 20)
+    web.expect_logged("conflicts with a member of another cell: name=web cell=west")
 
 
 @check(60)

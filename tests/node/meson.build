@@ -7,6 +7,7 @@ node_tests = files(
   'fleet/events_test.cc',
   'fleet/feed_server_test.cc',
   'fleet/messages_test.cc',
+  'fleet/name_conflicts_test.cc',
   'fleet/node_test.cc',
   'fleet/placement_test.cc',
   'fleet/request_server_test.cc',

@@ -1,5 +1,6 @@
 #include "node/fleet/messages.h"
 
+#include "node/fleet/name_conflicts.h"
 #include "node/fleet/placement.h"
 #include "node/fleet/request_server.h"
 #include "tests/node/fleet/fixture.h"
@@ -36,7 +37,7 @@ TEST(FleetMessages, TruncatedRowIsAnError) {
 TEST(FleetMessages, MatchesItsSpecification) {
   EXPECT_EQ(
       (test::missing_field_table<Contacts, Contact, RollCallPing, RollCallAck, FeedRow, CellInfo,
-                                 CellSummary, PlacementRequest, Placement, CellQuery,
+                                 CellSummary, PlacementRequest, Placement, NameConflict, CellQuery,
                                  CellQueryResult, CellKeyRequest, CellKeyResult, CellForceLeave>()),
       "");
 }

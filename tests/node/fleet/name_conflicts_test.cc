@@ -1,0 +1,66 @@
+#include "node/fleet/name_conflicts.h"
+
+#include "tests/node/node_cluster.h"
+
+namespace starling::fleet {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Machine 0 is the seed and shares a cell with 1. Machines 2 and 3 share another.
+struct NameConflictsTest : testing::Test, node::NodeCluster {
+  void SetUp() override {
+    add(0, "east");
+    add(2, "west");
+    ASSERT_TRUE(all_ready());
+  }
+  void add(std::size_t machine, const std::string& cell, const std::string& name = "") {
+    start(machine, {.options = {.node_name = name, .retry_join = {"n000"}},
+                    .cell = FleetOptions{.cell = cell, .directory = cell == "hub"},
+                    .kv = false});
+  }
+  bool lists(std::size_t machine) {
+    const auto row = host(4)->members().find("web");
+    return row && row->status == MemberStatus::alive &&
+           row->endpoint == sim::endpoint_of(sim::node_id(machine));
+  }
+};
+
+TEST_F(NameConflictsTest, NewcomerQuitsAndIsNeverListed) {
+  add(4, "hub");
+  add(1, "east", "web");
+  ASSERT_TRUE(within(1min, [&] { return lists(1); }));
+  add(3, "west", "web");
+  EXPECT_FALSE(within(30s, [&] { return !lists(1); }));
+  EXPECT_TRUE(host(1)->lost.empty());
+  EXPECT_EQ(host(3)->lost, std::vector<std::string>{"web"});
+  EXPECT_GT(host(1)->logged("rename that member"), 0u);
+  EXPECT_EQ(host(3)->logged("quitting; rename this member"), 1u);
+}
+
+TEST_F(NameConflictsTest, NewDirectoryListsTheOlderOfTwoEstablishedMembers) {
+  add(3, "west", "web");
+  run_for(10s);
+  add(1, "east", "web");
+  run_for(NameConflicts::newcomer_time);
+  for (int run = 0; run < 4; ++run) {  // the order of the feeds varies
+    add(4, "hub");
+    run_for(20s);
+    EXPECT_TRUE(lists(3));
+  }
+  EXPECT_TRUE(host(1)->lost.empty() && host(3)->lost.empty());
+}
+
+TEST_F(NameConflictsTest, MemberThatHasMovedKeepsItsName) {
+  add(4, "hub");
+  add(1, "east", "web");
+  ASSERT_TRUE(within(1min, [&] { return lists(1); }));
+  cut_power(1);
+  add(3, "west", "web");
+  EXPECT_TRUE(within(1min, [&] { return lists(3); }));
+  run_for(20s);
+  EXPECT_TRUE(host(3)->lost.empty());
+}
+
+}  // namespace
+}  // namespace starling::fleet
