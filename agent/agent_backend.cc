@@ -36,13 +36,6 @@ constexpr unsigned event_request_lines_max = 50;  // per second
 constexpr std::size_t logged_payload_bytes_max = 512;
 
 // Only the agents of a member's own cell know the reasons for its status.
-std::string unexplained_error(const std::string& name, const Config& config,
-                              const MembersMirror& members) {
-  const std::string error = "unknown member " + go_quote(name);
-  if (config.cell.empty() || (config.view == "all" && !members.find(name))) return error;
-  return error + " in cell " + config.cell + "; use an agent in the member's cell";
-}
-
 }  // namespace
 
 AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles files,
@@ -76,6 +69,9 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
     if (name == parts_.config.node_name) return parts_.on_end(true);
     hosting_.abandon(name);
   };
+  if (parts_.cells != nullptr)
+    explain_lookup_.emplace(parts_.cells->fleet_node(),
+                            std::bind_front(&AgentBackend::explain_in_cell, this));
   if (!options.keyring.empty() && !(options.verify_incoming && options.verify_outgoing)) {
     parts_.log.warn(
         "agent: Encryption is not enforced; set encrypt_verify_outgoing and "
@@ -348,11 +344,16 @@ void AgentBackend::coordinate(const CoordinateRequest& request, CoordinateDone d
 }
 
 void AgentBackend::explain(const ExplainRequest& request, ExplainDone done) {
+  if (explain_lookup_) return explain_lookup_->explain(request.node, done);
+  explain_in_cell(request.node, std::move(done));
+}
+
+void AgentBackend::explain_in_cell(const std::string& name, ExplainDone done) {
   // No member name is longer than this, so reject it before it takes space in the command ring.
-  if (request.node.size() > 255) return done({}, "node name is too long");
+  if (name.size() > 255) return done({}, "node name is too long");
   parts_.engine.commands().send(
-      commands::Explain{.name = request.node},
-      [this, name = request.node, done = std::move(done)](const events::Done& answer) {
+      commands::Explain{.name = name},
+      [this, name, done = std::move(done)](const events::Done& answer) {
         const auto explanation = decode_explanation(answer.payload);
         if (!explanation) return done({}, command_error(answer, "no response from the engine"));
         const std::size_t accusers =
@@ -363,7 +364,7 @@ void AgentBackend::explain(const ExplainRequest& request, ExplainDone done) {
           const auto name_of = [&](NameHash hash) { return names->name_of(hash); };
           const ExplainResponse explained = agent::explain(
               name, explanation, parts_.history.find(name), name_of, names->observers());
-          if (explained.empty()) return done({}, unexplained_error(name, parts_.config, members()));
+          if (explained.empty()) return done({}, "unknown member " + go_quote(name));
           path_query_.ask(name, paths_of(explanation, names->observers()),
                           [this, explained, done](std::vector<ObserverPath> paths) {
                             respond_with_paths(explained, std::move(paths), done);

@@ -17,6 +17,7 @@
 #include "agent/bench/coordinator.h"
 #include "agent/cells.h"
 #include "agent/config/config.h"
+#include "agent/discovery/remote/explain_lookup.h"
 #include "agent/handlers/filter.h"
 #include "agent/host/engine_runner.h"
 #include "agent/host/engine_settings.h"
@@ -139,6 +140,7 @@ class AgentBackend : public Backend {
   Stats stats_from(const starling::Stats& engine) const;
   // Scans all members in batches, yielding to the event loop between batches, then calls `then`.
   void search(const std::shared_ptr<NameSearch>& names, std::function<void()> then);
+  void explain_in_cell(const std::string& name, ExplainDone done);
   // Returns the paths that `explain` shows. Only the local member's entry has a report.
   std::vector<ObserverPath> paths_of(const Explanation& explanation,
                                      const std::vector<std::string>& observers) const;
@@ -150,6 +152,7 @@ class AgentBackend : public Backend {
   member::Member& member_;
   Hosting hosting_;
   PathQuery path_query_;
+  std::optional<ExplainLookup> explain_lookup_;  // in a fleet
   BacklogPool backlogs_;
   BurstCounter event_requests_, event_warnings_;  // limit the log lines
   BenchParticipant bench_participant_{

@@ -29,6 +29,7 @@ class Cells {
 
   CallbackList<const std::string&>& assigned() { return cell_.assigned; }
   MembersMirror& members() { return node_.view.members(); }
+  fleet::Node& fleet_node() { return node_; }
   Directories& directories() { return directories_; }
 
   // See Backend.

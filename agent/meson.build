@@ -91,6 +91,7 @@ agent_sources = files(
   'discovery/dns_server.cc',
   'discovery/remote/directories.cc',
   'discovery/remote/dns_lookup.cc',
+  'discovery/remote/explain_lookup.cc',
   'discovery/remote/http_lookup.cc',
   'discovery/remote/member_lookup.cc',
   'discovery/render/debouncer.cc',

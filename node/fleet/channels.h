@@ -31,6 +31,8 @@ enum class ChannelKind : std::uint32_t {
   dns_lookup = 13,
   name_conflict = 14,
   name_age = 15,
+  explain_lookup = 16,
+  explain_in_cell = 17,
 };
 
 class Channels;

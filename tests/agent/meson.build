@@ -123,6 +123,7 @@ agent_tests = files(
   'discovery/dns_server_test.cc',
   'discovery/remote/directories_test.cc',
   'discovery/remote/dns_lookup_test.cc',
+  'discovery/remote/explain_lookup_test.cc',
   'discovery/remote/http_lookup_test.cc',
   'discovery/remote/member_lookup_test.cc',
   'discovery/render/debouncer_test.cc',

@@ -74,7 +74,7 @@ def cells_display_in_commands(stage):
     for line in ('starling_cell_info{cell="eu-1"} 1', "starling_directories 1", "starling_members_stored 2"):
         expect(line in metrics, f"/metrics lacks {line}")
     expect_output(web, "rtt db-1 web-1", 'only for cell "eu-1"', 1)
-    expect_output(web, "explain db-1", "use an agent in the member's cell", 1)
+    expect_output(web, "explain db-1", "incarnation")
     expect_output(web, "reachability", "live members: 6")
     expect_output(web, "force-leave -strict cell:us-1", "is reachable", 1)
     expect_output(web, "force-leave -strict cell:us-9", "unknown cell", 1)
