@@ -139,6 +139,12 @@ void Cell::collect_seeds(const member::Lookup& first, std::vector<Endpoint> seed
 void Cell::request_cell(const std::shared_ptr<Seeds>& seeds) {
   if (std::exchange(seeds->asked, true)) return;
   std::vector<Endpoint> others = seeds->all;
+  // Seeds that are directories take one cell each, so that no cell's failure affects them all.
+  std::ranges::sort(others);
+  others.erase(std::ranges::unique(others).begin(), others.end());
+  const auto own = std::ranges::find_if(others, is_own_);
+  if (own != others.end() && fleet.topology.options().directory)
+    return enter_cell(member::format_text("{}-{}", node_.options().zone, own - others.begin() + 1));
   std::erase_if(others, is_own_);
   request_placement(others, [this, seeds](const auto& placement, const auto&) {
     if (placement) return enter_cell(placement->cell);

@@ -59,7 +59,7 @@ class Node final : member::FleetLink {
   }
   bool elects_on_backbone() override { return topology.options().sequencer; }
 
-  PlacementServer placement_{topology, channels, cells};
+  PlacementServer placement_{topology, channels, cells, roster};
   NameConflicts name_conflicts_{topology, channels};
   RequestServer request_server_{topology, channels, majority};
   unsigned peers_chosen_ = 0;  // alternates between the backbone and the cell

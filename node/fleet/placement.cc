@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cctype>
 
+#include "core/base/endpoint.h"
+
 namespace starling::fleet {
 
 namespace {
@@ -12,6 +14,15 @@ constexpr Duration placement_lifetime = std::chrono::seconds(90);
 // A founder that has not appeared on the backbone within this time has probably failed.
 constexpr Duration founder_lifetime = std::chrono::seconds(10);
 constexpr std::size_t recent_cells_max = 4096;
+// More than a call can try before its timeout.
+constexpr std::size_t asked_seeds_max = 64;
+
+// The seed with the lowest rank owns the cell.
+auto rank_for(std::string_view cell) {
+  return [hash = to_number(hash_name(cell))](const Endpoint& seed) {
+    return hash_bytes(unmapped(seed.address).bytes(), hash + seed.port);
+  };
+}
 
 std::string conflict_between(const PlacementRequest& request, const CellInfo& cell) {
   if (cell.summary.serf != request.serf) {
@@ -39,8 +50,13 @@ bool is_assigned_in(std::string_view cell, std::string_view zone) {
 std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& options,
                                         std::vector<Endpoint> seeds, PlacementDone done) {
   const auto placement = std::make_shared<Placement>();
-  const PlacementRequest request{options.cell == unassigned_cell ? "" : options.cell, options.zone,
-                                 options.serf, options.cell_size, options.advertise};
+  PlacementRequest request{options.cell == unassigned_cell ? "" : options.cell, options.zone,
+                           options.serf, options.cell_size, options.advertise};
+  if (request.cell.empty()) {
+    std::ranges::sort(seeds, {}, rank_for(options.zone + "-1"));
+    seeds.resize(std::min(seeds.size(), asked_seeds_max));
+    request.seeds = seeds;
+  }
   // The seeds of a Serf cell may be Serf agents, which never respond.
   const Duration timeout = std::chrono::seconds(options.serf ? 1 : 5);
   const Duration attempts = std::ssize(seeds) * Call::attempt_interval;
@@ -65,9 +81,11 @@ std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& 
                         }});
 }
 
-PlacementServer::PlacementServer(Topology& topology, Channels& channels, CellList& cells)
+PlacementServer::PlacementServer(Topology& topology, Channels& channels, CellList& cells,
+                                 const Roster& roster)
     : topology_(topology),
       cells_(cells),
+      roster_(roster),
       context_(channels.context()),
       server_(channels,
               {.kind = ChannelKind::placement,
@@ -77,6 +95,7 @@ PlacementServer::PlacementServer(Topology& topology, Channels& channels, CellLis
                    [this](Bytes message, const std::shared_ptr<Reply>& reply) {
                      const auto request = read_message<PlacementRequest>(message);
                      if (!request || request->cell_size == 0 || request->zone.size() > 512 ||
+                         request->seeds.size() > asked_seeds_max ||
                          !is_valid_cell_name(request->cell.empty() ? request->zone : request->cell))
                        return reply->finish("invalid request");
                      serve(*request, reply);
@@ -104,17 +123,41 @@ std::string PlacementServer::assign(const PlacementRequest& request,
     const bool usable = conflict_between(request, cell).empty();
     sizes[cell.name] = std::max(sizes[cell.name], usable ? cell.summary.alive : UINT64_MAX);
   }
+  const Instant now = context_.host.now();
+  const Endpoint& own = topology_.options().advertise;
+  std::set<Endpoint> seeds{{unmapped(own.address), own.port}};
+  for (const auto* known : {&request.seeds, &roster_.directories()}) {
+    for (const Endpoint& seed : *known) seeds.insert({unmapped(seed.address), seed.port});
+  }
+  const auto owns = [&](const std::string& cell) {
+    const auto rank = rank_for(cell);
+    return std::ranges::none_of(
+        seeds, [&, own_rank = rank(own)](const Endpoint& seed) { return rank(seed) < own_rank; });
+  };
+  const auto has_share = [&](const std::string& cell) {
+    const auto recent = recent_.find(cell);
+    const std::size_t used = recent == recent_.end() ? 0 : recent->second.assigned.size();
+    return (used + 1) * (seeds.size() - 1) <= request.cell_size / 4;
+  };
+  for (auto& [name, recent] : recent_) {
+    recent.assigned.erase(recent.assigned.begin(),
+                          std::ranges::upper_bound(recent.assigned, now - placement_lifetime));
+  }
+  sizes.try_emplace(request.zone + "-1");  // all seeds begin with the same cell
   std::string chosen;
   for (const auto& [name, size] : sizes) {
     if (size >= request.cell_size || !is_assigned_in(name, request.zone)) continue;
-    if (chosen.empty() || size > sizes.at(chosen)) chosen = name;
+    if ((chosen.empty() || size > sizes.at(chosen)) && (has_share(name) || owns(name)))
+      chosen = name;
   }
-  for (unsigned number = 1; chosen.empty(); ++number) {
+  for (unsigned number = 2; chosen.empty(); ++number) {
     const std::string name = member::format_text("{}-{}", request.zone, number);
-    if (!sizes.contains(name)) chosen = name;
+    if (!sizes.contains(name) && owns(name)) chosen = name;
   }
-  recent_[chosen].alive = sizes[chosen] + 1;
-  recent_[chosen].expires = context_.host.now() + placement_lifetime;
+  Recent& recent = recent_[chosen];
+  recent.alive = sizes[chosen] + 1;
+  recent.expires = now + placement_lifetime;
+  if (!owns(chosen)) recent.assigned.push_back(now);
   return chosen;
 }
 

@@ -2,11 +2,14 @@
 //
 // Any agent serves as a seed. It assigns the fullest of the cells ZONE-1, ZONE-2 and so on that has
 // capacity. Summaries lag behind a burst of joins, so the seed also counts its recent assignments.
-// Seeds do not coordinate, so a burst through several of them can overfill a cell. Control thread
-// only.
+//
+// Seeds do not coordinate. Each cell has one owner among them, by rendezvous hashing, and only the
+// owner fills it in a burst. The others share a quarter of its size. The agents of a zone ask the
+// seeds in one order, so that few cells fill at a time. Control thread only.
 #pragma once
 
 #include "node/fleet/cell_list.h"
+#include "node/fleet/roster.h"
 
 namespace starling::fleet {
 
@@ -16,6 +19,7 @@ struct PlacementRequest {
   bool serf = false;
   std::uint32_t cell_size = 0;
   Endpoint gossip;
+  std::vector<Endpoint> seeds = {};  // without a cell: those that the requester may ask
 
   static constexpr const char* label = "placement_request";
   static void fields(auto& self, auto&& field) {
@@ -24,6 +28,7 @@ struct PlacementRequest {
     field("serf", self.serf);
     field("cell_size", self.cell_size);
     field("gossip", self.gossip);
+    field("seeds", self.seeds);
   }
 };
 
@@ -46,7 +51,7 @@ bool is_valid_cell_name(std::string_view name);
 // Returns whether `cell` is a name that a seed assigns in `zone`.
 bool is_assigned_in(std::string_view cell, std::string_view zone);
 
-// Asks the first of `seeds` that responds. `done` is called once, and may destroy the call.
+// Asks one of `seeds` that responds. `done` is called once, and may destroy the call.
 using PlacementDone = std::function<void(const std::expected<Placement, std::string>&)>;
 std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& options,
                                         std::vector<Endpoint> seeds, PlacementDone done);
@@ -54,7 +59,7 @@ std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& 
 class PlacementServer {
  public:
   // The arguments must outlive the server.
-  PlacementServer(Topology& topology, Channels& channels, CellList& cells);
+  PlacementServer(Topology& topology, Channels& channels, CellList& cells, const Roster& roster);
 
  private:
   // The recent placements in one cell.
@@ -62,6 +67,7 @@ class PlacementServer {
     std::uint64_t alive = 0;         // the cell's size if all of them have joined
     std::vector<Endpoint> founders;  // the first requesters of a new cell
     Instant founded{}, expires{};
+    std::vector<Instant> assigned;  // the times of the latest assignments, if another seed owns it
   };
   void serve(const PlacementRequest& request, const std::weak_ptr<Reply>& reply);
   std::string assign(const PlacementRequest& request, const std::vector<CellInfo>& cells);
@@ -69,6 +75,7 @@ class PlacementServer {
 
   Topology& topology_;
   CellList& cells_;
+  const Roster& roster_;
   member::Context& context_;
   std::map<std::string, Recent> recent_;
   CallServer server_;

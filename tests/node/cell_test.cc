@@ -56,6 +56,14 @@ TEST(Cell, SeedsThatStartTogetherFormOneFleet) {
   ASSERT_TRUE(cluster.all_ready());
   EXPECT_TRUE(cluster.within(
       10s, [&] { return cluster.host(2)->cell->fleet.view.members().living() == 3; }));
+  EXPECT_NE(cell_of(*cluster.host(0)), cell_of(*cluster.host(1)));
+}
+
+TEST(Cell, SeedsThatAreNotDirectoriesShareACell) {
+  NodeCluster cluster;
+  for (std::size_t number = 0; number < 2; ++number)
+    cluster.start(number, in_zone("east", {"n000", "n001"}));
+  ASSERT_TRUE(cluster.all_ready());
   EXPECT_EQ(cluster.host(0)->mirror.living(), 2U);
 }
 

@@ -56,6 +56,8 @@ void Site::configure(NodeId node, NodeSetup& setup) {
   if (!has(Feature::cells)) return;
   options.zone = member::format_text("z{}", zone_of(node));
   setup.cell = {.cell = std::string(fleet::unassigned_cell), .directory = is_seed(node)};
+  if (is_seed(node) && index_of(node) > 0)
+    setup.cell->cell = options.zone + "-1";  // see same_cell()
   if (!is_seed(node) && index_of(node) % 3 == 1) setup.cell->subscriptions = {"svc.web"};
 }
 

@@ -19,6 +19,8 @@ struct PlacementTest : FleetTest {
 };
 
 TEST_F(PlacementTest, SeedCountsAssignmentsBeforeTheirAgentsJoin) {
+  for (const std::size_t directory : {0u, 10u, 20u}) cluster.power_off(directory);
+  run_for(5s);  // the seed now owns all cells
   for (const char* expected : {"z-1/1", "z-1/1", "z-2/1", "z-2/1", "z-3/1"})
     EXPECT_EQ(place("", "z"), expected);
 }
@@ -32,6 +34,19 @@ TEST_F(PlacementTest, ExistingCellAcceptsOnlyItsZone) {
   EXPECT_EQ(place("cell-1", layout.zone_name(10)), "cell-1/3");
   EXPECT_TRUE(place("cell-1", "z").contains("use another cell name"));
   EXPECT_EQ(place("a b", "z"), "invalid request");
+}
+
+TEST_F(PlacementTest, BurstThroughNineSeedsOverfillsNoCell) {
+  PlacementRequest request{.zone = "z", .cell_size = 48, .gossip = address_of(5)};
+  for (std::size_t seed = 0; seed < 9; ++seed) request.seeds.push_back(address_of(4 * seed));
+  std::map<std::string, int> sizes;
+  for (std::size_t agent = 0; agent < 500; ++agent) {
+    const CallResult result =
+        call(ChannelKind::placement, {request.seeds[agent % 9]}, encode_fields(request));
+    ASSERT_LE(++sizes[read_message<Placement>(as_bytes(result.responses.at(0))).value().cell], 60);
+    ASSERT_TRUE(agent >= 9 || sizes.size() == 1);
+  }
+  EXPECT_LE(sizes.size(), 500u / 48 + 9);
 }
 
 }  // namespace
