@@ -15,6 +15,8 @@ constexpr std::ptrdiff_t loading_feeds_max = 256;
 constexpr std::size_t directories_max = 256, subscribers_max = 4096, duplicate_checks_max = 1024;
 // Longer than a roll call of a live cell, and much shorter than that of a silent one.
 constexpr Duration feed_probe_delay = std::chrono::milliseconds(300);
+// Before a warning. They take longer than a directory needs to load a million rows.
+constexpr std::uint32_t subscription_attempts = 32;
 // Longer than a call to a silent member.
 constexpr Duration duplicate_check_interval = std::chrono::seconds(10);
 // The members of a cell that has left stay listed for this long.
@@ -290,7 +292,13 @@ void View::connect(Feed& feed, const Endpoint& server) {
   feed.channel->on_message = [this, &feed](Bytes message) { on_message(feed, message); };
   feed.channel->on_frame = [this, &feed] { feed.heard_at = context_.host.now(); };
   feed.channel->on_closed = [this, &feed] {
-    ++feed.failures;
+    if (++feed.failures >= subscription_attempts && feed.cell.empty()) {
+      context_.log.refused("limit:subscription")
+          .warn(
+              "fleet: No directory accepts the subscription, so handlers miss the members of other "
+              "cells: directories={}; repair or add directories",
+              roster_.directories().size());
+    }
     disconnect(feed, feed_retry_delay);
   };
   feed.channel->send(

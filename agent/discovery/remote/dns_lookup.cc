@@ -83,7 +83,12 @@ void DnsForwarder::answer(DnsAnswers& local, Bytes packet, const DnsAnswers::Req
     store(key, *result);
   };
   const auto entry = lookups_.emplace(lookups_.end());
-  const auto end = [this, entry, result, done = std::move(done)](std::string_view) {
+  const auto end = [this, entry, result, &context, done = std::move(done)](std::string_view error) {
+    if (!error.empty())
+      context.log.refused("limit:dns_lookup_time")
+          .warn(
+              "agent.dns: No directory has answered: reason={}; add directories, or use -subscribe",
+              error);
     lookups_.erase(entry);
     done(std::move(*result));
   };

@@ -69,5 +69,13 @@ TEST_F(FleetTest, HalfOfTheFleetRetainsTheOtherHalfForAWhile) {
   EXPECT_FALSE(retains(10) || retains(11) || cluster.fleet_node(11).view.stale());
 }
 
+TEST_F(FleetTest, SubscriberThatAllDirectoriesRefuseReportsIt) {
+  for (const std::size_t directory : {0u, 10u, 20u})
+    cluster.fleet_node(directory).channels.listen(ChannelKind::subscription, [](const auto&) {});
+  cluster.power_off(11);
+  cluster.start(11);
+  EXPECT_TRUE(within(1min, [&] { return cluster.host(11).logged("No directory accepts") > 0; }));
+}
+
 }  // namespace
 }  // namespace starling::fleet

@@ -33,6 +33,7 @@ TEST_F(LookupTest, CachedDnsAnswersOutliveTheDirectoryOnlyIfTheyHaveRecords) {
   EXPECT_EQ(outcome(layout.name_of(35)), DnsOutcome::fine);
   EXPECT_EQ(outcome(layout.name_of(36)), DnsOutcome::server_failure);
   EXPECT_EQ(outcome(layout.name_of(6)), DnsOutcome::fine);
+  EXPECT_GT(cluster.host(5).logged("No directory has answered"), 0U);
 }
 
 }  // namespace
