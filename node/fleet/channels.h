@@ -33,6 +33,7 @@ enum class ChannelKind : std::uint32_t {
   name_age = 15,
   explain_lookup = 16,
   explain_in_cell = 17,
+  cell_failure = 18,
 };
 
 class Channels;

@@ -28,7 +28,7 @@ class Node final : member::FleetLink {
   View view{topology, channels, roster, roll_calls, majority};
   Events events{topology};
   CellList cells{topology, channels};
-  Requests requests{topology, channels, cells, roll_calls};
+  Requests requests{topology, channels, cells, roll_calls, roster};
 
  private:
   bool submit(const commands::UserEvent& event,

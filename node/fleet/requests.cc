@@ -73,16 +73,8 @@ void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string req
                      request = std::move(request)](const std::vector<Endpoint>& present) {
     if (!present.empty()) {
       call(id, {.name = name, .bridges = present}, request);
-    } else if (open_.at(id).kind == ChannelKind::keys && partial) {
-      open_.at(id).on_failure(name,
-                              "it has no bridge, but may have live members; wait, or remove it "
-                              "with 'starling force-leave'");
     } else if (open_.at(id).kind == ChannelKind::keys) {
-      channels_.context()
-          .log.refused("failed cell")
-          .warn(
-              "fleet: A key request omits a failed cell: cell={}; it needs a current key to return",
-              name);
+      omit_from_key_request(id, name, partial);
     }
     finish_step(id);
   };
@@ -94,6 +86,31 @@ void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string req
                         .agents = cell.candidates,
                         .interval = detects ? RollCall::fast_interval : RollCall::slow_interval,
                         .done = done});
+}
+
+// After a `partial` roll call, only a directory can tell whether the other members have failed.
+void Requests::omit_from_key_request(Id id, const std::string& cell, bool partial) {
+  ++open_.at(id).pending;
+  const auto end = [this, id, cell](std::string_view error) {
+    if (error.empty()) {
+      channels_.context()
+          .log.refused("failed cell")
+          .warn(
+              "fleet: A key request omits a failed cell: cell={}; it needs a current key to return",
+              cell);
+    } else {
+      open_.at(id).on_failure(cell,
+                              "it has no bridge, but may have live members; wait, or remove it "
+                              "with 'starling force-leave'");
+    }
+    finish_step(id);
+  };
+  if (!partial) return end({});
+  open_.at(id).calls.emplace_back(channels_, Call::Options{.kind = ChannelKind::cell_failure,
+                                                           .servers = roster_.directories(),
+                                                           .request = cell,
+                                                           .failover = true,
+                                                           .on_end = end});
 }
 
 void Requests::call_other_cells(Id id, const std::vector<CellInfo>& cells,

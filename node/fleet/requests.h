@@ -7,6 +7,7 @@
 
 #include "node/fleet/cell_list.h"
 #include "node/fleet/request_server.h"
+#include "node/fleet/roster.h"
 
 namespace starling::fleet {
 
@@ -17,8 +18,13 @@ class Requests {
   using Done = std::function<void(const Error& error)>;
 
   // The arguments must outlive this object.
-  Requests(Topology& topology, Channels& channels, CellList& cells, RollCalls& roll_calls)
-      : topology_(topology), channels_(channels), cells_(cells), roll_calls_(roll_calls) {}
+  Requests(Topology& topology, Channels& channels, CellList& cells, RollCalls& roll_calls,
+           const Roster& roster)
+      : topology_(topology),
+        channels_(channels),
+        cells_(cells),
+        roll_calls_(roll_calls),
+        roster_(roster) {}
 
   // As in member::QueryManager, except that a callback must not call forget().
   member::QueryTicket send_query(const member::QueryParams& params,
@@ -47,6 +53,7 @@ class Requests {
 
   void call(Id id, const CellInfo& cell, std::string request);
   void call_without_bridges(Id id, const CellInfo& cell, std::string request);
+  void omit_from_key_request(Id id, const std::string& cell, bool partial);
   void call_other_cells(Id id, const std::vector<CellInfo>& cells, const std::string& request);
   void finish_step(Id id);
   void query_other_cells(Id id, const member::QueryParams& params, std::size_t ack_bytes_max);
@@ -58,6 +65,7 @@ class Requests {
   Channels& channels_;
   CellList& cells_;
   RollCalls& roll_calls_;
+  const Roster& roster_;
   std::map<Id, FanOut> open_;
   Id last_id_ = Id{1} << 62;  // above the tickets of the QueryManager
 };

@@ -100,6 +100,14 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
     if (complete() && !majority_.yields())
       directory_server_->accept(std::move(channel), subscribers_max);
   });
+  const auto confirm = [this](Bytes cell, const std::shared_ptr<Reply>& reply) {
+    const auto feed = feeds_.find(as_text(cell));
+    const bool failed =
+        feed != feeds_.end() && feed->second.loaded && feed->second.state == CellState::failed;
+    reply->finish(failed ? "" : "unconfirmed");
+  };
+  failure_server_.emplace(
+      channels, CallServer::Options{.kind = ChannelKind::cell_failure, .handler = confirm});
   backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
     if (backbone == nullptr) return;
     backbone_rows_ = backbone->mirror().changes().add(

@@ -143,6 +143,8 @@ class View {
   std::list<Call> duplicate_checks_;    // since check_duplicates()
   FeedServer cell_server_;
   std::unique_ptr<FeedServer> directory_server_;
+  // A call names a cell, and succeeds if all of its members have failed and none is retained.
+  std::optional<CallServer> failure_server_;
   member::Timer connect_, apply_, probe_, recheck_;
   member::CallbackHandle cell_rows_, backbone_, backbone_rows_, confirmations_, yielded_;
 };

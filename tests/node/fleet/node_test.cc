@@ -122,6 +122,16 @@ TEST(FleetPartitions, KeyChangeReachesOrReportsSurvivorsBeyondTheSuccessors) {
   EXPECT_EQ(change_key(cluster, 0, "install-key").value_or(60), 60);
 }
 
+TEST(FleetPartitions, FailedCellWithMoreMembersThanSuccessorsBlocksNoKeyChange) {
+  sim::FleetCluster cluster({.cells = 3, .cell_size = 16}, 1);
+  ASSERT_TRUE(cluster.form());
+  cluster.world().run_until(cluster.world().now() + 15s);
+  for (std::size_t agent = 32; agent < 48; ++agent) cluster.power_off(agent);
+  cluster.world().run_until(cluster.world().now() + 5s);
+  EXPECT_EQ(change_key(cluster, 5, "install-key"), 32);
+  EXPECT_EQ(change_key(cluster, 5, "use-key"), 32);
+}
+
 node::NodeSetup setup_in_zone(std::string name, bool directory = false) {
   return {.options = {.zone = name, .retry_join = {"n000"}},
           .cell = FleetOptions{.cell = std::string(unassigned_cell), .directory = directory}};
