@@ -56,7 +56,8 @@ class InstancesWalk {
 // {"instances": [...], "next": ROW}
 class InstancesBody : public HttpBody {
  public:
-  InstancesBody(InstancesWalk walk, std::size_t limit) : walk_(std::move(walk)), left_(limit) {}
+  InstancesBody(InstancesWalk walk, std::size_t limit, std::uint64_t cursor_base)
+      : walk_(std::move(walk)), left_(limit), cursor_base_(cursor_base) {}
   Then read(std::string& out) override {
     const bool more = walk_.visit_batch([&](const ServiceIndex::Instance& instance) {
       const MemberView& member = instance.member;
@@ -73,7 +74,7 @@ class InstancesBody : public HttpBody {
     });
     if (more && left_ > 0) return Then::more;
     out += "\n]";
-    if (more) out += fmt::format(", \"next\": {}", walk_.row());
+    if (more) out += fmt::format(", \"next\": {}", cursor_base_ + walk_.row());
     out += "}\n";
     return Then::end;
   }
@@ -81,6 +82,7 @@ class InstancesBody : public HttpBody {
  private:
   InstancesWalk walk_;
   std::size_t left_;
+  const std::uint64_t cursor_base_;
   bool first_ = true;
 };
 
@@ -220,7 +222,8 @@ void ServicePages::instances(const HttpRequest& request, const HttpDone& done) c
       std::max<std::uint64_t>(1, request.number("limit", page_instances_max, page_instances_max));
   const auto row = static_cast<RowSet::Row>(request.number("from", 0, UINT32_MAX));
   done({.body = fmt::format(R"({{"stale": {}, "instances": [)", view_().stale),
-        .rest = std::make_unique<InstancesBody>(InstancesWalk(services_, name, row), limit)});
+        .rest = std::make_unique<InstancesBody>(InstancesWalk(services_, name, row), limit,
+                                                request.cursor_base)});
 }
 
 void ServicePages::targets(const HttpRequest& request, const HttpDone& done) const {

@@ -25,6 +25,7 @@ struct HttpRequest {
   std::string accept;                                          // the Accept header
   std::string last_event_id;                                   // the Last-Event-ID header
   std::string body;
+  std::uint64_t cursor_base = 0;  // a page adds it to the row in `next`; see HttpForwarder
 
   // Returns the last query parameter with this key, or "".
   std::string_view argument(std::string_view key) const;

@@ -24,7 +24,8 @@ constexpr std::size_t member_chunk_bytes = 16 * 1024;
 // {"members": [...], "next": ROW}
 class PageBody : public HttpBody {
  public:
-  PageBody(MemberCursor cursor, std::size_t limit) : cursor_(std::move(cursor)), left_(limit) {}
+  PageBody(MemberCursor cursor, std::size_t limit, std::uint64_t cursor_base)
+      : cursor_(std::move(cursor)), left_(limit), cursor_base_(cursor_base) {}
   Then read(std::string& out) override {
     const bool more = cursor_.visit_batch([&](const MemberView& member) {
       out += std::exchange(first_, false) ? "\n" : ",\n";
@@ -33,7 +34,7 @@ class PageBody : public HttpBody {
     });
     if (more && left_ > 0) return Then::more;
     out += "\n]";
-    if (more) out += fmt::format(", \"next\": {}", cursor_.row());
+    if (more) out += fmt::format(", \"next\": {}", cursor_base_ + cursor_.row());
     out += "}\n";
     return Then::end;
   }
@@ -41,6 +42,7 @@ class PageBody : public HttpBody {
  private:
   MemberCursor cursor_;
   std::size_t left_;
+  const std::uint64_t cursor_base_;
   bool first_ = true;
 };
 
@@ -169,7 +171,8 @@ void MemberPages::members(const HttpRequest& request, const HttpDone& done) {
     const std::uint64_t limit =
         std::max<std::uint64_t>(1, request.number("limit", page_members_max, page_members_max));
     return done(
-        {.body = "{\"members\": [", .rest = std::make_unique<PageBody>(std::move(*cursor), limit)});
+        {.body = "{\"members\": [",
+         .rest = std::make_unique<PageBody>(std::move(*cursor), limit, request.cursor_base)});
   }
   if (*lists_ >= lists_max) return done(http_busy("too many member lists in progress"));
   done({.body = {},

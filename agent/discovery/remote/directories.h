@@ -20,6 +20,11 @@ class Directories {
 
   const fleet::View& view() const { return node_.view; }
   fleet::Channels& channels() { return node_.channels; }
+  // Returns a random number for this run's order of rows, from 1 to 2^20.
+  std::uint64_t table_id() const {
+    return 1 +
+           (hash_bytes(as_bytes(std::string_view("table")), node_.topology.options().seed) >> 44);
+  }
   // Returns whether the agent itself stores all members that match this subscription.
   bool stores(std::string_view subscription) const;
   bool stores_all() const { return node_.topology.options().directory && node_.view.complete(); }

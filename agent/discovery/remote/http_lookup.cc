@@ -29,6 +29,20 @@ HttpRequest with_topics(HttpRequest request, bool of_directory) {
   return request;
 }
 
+// A cursor is a row, with the id of its table in the upper bits. JavaScript represents it exactly.
+// The map's requests have only the row.
+void serve_from_table(std::uint64_t table, HttpRequest request, const HttpHandler& local,
+                      HttpDone done) {
+  request.cursor_base = table << 32;
+  if (const std::uint64_t from = request.number("from", 0, UINT64_MAX); from > UINT32_MAX) {
+    if (from >> 32 != table)
+      return done(
+          http_error(410, "the cursor is from another directory or run; start at the first page"));
+    request.arguments.emplace_back("from", std::to_string(from - request.cursor_base));
+  }
+  local(request, std::move(done));
+}
+
 HttpResponse response_of(std::unique_ptr<RemoteBody> body) {
   if (!body->head()) {
     std::string error;
@@ -89,7 +103,8 @@ HttpForwarder::HttpForwarder(Directories& directories, const MembersMirror& cell
     if (!is_directory_route(route)) continue;
     route.handler = [this, path = route.path, local = route.handler](const HttpRequest& request,
                                                                      HttpDone done) {
-      if (is_local(path, request)) return local(request, std::move(done));
+      if (is_local(path, request))
+        return serve_from_table(directories_.table_id(), request, local, std::move(done));
       if (path == stream_route) return forward_stream(request, local, std::move(done));
       forward(request, std::move(done));
     };
@@ -110,7 +125,7 @@ bool HttpForwarder::is_local(std::string_view route, const HttpRequest& request)
 
 void HttpForwarder::forward(const HttpRequest& request, HttpDone done) {
   // A row number is valid only at the directory that returned it.
-  const bool continues = request.number("from", 0, UINT32_MAX) > 0;
+  const bool continues = request.number("from", 0, UINT64_MAX) > 0;
   std::vector<Endpoint> servers;
   if (continues && last_directory_) servers.push_back(*last_directory_);
   const auto entry = pending_.insert(

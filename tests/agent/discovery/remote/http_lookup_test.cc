@@ -1,5 +1,8 @@
 #include "agent/discovery/remote/http_lookup.h"
 
+#include <nlohmann/json.hpp>
+
+#include "agent/api/http/member_pages.h"
 #include "agent/discovery/remote/dns_lookup.h"
 #include "tests/agent/cells_fixture.h"
 #include "tests/support/field_table.h"
@@ -41,6 +44,27 @@ TEST_F(LookupTest, OnlyRoutesAboutMembersReachTheDirectory) {
   };
   EXPECT_EQ(forge("/v1/kv").error, "unknown route");
   EXPECT_EQ(forge("/v1/stream").responses.at(1), "remotemap");
+}
+
+TEST_F(LookupTest, CursorIsValidOnlyAtItsDirectory) {
+  const auto page_at = [&](std::size_t agent, const std::string& from) {
+    Directories directories(cluster.fleet_node(agent));
+    MemberPages pages(cluster.fleet_node(agent).view.members());
+    HttpRoutes routes;
+    pages.add_to(routes);
+    const HttpForwarder forwarder(directories, cluster.host(agent).mirror, routes);
+    nlohmann::json page;
+    routes.find("GET", "/v1/members")
+        .route->handler(
+            {.arguments = {{"limit", "25"}, {"from", from}}}, [&](const HttpResponse& response) {
+              page = nlohmann::json::parse(response.rest ? response.body + read_all(*response.rest)
+                                                         : std::to_string(response.status));
+            });
+    return page;
+  };
+  const std::string next = page_at(0, "0")["next"].dump();
+  EXPECT_EQ(page_at(0, next)["members"].size(), 15U);
+  EXPECT_EQ(page_at(10, next), 410);
 }
 
 TEST(MergedEventStreams, NeverSplitAnEvent) {
