@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <limits>
 
+#include "node/member/base/go_text.h"
 #include "sim/scenarios/fleet/cluster.h"
 
 namespace starling::sim {
@@ -56,6 +57,66 @@ class FleetReport {
   }
 };
 
+constexpr std::size_t fleet_seeds = 9;
+using CellSizes = std::map<std::string, std::size_t>;
+
+void report_cell_sizes(const CellSizes& sizes, const FleetLayout& layout, FleetReport& report) {
+  std::size_t largest = 0;
+  for (const auto& [cell, size] : sizes) largest = std::max(largest, size);
+  report.figure("cells", real(sizes.size()), "");
+  report.goal("agents in the largest cell", real(largest), "",
+              static_cast<unsigned>(layout.cell_size * 5 / 4));
+}
+
+// The first agents are the seeds and directories. Each agent lists them in its own order.
+NodeSetup boot_setup(const FleetLayout& layout, std::size_t agent, Random& random) {
+  const FleetLayout flat{.cells = 1, .cell_size = layout.agents()};  // alternates between the zones
+  NodeSetup setup{
+      .options = {.node_name = flat.name_of(agent),
+                  .tags = flat.tags_of(agent),
+                  .zone = flat.zone_name(agent)},
+      .cell = fleet::FleetOptions{.cell = std::string(fleet::unassigned_cell),
+                                  .directory = agent < fleet_seeds,
+                                  .cell_size = static_cast<std::uint32_t>(layout.cell_size)},
+      .backbone = node_id(layout.agents() + agent),
+      .kv = layout.kv};
+  for (std::size_t seed = 0; seed < fleet_seeds; ++seed)
+    setup.options.retry_join.push_back(name_of(node_id(seed)));
+  random.shuffle(std::span(setup.options.retry_join));
+  return setup;
+}
+
+void cold_boot(const FleetLayout& layout, std::uint64_t seed, FleetReport& report) {
+  report.print("All agents and their nine seeds start within 10 s, with -cell auto");
+  World world(fleet_world(layout, seed, 2 * layout.cell_size));
+  Random random = Random(seed).fork("boot");
+  std::vector<std::unique_ptr<NodeHost>> hosts(layout.agents());
+  const Instant start = world.now();
+  for (std::size_t agent = 0; agent < hosts.size(); ++agent) {
+    world.at_instant(start + random.between(Duration(1ms), Duration(9999ms)), [&, agent] {
+      hosts[agent] =
+          std::make_unique<NodeHost>(world, node_id(agent), boot_setup(layout, agent, random));
+    });
+  }
+  world.run_until(start + 10s);
+  const auto await = [&](const std::string& what, std::size_t agents, const auto& done) {
+    while (world.now() <= start + 120s &&
+           !std::ranges::all_of(std::span(hosts).first(agents), done))
+      world.run_until(world.now() + 1s);
+    report.goal(what, in_ms(world.now() - start), "ms", 120'000);
+  };
+  await("all agents are ready after", hosts.size(), [](const auto& host) { return host->ready(); });
+  await("all directories list them after", fleet_seeds,
+        [&](const auto& host) { return host->members().living() == hosts.size(); });
+  CellSizes sizes;
+  for (std::size_t agent = 0; agent < hosts.size(); ++agent) {
+    if (agent == fleet_seeds)
+      report.goal("seeds in the cell of another seed", real(agent - sizes.size()), "", 0);
+    ++sizes[hosts[agent]->cell->fleet.topology.options().cell];
+  }
+  report_cell_sizes(sizes, layout, report);
+}
+
 // Means per agent. The rates are per idle second.
 struct RoleCost {
   double agents = 0, bytes = 0, cross_zone_bytes = 0, polls = 0, memory_bytes = 0;
@@ -75,9 +136,12 @@ class FleetRun {
   FleetCosts run() {
     using Scenario = std::pair<std::string_view, void (FleetRun::*)()>;
     static constexpr Scenario scenarios[] = {
-        {"idle", &FleetRun::idle},       {"events", &FleetRun::events},
-        {"failure", &FleetRun::failure}, {"rack", &FleetRun::rack},
-        {"bridges", &FleetRun::bridges}, {"partition", &FleetRun::partition}};
+        {"idle", &FleetRun::idle},           {"events", &FleetRun::events},
+        {"failure", &FleetRun::failure},     {"rack", &FleetRun::rack},
+        {"bridges", &FleetRun::bridges},     {"partition", &FleetRun::partition},
+        {"placement", &FleetRun::placement}, {"query", &FleetRun::query},
+        {"kv", &FleetRun::write_keys},       {"churn", &FleetRun::churn},
+        {"keys", &FleetRun::rotate_key}};  // last, because a restarted agent has the first key
     form();
     for (const auto& [name, scenario] : scenarios) {
       if (converged_ && options_.scenarios.contains(name)) (this->*scenario)();
@@ -263,6 +327,118 @@ class FleetRun {
     follow_event(with_role(FleetRole::ordinary).front(), 2'000);
   }
 
+  // Running agents send the requests, and the new machines do not start.
+  void placement() {
+    if (layout_.flat()) return;
+    const std::size_t requests = 3 * layout_.cell_size;
+    report_.print(std::to_string(requests) + " new machines ask nine seeds for a cell");
+    const Agents agents = select([](std::size_t) { return true; });
+    fleet::PlacementRequest request{.zone = layout_.zone_name(0),
+                                    .cell_size = static_cast<std::uint32_t>(layout_.cell_size),
+                                    .gossip = endpoint_of(node_id(0))};
+    for (std::size_t seed = 0; seed < fleet_seeds; ++seed)
+      request.seeds.push_back(endpoint_of(node_id(agents[seed])));
+    CellSizes sizes;
+    std::size_t placed = 0;
+    const auto add = [&](Bytes response) {
+      ++sizes[read_message<fleet::Placement>(response).value().cell];
+    };
+    std::list<fleet::Call> calls;
+    for (std::size_t i = 0; i < requests; ++i) {
+      calls.emplace_back(
+          cluster_.fleet_node(agents[fleet_seeds + i % (agents.size() - fleet_seeds)]).channels,
+          fleet::Call::Options{.kind = fleet::ChannelKind::placement,
+                               .servers = {request.seeds[i % fleet_seeds]},
+                               .request = encode_fields(request),
+                               .on_response = add,
+                               .on_end = [&](std::string_view error) { placed += error.empty(); }});
+    }
+    report_.goal("all have a cell after", time_until(now(), [&] { return placed == requests; }),
+                 "ms", 5'000);
+    report_cell_sizes(sizes, layout_, report_);
+  }
+
+  void query() {
+    report_.print("An agent sends a query");
+    std::uint64_t named = 0, counted = 0, incomplete = 0;
+    bool done = false;
+    node::Node& client = cluster_.host(with_role(FleetRole::ordinary).front()).node;
+    const member::QueryTicket ticket = client.send_query(
+        {.name = "_serf_ping", .timeout = 3s, .want_acks = true}, node::Scope::fleet,
+        {.on_ack = [&](std::string_view) { ++named; },
+         .on_done = [&] { done = true; },
+         .on_incomplete = [&](std::string_view, std::string_view) { ++incomplete; },
+         .on_counted_acks = [&](std::string_view, std::uint64_t acks) { counted += acks; }},
+        [](const Error&) {});
+    report_.goal("it ends after", time_until(now(), [&] { return done; }), "ms", 5'000);
+    client.forget_query(ticket);
+    report_.figure("acks that are counted instead of named", real(counted), "");
+    report_.goal("missing or repeated acks",
+                 std::abs(real(named + counted) - real(layout_.agents())), "", 0);
+    report_.goal("incomplete cells", real(incomplete), "", 0);
+  }
+
+  void write_keys() {
+    report_.print("Three agents each write a key");
+    Agents agents = select([](std::size_t) { return true; });
+    for (const std::size_t agent : std::span(agents).first(3)) {
+      NodeHost& writer = cluster_.host(agent);
+      cluster_.await(60s, 100ms, [&] { return writer.ready(); });
+      if (const auto entry = writer.store->write({.key = layout_.name_of(agent)}); !entry)
+        report_.print("  " + entry.error().text);
+    }
+    await_keys(2'000);
+  }
+
+  void await_keys(unsigned ms_max) {
+    Agents agents = select([](std::size_t) { return true; });
+    const auto replicated = [&] {
+      while (!agents.empty() && cluster_.host(agents.back()).store->replica().map().keys() == 3)
+        agents.pop_back();
+      return agents.empty();
+    };
+    report_.goal("all agents have all keys after", time_until(now(), replicated), "ms", ms_max);
+  }
+
+  void churn() {
+    constexpr Duration downtime = 2s;
+    const Duration length = std::chrono::seconds(options_.churn_seconds);
+    Agents victims = select([](std::size_t) { return true; });
+    victims.resize(std::min(victims.size(), 1 + victims.size() * options_.churn_seconds / 6'000));
+    report_.print(member::format_text("1 % of the machines reboot per minute: {} in {} s",
+                                      victims.size(), options_.churn_seconds));
+    for (const std::size_t victim : victims) {
+      const Instant at = now() + random_.between(Duration(1ms), length - 1ms);
+      cluster_.world().at_instant(at, [this, victim] { cluster_.power_off(victim); });
+      cluster_.world().at_instant(at + downtime, [this, victim] { cluster_.start(victim); });
+    }
+    run_for(length + downtime);
+    converge("all views agree after", 60'000);
+    if (layout_.kv) await_keys(20'000);
+    follow_event(with_role(FleetRole::ordinary).front(), 2'000);
+  }
+
+  void rotate_key() {
+    report_.print("An agent rotates the key");
+    NodeHost& client = cluster_.host(with_role(FleetRole::ordinary).front());
+    const std::string former =
+        member::base64_encode(as_text(client.member().keys().keyring().primary().bytes()));
+    using member::KeyChange;
+    for (const KeyChange change : {KeyChange::install, KeyChange::use, KeyChange::remove}) {
+      const auto complete = std::make_shared<bool>();
+      client.node.request_keys(
+          change, change == KeyChange::remove ? former : member::base64_encode("0123456789abcdef"),
+          [this, complete](const member::KeyOutcome& outcome, const std::string& error) {
+            *complete = error.empty() && std::cmp_equal(outcome.num_resp, layout_.agents());
+            if (!*complete)
+              report_.print(member::format_text("  {} responses; {}", outcome.num_resp, error));
+          });
+      report_.goal(member::format_text("all agents confirm {} after", to_text(change)),
+                   time_until(now(), [&] { return *complete; }), "ms", 20'000);
+    }
+    follow_event(with_role(FleetRole::ordinary).front(), 2'000);
+  }
+
   void check_unreachable(std::size_t zone) {
     const std::size_t inside = (layout_.cells + FleetLayout::zones - 1 - zone) / FleetLayout::zones;
     const Agents wrong = select([&](std::size_t agent) {
@@ -379,6 +555,10 @@ void describe_fleet(const FleetLayout& layout, std::uint64_t seed, const TraceSi
 FleetVerdict run_fleet(const FleetRunOptions& options, std::uint64_t seed, const TraceSink& print) {
   describe_fleet(options.layout, seed, print);
   FleetReport report(print);
+  if (options.scenarios.contains("boot")) {
+    cold_boot(options.layout, seed, report);
+    if (options.scenarios.size() == 1) return report.verdict;
+  }
   const FleetCosts costs = FleetRun(options, seed, report).run();
   if (options.layout.flat()) return report.verdict;
   if (options.scenarios.contains("growth")) {

@@ -31,27 +31,6 @@ void fit_capacity(std::size_t members, CapacityOptions& capacity) {
   capacity.answerable_queries_max = 16;
 }
 
-WorldOptions fleet_world(const FleetLayout& layout, std::uint64_t seed) {
-  WorldOptions options;
-  options.seed = seed;
-  options.nodes = 2 * layout.agents();
-  options.encrypted = true;
-  options.checked = false;
-  options.short_polls = 0;
-  options.compress = layout.compress;
-  options.latency.sampler = [](NodeId, NodeId, Random& source) {
-    return source.between(Duration(900us), Duration(1100us));
-  };
-  options.adjust_engine = [layout](NodeId node, EngineOptions& engine) {
-    // The backbone also keeps rows for former bridges.
-    const std::size_t members = index_of(node) < layout.agents()
-                                    ? layout.size_of(layout.cell_of(index_of(node)))
-                                    : std::min(layout.agents(), 8 * layout.cells + 64);
-    fit_capacity(members + 16, engine.capacity);
-  };
-  return options;
-}
-
 // The first agent of a cell is its own `contact`.
 NodeSetup setup_of(const FleetLayout& layout, std::size_t agent, std::size_t contact) {
   NodeSetup setup{.options = {.node_name = layout.name_of(agent),
@@ -60,7 +39,7 @@ NodeSetup setup_of(const FleetLayout& layout, std::size_t agent, std::size_t con
                               .retry_interval = 1s,
                               .disable_auto_rejoin = true},
                   .backbone = node_id(layout.agents() + agent),
-                  .kv = false};
+                  .kv = layout.kv};
   if (contact != agent) setup.options.retry_join = {name_of(node_id(contact))};
   if (layout.flat()) return setup;
   setup.cell = {.cell = FleetLayout::cell_name(layout.cell_of(agent)),
@@ -75,6 +54,27 @@ std::size_t heap_bytes_in_use() {
 }
 
 }  // namespace
+
+WorldOptions fleet_world(const FleetLayout& layout, std::uint64_t seed, std::size_t cell_members) {
+  WorldOptions options;
+  options.seed = seed;
+  options.nodes = 2 * layout.agents();
+  options.encrypted = true;
+  options.checked = false;
+  options.short_polls = 0;
+  options.compress = layout.compress;
+  options.latency.sampler = [](NodeId, NodeId, Random& source) {
+    return source.between(Duration(900us), Duration(1100us));
+  };
+  options.adjust_engine = [=](NodeId node, EngineOptions& engine) {
+    // The backbone also keeps rows for former bridges.
+    const std::size_t members = index_of(node) < layout.agents()
+                                    ? layout.size_of(layout.cell_of(index_of(node)))
+                                    : std::min(layout.agents(), 8 * layout.cells + 64);
+    fit_capacity(std::max(members, cell_members) + 16, engine.capacity);
+  };
+  return options;
+}
 
 void send_fleet_event(member::Member& cell, std::string_view name, std::string_view payload) {
   std::make_shared<member::Outbox>(cell.context(), nullptr)
@@ -170,7 +170,7 @@ bool FleetCluster::form(const TraceSink& progress) {
 
 void FleetCluster::start(std::size_t agent) {
   std::size_t contact = layout_.first_of(layout_.cell_of(agent));
-  while (!running(contact)) ++contact;
+  while (!running(contact)) contact = (contact + 1) % agents_.size();
   launch(agent, contact);
   if (!layout_.flat()) agents_[agent]->topology().add_seed(endpoint_of(node_id(0)));
 }
@@ -273,8 +273,8 @@ fleet::Node& FleetCluster::fleet_node(std::size_t agent) {
   return agents_[agent]->host.cell->fleet;
 }
 
-MemberHost& FleetCluster::host(std::size_t agent) {
-  return agents_[agent]->cell();
+NodeHost& FleetCluster::host(std::size_t agent) {
+  return agents_[agent]->host;
 }
 
 FleetRole FleetCluster::role(std::size_t agent) {

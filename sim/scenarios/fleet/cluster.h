@@ -1,6 +1,6 @@
 // FleetCluster runs the agents of a FleetLayout in one World, with a checker and a traffic meter.
 //
-// Each agent is a NodeHost without a KV store or a data directory. Traffic is encrypted, and each
+// Each agent is a NodeHost without a data directory. Traffic is encrypted, and each
 // hop takes 0.9 to 1.1 ms. Single-threaded.
 #pragma once
 
@@ -16,6 +16,10 @@ namespace starling::sim {
 
 // Broadcasts a user event from `cell` to all cells, as soon as the rate limit allows.
 void send_fleet_event(member::Member& cell, std::string_view name, std::string_view payload);
+
+// Returns the options of a world for `layout`. A cell's engine holds at least `cell_members`.
+WorldOptions fleet_world(const FleetLayout& layout, std::uint64_t seed,
+                         std::size_t cell_members = 0);
 
 // An agent with several roles counts as the last of them in this list.
 enum class FleetRole : std::uint8_t { ordinary, subscriber, bridge, directory };
@@ -59,7 +63,7 @@ class FleetCluster {
   std::size_t running_engines() const;
   Usage usage(std::size_t agent) const;
   // These require that the agent, or the observer, runs.
-  MemberHost& host(std::size_t agent);
+  NodeHost& host(std::size_t agent);
   fleet::Node& fleet_node(std::size_t agent);  // not in a flat cluster
   FleetRole role(std::size_t agent);
   std::optional<unsigned> bridge_rank(std::size_t agent);

@@ -28,6 +28,7 @@ struct FleetLayout {
   std::size_t full_cells_max = SIZE_MAX;
   std::size_t reduced_size = 3;
   bool compress = true;  // see EngineOptions::compress
+  bool kv = false;       // the agents run the KV store
 
   bool flat() const { return cells == 1; }
   std::size_t full_cells() const { return std::min(cells, full_cells_max); }

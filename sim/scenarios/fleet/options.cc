@@ -18,7 +18,10 @@ bool read_fleet_scenarios(std::string_view list, FleetRunOptions& options) {
   if (options.scenarios.contains("growth") || options.scenarios.contains("cross-zone")) {
     options.scenarios.emplace("idle");
   }
-  return std::ranges::includes(FleetRunOptions{}.scenarios, options.scenarios);
+  options.layout.kv = options.scenarios.contains("kv");
+  auto known = FleetRunOptions{}.scenarios;
+  known.insert({"boot", "placement", "query", "kv", "churn", "keys"});
+  return std::ranges::includes(known, options.scenarios);
 }
 
 bool read_fleet_option(std::string_view name, std::string_view value, FleetRunOptions& options) {
@@ -31,6 +34,7 @@ bool read_fleet_option(std::string_view name, std::string_view value, FleetRunOp
   if (name == "--first") return read_number(value, 0, UINT64_MAX, options.first_seed);
   if (name == "--loss") return read_number(value, 0, 100, options.loss_percent);
   if (name == "--idle") return read_number(value, 1, 86'400, options.idle_seconds);
+  if (name == "--churn") return read_number(value, 1, 86'400, options.churn_seconds);
   if (name == "--partition") return read_number(value, 30, 3'600, options.partition_seconds);
   return name == "--scenarios" && read_fleet_scenarios(value, options);
 }

@@ -55,5 +55,21 @@ TEST(FleetCampaign, SeedDeterminesTheReport) {
   EXPECT_NE(report_of(1), report_of(2));
 }
 
+TEST(FleetCampaign, ComposedFleetServesItsOperators) {
+  const FleetVerdict verdict = run_silently(
+      {.layout = {.cells = 6, .cell_size = 12, .full_cells_max = 2, .reduced_size = 1, .kv = true},
+       .churn_seconds = 5,
+       .scenarios = {"placement", "query", "kv", "churn", "keys"}});
+  EXPECT_EQ(verdict.missed, std::vector<std::string>{});
+  EXPECT_EQ(verdict.goals, 18u);
+}
+
+TEST(FleetCampaign, ColdBootMeetsEveryGoal) {
+  const FleetVerdict verdict =
+      run_silently({.layout = {.cells = 6, .cell_size = 10}, .scenarios = {"boot"}});
+  EXPECT_EQ(verdict.missed, std::vector<std::string>{});
+  EXPECT_EQ(verdict.goals, 4u);
+}
+
 }  // namespace
 }  // namespace starling::sim
