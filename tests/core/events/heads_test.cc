@@ -34,8 +34,9 @@ TEST(Heads, ComparisonRepairsEverySenderAfterAPartitionAndThenEnds) {
   }
 }
 
-TEST(Heads, NodeWithoutLogsSendsNoComparison) {
+TEST(Heads, NodeWithoutLogsSendsNoComparisonAfterItsSurvey) {
   LogCluster cluster;
+  cluster.run(4s);
   cluster.on_comparison = [](int, int, const auto&) { return ADD_FAILURE(), true; };
   cluster.run(5s);
 }

@@ -118,6 +118,9 @@ TEST(Repair, DelayedRequestOfANewMemberSkipsNoEvent) {
   cluster.burst(0, 1);
   cluster.run(2s);
   std::optional<LogRequest> delayed;
+  cluster.on_comparison = [](int, int, const auto&) {
+    return false;
+  };  // it would show the old head
   cluster.on_log_message = [&](int, int, const LogMessage& message) {
     if (const auto* const request = std::get_if<LogRequest>(&message)) delayed = *request;
     return std::holds_alternative<LogData>(message);
