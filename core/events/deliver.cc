@@ -168,7 +168,7 @@ Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
     const std::uint64_t unseen = log.mark.event - std::min(log.mark.event, log.events_accounted);
     if (!write_skipped(state, now, log, log.mark, log.mark_at, unseen, true))
       return now + delivery_recheck_max;
-    log.events_accounted = log.mark.event;
+    log.events_accounted += unseen;
     log.old_reported = log.mark.packet;
   }
   const bool ends_in_gap = log.skipped && log.delivered == log.head.packet;

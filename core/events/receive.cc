@@ -29,7 +29,13 @@ SenderLog& add_log(LogState& state, Instant now, const LogId& id) {
   set_busy(state, evicted, false);
   remove_from_checksum(state, evicted);
   state.shard.wheel.cancel(state.timer(evicted));
-  return state.logs.replace(evicted, id);
+  const auto key_of = [](const LogId& log) { return log.sender ^ log.run; };
+  const std::span<EvictedLog> cache = state.evicted_logs;
+  const EvictedLog earlier = cache[key_of(id) % cache.size()];
+  cache[key_of(evicted.id) % cache.size()] = {key_of(evicted.id), evicted.head.event};
+  SenderLog& log = state.logs.replace(evicted, id);
+  if (earlier.key == key_of(id)) log.events_accounted = earlier.events;
+  return log;
 }
 
 // Records a datagram of a link, and acks it if necessary. `log` is nullptr if it is unknown.

@@ -61,6 +61,7 @@ LogState::LogState(Arena& arena, ShardState& its_shard, EventGossipState& its_ev
       logs(arena, shard.options.capacity.logs_max, HashKey(rng.next())),
       quiet_store(arena, store_bytes(shard.options, 1)),
       busy_store(arena, store_bytes(shard.options, 7)),
+      evicted_logs(arena.make_zeroed<EvictedLog>(2uz * shard.options.capacity.logs_max)),
       ready(arena.make<std::uint32_t>(shard.options.capacity.logs_max)),
       is_ready(arena.make<bool>(shard.options.capacity.logs_max)),
       links(arena.make_zeroed<TreeLink>(links_max(shard.options.capacity))),
@@ -96,6 +97,7 @@ std::size_t LogState::footprint(const EngineOptions& options) {
   need.add(LogTable::footprint(capacity.logs_max));
   need.add(PacketStore::footprint(store_bytes(options, 1)));
   need.add(PacketStore::footprint(store_bytes(options, 7)));
+  need.make_zeroed<EvictedLog>(2uz * capacity.logs_max);
   need.make<std::uint32_t>(capacity.logs_max);
   need.make<bool>(capacity.logs_max);
   need.make_zeroed<TreeLink>(links_max(capacity));
@@ -179,11 +181,12 @@ void LogState::skip_old(SenderLog& log, const LogPosition& position, Instant app
   const Instant joined{Duration(shared().joined_at.load(std::memory_order_relaxed))};
   // In a full table, the time of a packet can also show that only an eviction has made it old.
   const bool unseen = logs.full()
-                          ? appended_at >= joined && appended_at < evicted_until
+                          ? appended_at >= joined && evicted_until > joined &&
+                                (appended_at < evicted_until || log.events_accounted > 0)
                           : shard.options.events.joined_at &&
                                 shard.options.events.places.size() < EventOptions::places_max;
   if (certain || !unseen || appended_at < shard.created - log_head_lifetime)
-    log.events_accounted = position.event;
+    log.events_accounted = std::max(log.events_accounted, position.event);
   log.skipped = log.delivered > position.packet;
   mark_ready(log);
 }

@@ -50,6 +50,11 @@ struct LogPeer {
   Instant avoid_until = Instant::min();  // the peer missed an ack, so other relays are preferred
 };
 
+// What remains of an evicted log, so that a later gap does not count its earlier events.
+struct EvictedLog {
+  std::uint64_t key = 0, events = 0;
+};
+
 // This shard's rows in the tree. Used by tree_rows.
 struct TreeRows {
   std::span<std::uint8_t> branch_of;  // by slot: the BranchId plus one, or 0
@@ -191,6 +196,7 @@ struct LogState {
   LogTable logs;
   // Busy logs have their own store, so that a burst does not evict the events of other senders.
   PacketStore quiet_store, busy_store;
+  std::span<EvictedLog> evicted_logs;      // a direct-mapped cache
   Instant evicted_until = Instant::min();  // the last activity of any evicted log
   Duration downtime_excess{};              // removed by correct_downtime()
   // By how much a slow clock has shortened the downtime. Until a vote shows that, the time of the

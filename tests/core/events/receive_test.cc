@@ -71,5 +71,20 @@ TEST(Receive, PacketThatCouldNotBeRelayedIsDroppedAndCounted) {
   EXPECT_EQ(cluster.counters(0).messages_dropped, 1u);
 }
 
+TEST(Receive, BurstOfMoreSendersThanTheTableHoldsLosesNoEventSilently) {
+  LogCluster cluster({.nodes = 1, .configure = [](int, EngineOptions& options) {
+                        options.capacity.logs_max = 16;
+                      }});
+  cluster.run(1s);
+  std::string record;
+  for (std::uint64_t sender = 1; sender <= 100; ++sender) {
+    LogData data = test::one_event_packet({sender, 1}, 1, 0, "x", record);
+    data.age_ms = 5;
+    cluster.receive(0, data, 9);
+    cluster.run(1ms);
+  }
+  EXPECT_EQ(cluster.accounted(0), 100u);
+}
+
 }  // namespace
 }  // namespace starling
