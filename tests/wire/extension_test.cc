@@ -112,11 +112,11 @@ TEST(ExtensionMessages, InvalidInputReportsSpecificFault) {
   EXPECT_EQ(fault("0102").fault, WireFault::truncated);
   EXPECT_EQ(fault("01020304 00 00 11").fault, WireFault::truncated) << "half an id";
   EXPECT_EQ(fault("01020304 7f").fault, WireFault::unsupported);
-  EXPECT_EQ(fault("01020304 02 02").fault, WireFault::out_of_range);
+  EXPECT_EQ(fault("01020304 02 03").fault, WireFault::out_of_range);
   EXPECT_EQ(fault("01020304 02 00 00000000 00 01 00").fault, WireFault::malformed);
   const std::string many(2 * event_id_bytes * (announced_ids_max + 1), '0');
   EXPECT_EQ(fault(("01020304 00 00" + many).c_str()).fault, WireFault::too_large);
-  EXPECT_STREQ(fault("01020304 02 02").field, "set");
+  EXPECT_STREQ(fault("01020304 02 03").field, "set");
   const std::string short_request = "01020304 03 1112131415161718 0000000000000007";
   EXPECT_EQ(fault(short_request.c_str()).fault, WireFault::truncated);
   EXPECT_EQ(fault((short_request + "000000000000000000000000000001").c_str()).fault,

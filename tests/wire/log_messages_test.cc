@@ -112,8 +112,8 @@ TEST(LogMessages, SubjectIsTheSender) {
 }
 
 TEST(LogMessages, MatchesItsSpecification) {
-  EXPECT_EQ((test::missing_field_table<LogMessage, LogId, LogPosition, LogHead, RevertSample,
-                                       TransportAck>()),
+  EXPECT_EQ((test::missing_field_table<LogMessage, LogId, LogPosition, LogHead, LogOrigin,
+                                       RevertSample, TransportAck>()),
             "");
 }
 
