@@ -59,18 +59,17 @@ TEST_F(OrderedMembers, MemberWithPublicKeysAcceptsOnlySignedBatches) {
   const SigningKey key = SigningKey::generate();
   const auto trusted = Ed25519Key::from_public(key.open);
   const SequencerTrust trust{.hmac = false, .keys = {&*trusted}};
-  OrderOptions options{.sequencer_trust = [&](std::string_view) -> auto& {return trust;
+  OrderOptions options{
+      .sequencer_trust = [&](std::string_view) -> const SequencerTrust& { return trust; }};
+  Node &a = add(nullptr, options), &insider = add(&(separate = {}), {.sequencer_topics = "x"});
+  options.signing_key.assign(key.secret.begin(), key.secret.end());
+  add_sequencer(options).total("signed");
+  insider.total("unsigned", "x");
+  run(1s);
+  EXPECT_EQ(insider.got.names, Texts{"unsigned"});
+  EXPECT_EQ(a.got.names, Texts{"signed"});
+  EXPECT_TRUE(a.logged.contains("invalid token"));
 }
-};  // namespace
-Node &a = add(nullptr, options), &insider = add(&(separate = {}), {.sequencer_topics = "x"});
-options.signing_key.assign(key.secret.begin(), key.secret.end());
-add_sequencer(options).total("signed");
-insider.total("unsigned", "x");
-run(1s);
-EXPECT_EQ(insider.got.names, Texts{"unsigned"});
-EXPECT_EQ(a.got.names, Texts{"signed"});
-EXPECT_TRUE(a.logged.contains("invalid token"));
-}  // namespace starling::order
 
 TEST_F(OrderedMembers, VerifiedTopicRejectsEventsThatAreNotSequenced) {
   Node &a = add(nullptr, {.verified_topics = {"t"}}), &leader = add_sequencer();
