@@ -240,7 +240,7 @@ Instant HoldbackQueue::wait_for_dependencies(Held& held) {
         held.received_at + (may_precede_join ? join_margin : state_.options.gap_time);
     if (state_.now.at < until && !is_full()) return until;
     // The dependency may be among the postponed events.
-    if ((postponed_ || resumes_) && !is_full()) return state_.now.at;
+    if ((postponed_ || resumes_) && !released_) return state_.now.at;
     run.skipped = dependency.number;
     if (may_precede_join) continue;
     raise_timestamp(after_missing_, held);
@@ -290,9 +290,10 @@ void HoldbackQueue::deliver(const Held& held) {
   log_.append(held.event);
 }
 
-// Returns true if the verification of a due event has to wait for a later poll.
+// Returns true if the verification of a due event has to wait for a later poll. A full queue waits
+// too, because the host passes no further events meanwhile.
 bool HoldbackQueue::postpones(const LocalEvent& event) {
-  if (!state_.options.authorize || is_full()) return false;
+  if (!state_.options.authorize || released_) return false;
   // The host can keep no digest of a large payload without an owner.
   const Bytes payload = event.delivery.payload;
   if ((needs_digest(payload) && !event.payload_owner) ||

@@ -434,6 +434,22 @@ TEST_F(Subscribing, EventsBehindAPostponedEntryAreNeitherPassedNorTrimmed) {
   EXPECT_EQ(a.ordering->passed(), 2u);
 }
 
+TEST_F(Subscribing, FullHoldbackQueueWaitsForTheHost) {
+  Node &a = add(), &b = add();
+  Node& c = add(nullptr, {.authorize = [](auto&, auto&) { return ""; }, .retention_bytes = 1});
+  run(5s);
+  c.is_busy = true;
+  a.publish({.order = Order::time, .name = "time"});
+  for (Node* const sender : {&b, &a, &b}) {
+    sender->publish({.order = Order::causal, .name = sender->name});
+    run(10ms);
+  }
+  EXPECT_EQ(c.got.names, Texts{"n1"});
+  c.is_busy = false;
+  run(1ms);
+  EXPECT_EQ(c.got.names, (Texts{"n1", "time", "n0", "n1"}));
+}
+
 TEST_F(Subscribing, WaitForAPostponedCauseDoesNotExpire) {
   Node &a = add(), &b = add();
   Node& c = add(nullptr, {.authorize = [](auto&, auto&) { return ""; }, .gap_time = 100ms});
