@@ -1,5 +1,7 @@
 #include "node/channel/connection.h"
 
+#include <algorithm>
+
 #include "core/base/backoff.h"
 
 namespace starling::channel {
@@ -58,6 +60,38 @@ void Connection::Queue::compact() {
   if (buffer_.capacity() <= idle_buffer_bytes_max + 8 * buffer_.size()) return;
   const std::vector<std::byte> content = std::exchange(buffer_, {});
   if (!content.empty()) push(content);
+}
+
+void Connection::Output::push(Bytes more) {
+  while (!more.empty()) {
+    const std::size_t index = (start_ + size_) / block_bytes;
+    if (index == blocks_.size()) blocks_.emplace_back().reserve(index > 0 ? block_bytes : 0);
+    std::vector<std::byte>& block = blocks_[index];
+    const Bytes part = more.first(std::min(more.size(), block_bytes - block.size()));
+    block.insert(block.end(), part.begin(), part.end());
+    size_ += part.size();
+    more = more.subspan(part.size());
+  }
+}
+
+void Connection::Output::pop(std::size_t count) {
+  size_ -= count;
+  start_ += count;
+  const std::size_t done = (size_ == 0 ? start_ + block_bytes - 1 : start_) / block_bytes;
+  start_ = size_ == 0 ? 0 : start_ % block_bytes;
+  for (std::size_t i = 0; i < done; ++i) blocks_[i].clear();
+  std::ranges::rotate(blocks_, blocks_.begin() + static_cast<std::ptrdiff_t>(done));
+  const std::size_t kept = (start_ + 2 * size_ + idle_buffer_bytes_max) / block_bytes;
+  if (blocks_.size() > kept) blocks_.resize(kept);
+}
+
+Bytes Connection::Output::view(std::size_t offset, MutableBytes scratch) const {
+  const std::size_t index = (start_ + offset) / block_bytes;
+  const Bytes first = Bytes(blocks_[index]).subspan((start_ + offset) % block_bytes);
+  if (first.size() >= scratch.size()) return first.first(scratch.size());
+  const auto rest = std::ranges::copy(first, scratch.begin()).out;
+  std::copy_n(blocks_[index + 1].begin(), scratch.end() - rest, rest);
+  return scratch;
 }
 
 Connection::Connection(Instant now, Budget& budget, const Options& options)
@@ -231,11 +265,12 @@ Instant Connection::send_data(Instant now, const SendFrame& send) {
     const std::size_t bytes =
         lost != nullptr ? lost->bytes : std::min<std::size_t>(end - sent_, Frame::data_bytes_max);
     sent_ = std::max(sent_, position + bytes);
+    std::array<std::byte, Frame::data_bytes_max> scratch;
     retried_at_ = now;
     transmit(now, send,
              {.transmission = flight_.on_sent(now, path_, position, bytes, true).transmission,
               .position = position,
-              .data = output_.bytes().subspan(position - acked_, bytes)});
+              .data = output_.view(position - acked_, std::span(scratch).first(bytes))});
   }
   return now + std::chrono::microseconds(100);
 }
@@ -277,7 +312,6 @@ Instant Connection::check_stall(Instant now) {
 
 Instant Connection::flush(Instant now, const SendFrame& send) {
   input_.compact();
-  output_.compact();
   // Growing would copy the message. Only a client relies on the length, because it chose its peer.
   if (!is_server_) input_.expect(std::min(next_message_bytes(), budget_.message_bytes_max));
   reserve(now);

@@ -86,7 +86,7 @@ class Connection {
   bool broken() const { return broken_; }
   Instant heard_at() const { return heard_at_; }
   // Positions in the outgoing stream.
-  std::uint64_t written() const { return acked_ + output_.bytes().size(); }
+  std::uint64_t written() const { return acked_ + output_.size(); }
   std::uint64_t acked() const { return acked_; }
   std::size_t unsent_bytes() const { return written() - sent_; }
 
@@ -115,6 +115,21 @@ class Connection {
     std::size_t start_ = 0;
   };
 
+  // A queue in blocks, so that neither its growth nor an ack copies the waiting bytes.
+  class Output {
+   public:
+    std::size_t size() const { return size_; }
+    void push(Bytes more);
+    void pop(std::size_t count);
+    // Returns scratch.size() bytes from `offset` on. Copies them only if they span two blocks.
+    Bytes view(std::size_t offset, MutableBytes scratch) const;
+
+   private:
+    static constexpr std::size_t block_bytes = 32u << 10;
+    std::vector<std::vector<std::byte>> blocks_;  // the unused ones are empty, and come last
+    std::size_t start_ = 0, size_ = 0;
+  };
+
   void apply_ack(Instant now, const Frame& frame);
   bool accept_data(const Frame& frame);
   std::size_t next_message_bytes() const;
@@ -139,7 +154,7 @@ class Connection {
   Instant reported_stall_ = Instant::max();  // its start
   std::optional<Warning> warning_;
 
-  Queue output_;  // from acked_ on
+  Output output_;  // from acked_ on
   std::uint64_t acked_ = 0, sent_ = 0, send_limit_ = 0;
   Path path_;
   std::vector<SentPacket> packets_;
