@@ -241,7 +241,7 @@ void PendingEvents::push_success(starling_request id) {
 
 // The time to free a buffer grows with its resident pages.
 void PendingEvents::release(std::vector<std::byte> buffer) {
-  if (releases_in_steps_ && buffer.size() > 2 * release_step_bytes)
+  if (releasing_.size() < releasing_.capacity() && buffer.size() > 2 * release_step_bytes)
     releasing_.push_back(std::move(buffer));
 }
 

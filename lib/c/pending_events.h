@@ -55,8 +55,8 @@ class PendingEvents {
   explicit PendingEvents(std::size_t bytes_max) : bytes_max_(bytes_max) {}
 
   // Spreads the release of a large OwnedEvent::buffer over the following calls of pop().
-  void release_in_steps() { releases_in_steps_ = true; }
-  // Frees another buffer in the same way.
+  void release_in_steps() { releasing_.reserve(256); }
+  // Frees another buffer in the same way, or at once if 256 are waiting. Does not allocate.
   void release(std::vector<std::byte> buffer);
 
   // From now on, the events of requests and a copy of STARLING_READY go to replies(). The open
@@ -138,7 +138,7 @@ class PendingEvents {
   std::size_t owned_read_ = 0;  // by the last pop()
   std::size_t bytes_ = 0, completions_ = 0;
   std::vector<std::vector<std::byte>> releasing_;
-  bool enforced_ = false, releases_in_steps_ = false;
+  bool enforced_ = false;
   std::uint64_t dropped_ = 0;
   node::Checkpoints::Progress progress_;
   OwnedEvent* overflow_ = nullptr;  // queued, and followed by no event that it could count

@@ -246,6 +246,8 @@ int starling_create(starling_config* config, void* memory, size_t bytes, uint64_
     if (const int code = check_memory(block, bytes, settings->second)) return code;
     auto polled = std::make_unique<PolledNode>(std::move(settings->first), now_ns);
     if (const auto made = polled->create(*config, {block, bytes}); !made) return fail(made.error());
+    polled->member().large_events().release_with(
+        std::bind_front(&PendingEvents::release, &polled->pending));
     polled->inner().start();
     *node = polled.release();
     return STARLING_OK;

@@ -62,7 +62,7 @@ bool LargeEvents::hold(const Event& event, std::vector<Bytes> parts) {
   // The reader has no buffer for an event that has been held before.
   std::vector<std::byte> buffer = reader_.take_buffer(event.as<events::User>()->payload);
   if (buffer.empty()) return false;
-  buffer_ = std::make_shared<std::vector<std::byte>>(std::move(buffer));
+  buffer_ = share(std::move(buffer));
   parts_ = std::move(parts);
   held_ = event;
   ++accepted_;
@@ -99,10 +99,24 @@ std::vector<std::byte> LargeEvents::take_buffer(Bytes payload) {
   return std::move(*std::exchange(buffer_, nullptr));
 }
 
+std::shared_ptr<std::vector<std::byte>> LargeEvents::share(std::vector<std::byte> buffer) {
+  struct Owner {
+    std::vector<std::byte> bytes;
+    std::weak_ptr<Release> release;
+    ~Owner() {
+      if (const auto function = release.lock()) (*function)(std::move(bytes));
+    }
+  };
+  const auto owner = std::make_shared<Owner>();
+  owner->bytes = std::move(buffer);
+  owner->release = release_;
+  return {owner, &owner->bytes};
+}
+
 std::shared_ptr<const void> LargeEvents::share_buffer(Bytes payload) {
   if (ends_buffer(payload)) return buffer_;
   std::vector<std::byte> buffer = reader_.take_buffer(payload);
-  return buffer.empty() ? nullptr : std::make_shared<std::vector<std::byte>>(std::move(buffer));
+  return buffer.empty() ? nullptr : share(std::move(buffer));
 }
 
 }  // namespace starling::member

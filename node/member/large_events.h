@@ -60,6 +60,11 @@ class LargeEvents {
   std::vector<std::byte> take_buffer(Bytes payload);
   // The same, but keeps the digests. Returns nullptr if the caller has to copy the payload.
   std::shared_ptr<const void> share_buffer(Bytes payload);
+  // Shares any buffer. Its last owner passes it to the function of release_with(), which can free
+  // it in steps, unless this object has ended.
+  std::shared_ptr<std::vector<std::byte>> share(std::vector<std::byte> buffer);
+  using Release = std::function<void(std::vector<std::byte>)>;
+  void release_with(Release release) { release_ = std::make_shared<Release>(std::move(release)); }
 
  private:
   struct Known {
@@ -78,6 +83,7 @@ class LargeEvents {
   EventReader& reader_;
   const std::function<void(const Event&)> route_;
   bool enabled_ = false;
+  std::shared_ptr<Release> release_;
   std::optional<Event> held_;
   std::shared_ptr<std::vector<std::byte>> buffer_;  // of the held event, until it has been routed
   std::vector<Bytes> parts_;                        // without a digest so far

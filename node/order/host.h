@@ -52,6 +52,10 @@ class Host : public DirectSender {
   // Returns the owner of the payload in Ordering::on_event(), or nullptr if it has to be copied. A
   // NUL follows an owned payload.
   virtual std::shared_ptr<const void> share_buffer(Bytes /*payload*/) { return {}; }
+  // Returns the owner of a large response.
+  virtual std::shared_ptr<const void> share(std::vector<std::byte> buffer) {
+    return std::make_shared<std::vector<std::byte>>(std::move(buffer));
+  }
   // These two let a host bound its calls. After false, a later poll asks again. `owner` holds the
   // bytes. With `live`, the host should pass no further events until then.
   virtual bool may_verify_response(const std::shared_ptr<const void>& /*owner*/,

@@ -54,7 +54,7 @@ void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::
   }
   Unverified received{group, number, call.tag, {}, response.body};
   if (needs_digest(response.body)) {
-    received.storage = std::make_shared<Buffer>(clients_.at(group).take_response());
+    received.storage = state_.host.share(clients_.at(group).take_response());
   } else {
     auto copy = std::make_shared<std::string>(as_text(response.body));
     received.body = as_bytes(*copy);

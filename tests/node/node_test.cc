@@ -597,5 +597,20 @@ TEST(Node, ExitAfterAnUndetectedRebootIsReportedAtOnce) {
   EXPECT_TRUE(cluster.within(100ms, [&] { return cluster.host(0)->mirror.living() == 2; }));
 }
 
+TEST(SharedBuffers, LastOwnerPassesTheBufferToTheHostWhileTheMemberExists) {
+  std::size_t released = 0;
+  NodeCluster cluster;
+  cluster.start(0);
+  member::LargeEvents& large = cluster.host(0)->member().large_events();
+  large.release_with([&](const std::vector<std::byte>& buffer) { released += buffer.size(); });
+  auto first = large.share(std::vector<std::byte>(10)),
+       second = large.share(std::vector<std::byte>(1));
+  EXPECT_EQ(released, 0u);
+  first.reset();
+  cluster.crash(0);
+  second.reset();
+  EXPECT_EQ(released, 10u);
+}
+
 }  // namespace
 }  // namespace starling::node

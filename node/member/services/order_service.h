@@ -96,6 +96,9 @@ class OrderService final : private Service, private order::Host {
   void warn(std::string_view leader, const channel::Connection::Warning& warning) override;
   void on_space() override;
   std::shared_ptr<const void> share_buffer(Bytes payload) override;
+  std::shared_ptr<const void> share(std::vector<std::byte> buffer) override {
+    return member_.large_events().share(std::move(buffer));
+  }
   bool may_verify_response(const std::shared_ptr<const void>& owner, Bytes content) override;
   bool may_read_entry(const std::shared_ptr<const void>& owner, Bytes payload, bool live) override;
   std::optional<PayloadDigest> digest(Bytes content) override {
