@@ -307,8 +307,11 @@ void Node::stop(Duration drain_max, Done done) {
     // Each engine has a time limit of its own, unless a shard hangs.
     stop_timeout_.after(4 * options_.broadcast_timeout + std::chrono::seconds(1));
     member_.finish_events([this, obstacle](member::Handover cell) {
-      fleet_ != nullptr ? fleet_->finish_events(cell, std::bind_front(&Node::end, this, obstacle))
-                        : end(obstacle, cell);
+      // The engine's completion overtakes its last events, which the checkpoint needs.
+      context_.timers.after({}, [=, this] {
+        fleet_ != nullptr ? fleet_->finish_events(cell, std::bind_front(&Node::end, this, obstacle))
+                          : end(obstacle, cell);
+      });
     });
   });
 }

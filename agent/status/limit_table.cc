@@ -45,7 +45,7 @@ std::span<const LimitRow> limit_table() {
       {.name = "sender_logs",
        .bound = "16,384 per shard",
        .policy = "The least recently active log is evicted; events from before its last one can "
-                 "then be missing without a gap",
+                 "then be missing without a gap, or count in one although delivered",
        .counter = &LimitInputs::logs_evicted,
        .option = "sender_logs_max"},
       {.name = "retained_events",

@@ -32,7 +32,7 @@ SenderLog& add_log(LogState& state, Instant now, const LogId& id) {
   const auto key_of = [](const LogId& log) { return log.sender ^ log.run; };
   const std::span<EvictedLog> cache = state.evicted_logs;
   const EvictedLog earlier = cache[key_of(id) % cache.size()];
-  cache[key_of(evicted.id) % cache.size()] = {key_of(evicted.id), evicted.head.event};
+  cache[key_of(evicted.id) % cache.size()] = {key_of(evicted.id), evicted.events_accounted};
   SenderLog& log = state.logs.replace(evicted, id);
   if (earlier.key == key_of(id)) log.events_accounted = earlier.events;
   return log;

@@ -105,7 +105,7 @@ class Comparison : private PulledSet {
   void on_step(const Peer& from, const PullStep& step, std::uint64_t floor);
 
   const ComparisonMessage::Set set_;
-  bool surveys_ = false;
+  bool surveys_ = set_ == ComparisonMessage::Set::heads;  // they need one from the start
   const TimerId timer_;
   Rng rng_;
   Pull pull_;

@@ -228,9 +228,10 @@ Instant HoldbackQueue::wait_for_dependencies(Held& held) {
       continue;
     }
     const auto holds_it = [&](const auto& queue) {
-      return std::ranges::any_of(queue.second, [&](const Held& each) {
-        return each.event->run == dependency.run && each.number <= dependency.number;
-      });
+      const Held& first = queue.second.front();
+      // It may also wait behind a gap or an earlier run.
+      return first.event->run == dependency.run ? first.number <= dependency.number
+                                                : queue.second.back().event->run == dependency.run;
     };
     const bool may_precede_join =
         run.delivered == 0 && sent_before < joined_at_ + join_margin &&

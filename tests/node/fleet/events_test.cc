@@ -111,14 +111,15 @@ TEST_F(FleetEventsTest, OnlyEventOfASenderPassesBridgesThatLostPower) {
     record(agent);
     sim::send_fleet_event(cluster.host(agent).member(), "e", std::string(100'000, 'x'));
   }
-  EXPECT_TRUE(within(20s, [&] { return delivered[15].size() + delivered[inside].size() == 400'000; }));
+  EXPECT_TRUE(
+      within(20s, [&] { return delivered[15].size() + delivered[inside].size() == 400'000; }));
 }
 
 TEST_F(FleetEventsTest, EventPassesBridgesThatStartedAfterIt) {
   const std::size_t inside = in_last_cell(sim::FleetRole::ordinary).front();
   const auto bridges = in_last_cell(sim::FleetRole::bridge);
   record(inside);
-  cluster.isolate(3);
+  cluster.isolate(layout.zone_of(inside));
   sim::send_fleet_event(cluster.host(15).member(), "e", "deploy");
   for (const std::size_t bridge : bridges) {
     run_for(15s);
@@ -136,7 +137,9 @@ TEST_F(FleetEventsTest, EventPassesBridgesThatStartedAfterIt) {
 TEST_F(FleetEventsTest, EventForTheCellStaysInIt) {
   for (const std::size_t agent : {16, 35}) record(agent);
   for (const bool fleet : {true, false, true}) {
-    cluster.host(15).member().commands().send(commands::UserEvent{.name = "e", .payload = as_bytes(fleet ? "f" : "c"), .fleet = fleet}, {});
+    cluster.host(15).member().commands().send(
+        commands::UserEvent{.name = "e", .payload = as_bytes(fleet ? "f" : "c"), .fleet = fleet},
+        {});
   }
   run_for(10s);
   std::ranges::sort(delivered[16]);
