@@ -13,10 +13,12 @@ struct TwoZones {
     std::uint32_t shards = 1;
     int near_packet_size = 0;
     std::string detect = "1s";
+    std::uint64_t seed = 1;
   };
   explicit TwoZones(const Setup& setup)
       : near(setup.near),
-        world({.nodes = near + setup.far,
+        world({.seed = setup.seed,
+               .nodes = near + setup.far,
                .latency = {.sampler = [=, this](sim::NodeId from, sim::NodeId to,
                                                 sim::Random& random) -> Duration {
                  if (is_far(from) == is_far(to)) return 100us;
@@ -118,17 +120,21 @@ TEST(ImpairedLinks, SaturatedLinkFailsNoMemberButACrashIsDetected) {
   for (const auto& [near, far, first_rate, rate] : {std::tuple(29U, 1U, 250'000U, 250'000U),
                                                     {3, 2, 2'500'000, 250'000},
                                                     {1, 2, 31'250, 31'250}}) {
-    TwoZones site({.near = near, .far = far, .shards = near == 3 ? 2U : 1U});
-    if (near == 3) site.senders = 1;  // some members then have no transfer across the link
-    site.limit({.bytes_per_second = first_rate, .queue_bytes = 1'000'000});
-    site.load(100 + first_rate / 500, 4);
-    site.world.network().clear_bottlenecks();
-    site.limit({.bytes_per_second = rate, .queue_bytes = 1'000'000});
-    EXPECT_GT(site.load(100 + first_rate / 1'000, 10), rate / (near == 1 ? 3'000 : 1'600)) << near;
-    EXPECT_EQ(site.failures, 0U) << near;
-    site.world.stop(site.hosts.front()->id(), true);
-    site.run_for(10s);
-    EXPECT_EQ(site.failures, near + far - 1);
+    std::size_t sum = 0;  // the rate varies by a tenth between seeds
+    for (const std::uint64_t seed : {1U, 2U, 3U}) {
+      TwoZones site({.near = near, .far = far, .shards = near == 3 ? 2U : 1U, .seed = seed});
+      if (near == 3) site.senders = 1;  // some members then have no transfer across the link
+      site.limit({.bytes_per_second = first_rate, .queue_bytes = 1'000'000});
+      site.load(100 + first_rate / 500, 4);
+      site.world.network().clear_bottlenecks();
+      site.limit({.bytes_per_second = rate, .queue_bytes = 1'000'000});
+      sum += site.load(100 + first_rate / 1'000, 10);
+      EXPECT_EQ(site.failures, 0U) << near;
+      site.world.stop(site.hosts.front()->id(), true);
+      site.run_for(10s);
+      EXPECT_EQ(site.failures, near + far - 1);
+    }
+    EXPECT_GT(sum / 3, rate / (near == 1 ? 3'000 : 1'600)) << near;
   }
 }
 
