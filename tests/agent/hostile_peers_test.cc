@@ -164,7 +164,7 @@ TEST(HostilePeers, MalformedDatagramsAreCountedAndLogged) {
       {"one and a half known entries",
        extension(ComparisonMessage{.body = PullStep{.body = PageRequest{}}}, many(18, 'm'))},
       {"a comparison of an unknown set",
-       extension(ComparisonMessage{.set = ComparisonMessage::Set{2}})},
+       extension(ComparisonMessage{.set = ComparisonMessage::Set{3}})},
   };
   for (const Case& one : cases) {
     LoneNode node = quiet_node();

@@ -110,7 +110,7 @@ def cells_display_in_page(stage):
     page.run("document.querySelector('#zones [value=us-1]').click()")
     expect_text(stage, page, "#chosen", "db-2alive")
     page.run("document.querySelector('#chosen .rows button').click()")
-    expect_text(stage, page, "#chosen", "Agents in cell us-1 have")
+    expect_text(stage, page, "#chosen", "agojoined")  # the history comes from the other cell
 
     directory.kill()
     expect_headline(stage, page, "Both members in cell eu-1 are alive.", 60)
