@@ -61,6 +61,9 @@ Snapshot::Snapshot(member::Context& context, Storage& storage, const member::Mem
 
 void Snapshot::set_cell(const std::string& cell) {
   if (std::exchange(recovered_.cell, cell) == cell) return;
+  // An early stop abandons the compaction.
+  if (recovered_.nodes.empty() && recovered_.contacts.empty() && !cell.empty())
+    pending_.append(cell_prefix).append(cell) += '\n';
   recovered_.nodes.clear();
   recovered_.contacts.clear();
   previous_.clear();
