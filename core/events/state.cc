@@ -38,6 +38,11 @@ std::uint64_t run_secret(const ShardState& shard, Instant start) {
   return hash_bytes(shard.cookie_key, time);
 }
 
+// At least a page, which stays untouched until an eviction.
+std::size_t evicted_logs_max(const CapacityOptions& capacity) {
+  return std::max(2uz * capacity.logs_max, small_page_bytes / sizeof(EvictedLog));
+}
+
 std::uint32_t own_logs(const EngineOptions& options) {
   return options.fleet_label.empty() ? 1 : 2;
 }
@@ -61,7 +66,7 @@ LogState::LogState(Arena& arena, ShardState& its_shard, EventGossipState& its_ev
       logs(arena, shard.options.capacity.logs_max, HashKey(rng.next())),
       quiet_store(arena, store_bytes(shard.options, 1)),
       busy_store(arena, store_bytes(shard.options, 7)),
-      evicted_logs(arena.make_zeroed<EvictedLog>(2uz * shard.options.capacity.logs_max)),
+      evicted_logs(arena.make_zeroed<EvictedLog>(evicted_logs_max(shard.options.capacity))),
       ready(arena.make<std::uint32_t>(shard.options.capacity.logs_max)),
       is_ready(arena.make<bool>(shard.options.capacity.logs_max)),
       links(arena.make_zeroed<TreeLink>(links_max(shard.options.capacity))),
@@ -97,7 +102,7 @@ std::size_t LogState::footprint(const EngineOptions& options) {
   need.add(LogTable::footprint(capacity.logs_max));
   need.add(PacketStore::footprint(store_bytes(options, 1)));
   need.add(PacketStore::footprint(store_bytes(options, 7)));
-  need.make_zeroed<EvictedLog>(2uz * capacity.logs_max);
+  need.make_zeroed<EvictedLog>(evicted_logs_max(capacity));
   need.make<std::uint32_t>(capacity.logs_max);
   need.make<bool>(capacity.logs_max);
   need.make_zeroed<TreeLink>(links_max(capacity));

@@ -449,7 +449,7 @@ void Node::on_user_event(const events::User& user) {
     event.id = event_id_;
   }
   std::vector<std::byte> buffer;
-  if (user.payload.size() > PlainEvent::bytes_max && !cell)  // a bridge also reads the event
+  if (user.payload.size() > PlainEvent::bytes_max)
     buffer = member_->large_events().take_buffer(user.payload);
   buffer.empty() ? pending.push_view(event) : report(event.to_owned(std::move(buffer)));
 }
@@ -468,8 +468,7 @@ void Node::report_batch(const events::User& user) {
     event_id_.clear();
     order::append_id(group, at, event_id_);
     std::shared_ptr<const void> owner;
-    if (!cell && order::may_share(*batch, entry))
-      owner = member_->large_events().share_buffer(user.payload);
+    if (order::may_share(*batch, entry)) owner = member_->large_events().share_buffer(user.payload);
     pending.push_view({.fields = {.kind = STARLING_USER_EVENT,
                                   .lamport_time = to_number(user.time),
                                   .flags = STARLING_EVENT_UNORDERED,
