@@ -142,7 +142,7 @@ void Comparison::on_root(const Peer& from, SetRoot root, std::uint64_t floor) {
   if (entries_in(ours) >= entries_in(root.sums) && !std::exchange(root.last, true))
     send(from, SetRoot{ours, true}, floor);
   const Duration timeout = shard_.options.swim.probe_timeout;
-  const bool responds = pull_.running() && now_ < pull_.heard_at() + timeout;
+  const bool responds = pull_ && pull_->running() && now_ < pull_->heard_at() + timeout;
   if (responds && from.at == source_.peer.at) return;
   // The order of the addresses is random for each turn, so more invitations or ports gain nothing.
   const auto place = [this](const Peer& peer) {
@@ -158,12 +158,13 @@ void Comparison::on_root(const Peer& from, SetRoot root, std::uint64_t floor) {
 void Comparison::begin_pull(const Source& source) {
   source_ = source;
   began_ = now_;
-  pull_.begin(now_,
-              {.round_trip = shard_.options.swim.probe_timeout / 25,
-               .window = comparison_window,
-               .first_id = static_cast<std::uint32_t>(rng_.next()),
-               .peer_sums = source.root.sums},
-              *this);
+  if (!pull_) pull_.emplace();
+  pull_->begin(now_,
+               {.round_trip = shard_.options.swim.probe_timeout / 25,
+                .window = comparison_window,
+                .first_id = static_cast<std::uint32_t>(rng_.next()),
+                .peer_sums = source.root.sums},
+               *this);
   continue_pull(now_);
 }
 
@@ -173,11 +174,11 @@ void Comparison::on_step(const Peer& from, const PullStep& step, std::uint64_t f
       send(from, PullStep{step.id, SumsResponse{sums(*request, floor, from)}});
   } else if (const auto* const wanted = std::get_if<PageRequest>(&step.body)) {
     if (may_respond(shard_)) send_page(from, step.id, *wanted, floor);
-  } else if (pull_.running()) {
+  } else if (pull_ && pull_->running()) {
     if (const auto* const page = std::get_if<PageResponse>(&step.body)) {
-      pull_.on_response(now_, step.id, *page, *this);
+      pull_->on_response(now_, step.id, *page, *this);
     } else {
-      pull_.on_response(now_, step.id, std::get<SumsResponse>(step.body), *this);
+      pull_->on_response(now_, step.id, std::get<SumsResponse>(step.body), *this);
     }
     continue_pull(now_);
   }
@@ -206,7 +207,7 @@ void Comparison::continue_pull(Instant now) {
   now_ = now;
   shard_.walks.cancel(timer_);
   while (may_respond(shard_) && !shard_.walks.pending(timer_)) {
-    const std::optional<Pull::Request> request = pull_.next_request(now, *this);
+    const std::optional<Pull::Request> request = pull_->next_request(now, *this);
     if (!request) break;
     std::visit(
         [&](const auto& body) {
@@ -215,10 +216,11 @@ void Comparison::continue_pull(Instant now) {
         request->body);
     if (shard_.walks.budget_spent()) shard_.walks.resume(timer_);
   }
-  if (pull_.running())
-    return shard_.wheel.arm(timer_, std::max(pull_.next_due(), now + std::chrono::milliseconds(1)));
+  if (pull_->running())
+    return shard_.wheel.arm(timer_,
+                            std::max(pull_->next_due(), now + std::chrono::milliseconds(1)));
   shard_.wheel.cancel(timer_);
-  if (pull_.state() == Pull::State::completed) end_survey();
+  if (pull_->state() == Pull::State::completed) end_survey();
   if (!source_.root.last) {
     const RangeSums ours = sums({});
     if (ours != source_.root.sums) send(source_.peer, SetRoot{ours, true}, source_.floor);

@@ -108,8 +108,8 @@ class Comparison : private PulledSet {
   bool surveys_ = set_ == ComparisonMessage::Set::heads;  // they need one from the start
   const TimerId timer_;
   Rng rng_;
-  Pull pull_;
-  Source source_;  // of the pull
+  std::optional<Pull> pull_;  // its pages stay untouched until the first one
+  Source source_;             // of the pull
   Instant began_{};
   std::optional<Source> next_;  // an invitation of another peer during the pull
   // Rate limits, each as the time until which its budget is spent. Peers share the first by cookie.
