@@ -20,6 +20,11 @@ constexpr std::size_t fetch_bytes_max = 256u << 10;
 static_assert(fetch_bytes_max / batch_header_bytes < Fetched::batches_max);
 // Bytes that one connection may read in a turn, and may have unsent before it reads more.
 constexpr std::size_t turn_bytes = 128u << 10;
+// Publishers that wait for their replies fall into groups that take turns, and each append costs
+// a shared journal a consensus round. With this many requests in progress, the next append
+// therefore waits for those that were just answered (a commit delay).
+constexpr std::size_t commit_group_min = 8, commit_group_max = 1'024;
+constexpr Duration commit_delay_max = milliseconds(2);
 constexpr Duration peer_silence_max = std::chrono::seconds(10);
 constexpr Duration waiting_notice_interval = milliseconds(500);
 constexpr Duration journal_retry_interval = milliseconds(500);
@@ -166,6 +171,7 @@ void Sequencer::start_append() {
     if (spare_record_.capacity() > 2 * batch_bytes_target) spare_record_ = Buffer();
   }
   append_ = Append::running;
+  commit_delay_ = {};
   append_at_ = state_.now.at;
   journal_.append({archive_->next_number(), next.content}, next.needed);
 }
@@ -178,6 +184,10 @@ void Sequencer::finish_append() {
   state_.counters.sequenced += done.batch.count;
   state_.counters.append_nanoseconds +=
       static_cast<std::uint64_t>((state_.now.at - append_at_).count());
+  const std::size_t group =
+      done.replies.size() + (pending_.empty() ? 0 : pending_.front().replies.size());
+  if (journal_.shared() && group >= commit_group_min && group <= commit_group_max)
+    commit_delay_ = {group, state_.now.at + std::min(state_.now.at - append_at_, commit_delay_max)};
   const Decoded<JournalRecord> record = decode_record(done.content);
   CHECK(record.has_value());  // execute() has validated each entry
   const Batch& batch = record->stored.batch;
@@ -588,7 +598,10 @@ Instant Sequencer::poll() {
   if (is_full()) serve_readers();
   read_requests();
   const bool may_append = append_ == Append::idle && !pending_.empty();
-  if (may_append && now >= append_at_) start_append();
+  const bool gathers =
+      pending_.size() == 1 && pending_.front().replies.size() < commit_delay_.requests;
+  const Instant append_due = gathers ? commit_delay_.until : append_at_;
+  if (may_append && now >= append_due) start_append();
   if (now >= heartbeat_at_) {
     heartbeat_at_ = now + OrderState::heartbeat_interval;
     std::array<std::byte, batch_header_bytes> buffer;
@@ -597,9 +610,8 @@ Instant Sequencer::poll() {
     put_batch_header({head, head.epoch, state_.now.wall_us, 0, false, {}}, out);
     if (state_.sequencer_bytes == 0) broadcast(out.written(), false);
   }
-  const bool waits_to_retry = may_append && append_ == Append::idle;
-  return std::min(
-      {flush_peers(), replies_due, heartbeat_at_, waits_to_retry ? append_at_ : Instant::max()});
+  const bool waits = may_append && append_ == Append::idle;
+  return std::min({flush_peers(), replies_due, heartbeat_at_, waits ? append_due : Instant::max()});
 }
 
 void Sequencer::add_status(OrderStatus& status) const {

@@ -140,6 +140,10 @@ class Sequencer final : private Journal::User {
   std::size_t pending_bytes_ = 0;
   enum class Append : std::uint8_t { idle, running, durable } append_ = Append::idle;
   Instant append_at_{};  // when the append began, or may be retried
+  struct {
+    std::size_t requests = 0;  // end the delay early
+    Instant until{};
+  } commit_delay_;
   Instant copies_spent_until_{};
   Instant broadcast_at_{}, heartbeat_at_ = Instant::max();
 

@@ -61,7 +61,7 @@ class MemoryJournal final : public Journal {
     }
     if (holder.name != name_) return user_->on_lost("replaced");
     if (holder.reach != reach_) holder = {name_, reach_, holder.version + 1};
-    if (!pending_) return;
+    if (!pending_ || ++steps_ % steps_per_append != 0) return;
     Record record = *std::exchange(pending_, std::nullopt);
     if (store_.full) return user_->on_appended(Result::full, "disk full");
     EXPECT_EQ(record.number, store_.records.empty() ? 1 : store_.records.back().number + 1);
@@ -72,6 +72,7 @@ class MemoryJournal final : public Journal {
     user_->on_appended(Result::durable, "");
   }
 
+  int steps_per_append = 1;
   bool stalled = false;            // nothing completes
   bool fails_after_write = false;  // the next append is durable, but reports a failure
 
@@ -79,6 +80,7 @@ class MemoryJournal final : public Journal {
   MemoryStore& store_;
   const std::string name_;
   User* user_ = nullptr;
+  int steps_ = 0;
   bool open_ = false;
   std::optional<Record> pending_;
   std::uint32_t reach_ = 0;

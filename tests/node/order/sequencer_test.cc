@@ -293,5 +293,25 @@ TEST_F(Sequencing, RevertedLeaderBeginsANewEpoch) {
   EXPECT_EQ(a.got.names, (Texts{"before", "after"}));
 }
 
+TEST_F(Sequencing, PublishersThatWaitForTheirRepliesComeToShareOneAppend) {
+  Node &a = add(), &leader = add_sequencer();
+  std::vector<std::shared_ptr<TestOutcome>> outcomes;
+  leader.journal->steps_per_append = 4;
+  const auto load = [&](std::size_t publishers, int steps) {
+    outcomes.resize(publishers);
+    for (; steps > 0; --steps) {
+      for (auto& outcome : outcomes) {
+        if (!outcome || outcome->done) outcome = leader.total("e");
+      }
+      run(1ms);
+    }
+  };
+  load(4, 2);
+  load(16, 50);
+  const std::size_t events = a.got.names.size(), records = shared.records.back().number;
+  load(16, 200);
+  EXPECT_GE((a.got.names.size() - events) / (shared.records.back().number - records), 15u);
+}
+
 }  // namespace
 }  // namespace starling::order
