@@ -124,6 +124,8 @@ bool Flight::on_ack(Instant now, Path& path, const TransportAck& ack, std::uint6
   }
   if (reordered) path.on_reordering(now);
   if (largest_sent_at && ack.largest > known) path.on_round_trip(now, now - *largest_sent_at);
+  // The peer responds, so a backoff would only delay the discovery of a narrow path.
+  if (ack.largest > known && !path.is_narrow(now)) probes_ = 0;
   if (acked == 0) return false;
   path.release(acked, in_flight_);
   in_flight_ -= acked;

@@ -56,6 +56,15 @@ TEST_F(FlightTest, AckOfAProbeRevealsALostTailButIsNoProgress) {
   EXPECT_EQ(flight.waiting_since(), progress_at);
 }
 
+TEST_F(FlightTest, ProbesThatAreAckedDoNotBackOff) {
+  for (int count = 0; count < 6; ++count) flight.on_probe(now);
+  const std::uint64_t probe = flight.on_probe(now).transmission;
+  now += 10ms;
+  arrive({probe});
+  flight.on_sent(now, path, 1, 9, true);
+  EXPECT_EQ(flight.probe_time(path, {}), now + path.timeout({}));
+}
+
 TEST_F(FlightTest, AckOfAnUnsentTransmissionIsIgnored) {
   EXPECT_FALSE(flight.on_ack(now, path, {.largest = 9}, 9));
   EXPECT_FALSE(flight.has_ack());
