@@ -35,7 +35,6 @@ constexpr std::size_t suspicions_shown_max = 32;
 constexpr unsigned event_request_lines_max = 50;  // per second
 constexpr std::size_t logged_payload_bytes_max = 512;
 
-// Only the agents of a member's own cell know the reasons for its status.
 }  // namespace
 
 AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles files,

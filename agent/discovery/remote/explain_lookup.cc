@@ -66,8 +66,11 @@ void ExplainLookup::ask_cell(const std::string& name, const Backend::ExplainDone
     if (!cells) return done({}, cells.error());
     const auto found = std::ranges::find(*cells, cell, &fleet::CellInfo::name);
     if (found == cells->end()) return done({}, failure);
-    ask({.kind = fleet::ChannelKind::explain_in_cell, .servers = found->bridges, .request = name},
-        failure, done);
+    // Bridges that are library members do not explain.
+    auto servers = found->bridges;
+    if (row.status == MemberStatus::alive) servers.push_back(row.endpoint);
+    ask({.kind = fleet::ChannelKind::explain_in_cell, .servers = servers, .request = name}, failure,
+        done);
   });
 }
 
