@@ -298,9 +298,16 @@ void EventRouter::count_user_events(std::string_view name, std::uint64_t count) 
 
 void EventRouter::take(Instant, const events::Gap& gap) {
   parts_.bench_tally.take(gap);
-  parts_.log.refused("event-gap")
-      .warn("agent: Missed user events: sender={} count={}",
-            gap.name.empty() ? "unknown" : gap.name, gap.count);
+  if (gap.sender == events::Gap::any_sender) {
+    parts_.log.refused("limit:sender_logs")
+        .warn(
+            "agent: User events of any sender may be missing, because logs were evicted too early; "
+            "raise sender_logs_max on the members that count logs_evicted");
+  } else {
+    parts_.log.refused("event-gap")
+        .warn("agent: Missed user events: sender={} count={}",
+              gap.name.empty() ? "unknown" : gap.name, gap.count);
+  }
   HandlerEvent event;
   event.kind = HandlerEvent::Kind::gap;
   event.name = gap.name;

@@ -52,6 +52,7 @@ core_sources = files(
   'events/flow_control.cc',
   'events/head_comparison.cc',
   'events/heads.cc',
+  'events/horizon.cc',
   'events/log_table.cc',
   'events/messages.cc',
   'events/packet_store.cc',

@@ -44,8 +44,8 @@ std::span<const LimitRow> limit_table() {
        .option = "stream_buffer_bytes"},
       {.name = "sender_logs",
        .bound = "16,384 per shard",
-       .policy = "The least recently active log is evicted; events from before its last one can "
-                 "then be missing without a gap, or count in one although delivered",
+       .policy = "The log with the oldest last event is evicted. If the table covers less than 30 "
+                 "s, or less than twice an outage, consumers receive a gap for the sender `*`",
        .counter = &LimitInputs::logs_evicted,
        .option = "sender_logs_max"},
       {.name = "retained_events",

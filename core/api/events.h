@@ -176,6 +176,10 @@ struct User {
 
 // User events that this node will never deliver. The gap takes their place in the sender's order.
 struct Gap {
+  // Events of any sender may be missing, because CapacityOptions::logs_max is too small. `name` is
+  // then "*", and `count` is 1 for an unknown number.
+  static constexpr std::uint64_t any_sender = UINT64_MAX;
+
   std::uint64_t count = 0;   // number of missing events; at least 1
   std::uint64_t sender = 0;  // as in User::sender
   std::string_view name;     // the sender's name; empty if it is not known

@@ -11,6 +11,8 @@ namespace starling {
 
 // Peers announce a log for this long after its last packet.
 inline constexpr std::chrono::days log_head_lifetime{30};
+// The clocks of two members measure one age equally, within this fraction.
+inline constexpr int age_drift_divisor = 1'000;
 
 struct LogPlace {
   LogId log;

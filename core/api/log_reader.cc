@@ -82,12 +82,15 @@ bool LogReader::take_record() {
 }
 
 const Event* LogReader::skip(const log_records::Skipped& skipped) {
-  if (tracks_) note_move(start_of(skipped), skipped.place);
+  if (tracks_ && skipped.place.log == skipped.log) note_move(start_of(skipped), skipped.place);
   finished_ = find_partial(skipped.log);
   const bool cut_off = finished_ != nullptr && finished_->counted;
   events::Gap missing{skipped.events + cut_off, skipped.log.sender, skipped.name};
-  if (!skipped.forked)
+  if (missing.sender == events::Gap::any_sender) {
+    missing.name = "*";
+  } else if (!skipped.forked) {
     missing.origin = {skipped.log.run, skipped.place.position.event - missing.count};
+  }
   event_.what = missing;
   return missing.count == 0 ? nullptr : &event_;
 }

@@ -153,7 +153,7 @@ struct EventOptions {
   std::optional<Instant> joined_at = {};
   Downtime downtime = {};
   std::vector<LogPlace> places = {};
-  static constexpr std::size_t places_max = 16'384;  // a run drops the oldest beyond this
+
   // The earlier run has received these logs up to here, so their events are due even if no peer
   // knows them any more.
   std::vector<LogPlace> heads = {};
@@ -395,6 +395,10 @@ struct EngineOptions {
     return std::min(capacity.members_max, 16'384u);
   }
 
+  // A run saves at most this many EventOptions::places, and drops the oldest.
+  std::size_t places_max() const {
+    return std::max(16'384uz, std::size_t{capacity.logs_max} * shards);
+  }
   // Returns the minimum size of TxPacket::buffer: udp_bytes_max(), plus a margin for packet
   // overhead that is not counted against udp_buffer_bytes.
   std::size_t tx_buffer_bytes() const { return swim.udp_bytes_max() + 512; }

@@ -66,8 +66,9 @@ void send_log_offers(LogState& state, Instant now) {
   const std::optional<Endpoint> to = choose_custodian(state);
   const bool fleet_only = to && state.in_fleet() && !state.peer(*to).in_cell;
   std::uint32_t left = to ? log_offers_max : 0;
-  for (const SenderLog* log = state.logs.newest();
-       log != nullptr && left > 0 && may_respond(state.shard); log = state.logs.older_than(*log)) {
+  for (std::uint32_t end = state.logs.size(); end > 0 && left > 0 && may_respond(state.shard);
+       --end) {
+    const SenderLog* const log = &state.logs.at(end - 1);
     const OwnLog* const own = state.writer(log->id);
     if (fleet_only && !log->id.is_fleet()) continue;
     if (own != nullptr ? !lacks_receipt(state, *own) : log->custody == 0) continue;

@@ -130,7 +130,7 @@ bool waits_for_comparison(LogState& state, Instant now, SenderLog& log) {
         log.id.is_fleet() && !sender ? random_remote_peer(state) : std::nullopt;
     const std::optional<Endpoint> peer = remote ? remote : state.random_peer();
     if (!peer || (peer == sender && draws + 1 < comparison_peer_draws)) continue;
-    state.comparison.probe(*peer, remote.has_value());
+    state.comparison.probe(now, *peer, remote.has_value());
     log.ordering.compared_until =
         now + new_run_delay +
         2 * std::max(state.round_trip(*peer, {}), state.typical_round_trip[0]);
@@ -174,7 +174,8 @@ Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
   const bool ends_in_gap = log.skipped && log.delivered == log.head.packet;
   if (log.delivered == log.complete && !ends_in_gap) return Instant::max();
   const bool own = state.writer(log.id) != nullptr;
-  if (log.ordering.checked_version != state.runs_version && !(own && log.started)) {
+  if (log.ordering.checked_version != state.runs_version && !(own && log.started) &&
+      log.id.sender != events::Gap::any_sender) {
     const RunOrder order = order_among_runs(state, log);
     if (order.superseded_by != nullptr && !own)
       return handle_late_log(state, now, log, *order.superseded_by);
@@ -208,8 +209,10 @@ Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
 }
 
 void abandon_delivery(LogState& state, Instant now, SenderLog& log) {
-  if (log.head.event <= log.events_accounted || write_gap(state, now, log, log.head)) return;
-  state.shard.counters.log_events_missed += log.head.event - log.events_accounted;
+  // The missing packets may only continue an event.
+  const bool lacks =
+      log.events_accounted < log.head.event || log.skipped || log.delivered < log.head.packet;
+  if (lacks && !write_gap(state, now, log, log.head)) state.horizon.on_loss(now);
 }
 
 }  // namespace starling

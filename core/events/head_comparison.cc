@@ -58,7 +58,7 @@ void HeadComparison::publish(const SenderLog& log, std::uint64_t term) {
   if (load_shared(view.head_count) <= log.key.index)
     store_shared(view.head_count, log.key.index + 1);
   if (state_.logs.full())
-    store_shared(view.heads_from, state_.logs.oldest()->head_at.time_since_epoch().count());
+    store_shared(view.heads_from, state_.logs.horizon().time_since_epoch().count());
 }
 
 std::uint64_t HeadComparison::total() const {
@@ -113,6 +113,12 @@ void HeadComparison::write(std::uint64_t handle, Writer& out) {
   // A change causes further comparisons.
   if (term != 0 && term == load_shared(head.term))
     write_fields(ComparedHead{copy, read_fields<LogOrigin>(origin)}, out);
+}
+
+void HeadComparison::on_probe(std::uint64_t floor) {
+  const std::chrono::milliseconds rank(std::min<std::uint64_t>(floor, UINT32_MAX));
+  state_.horizon.on_round(floor == 0 ? Instant::min()
+                                     : std::min(now_, now_ + rank - lifetime + Pull::silence_max));
 }
 
 void HeadComparison::on_surveyed() {

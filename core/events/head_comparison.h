@@ -29,6 +29,11 @@ class HeadComparison final : public Comparison {
   // Publishes the head of a log of this shard, or withdraws it if `term` is 0.
   void publish(const SenderLog& log, std::uint64_t term);
 
+  void probe(Instant now, const Endpoint& peer, bool fleet = false) {
+    now_ = now;
+    Comparison::probe(peer, fleet, floor());
+  }
+
   Instant frequent_until = Instant::min(), next_survey = Instant::min();
   std::uint32_t expiry_next = 0;  // index of the next log to check for expiry
   std::uint32_t unexpired = 0;
@@ -41,6 +46,7 @@ class HeadComparison final : public Comparison {
   void scan(Scan& scan) const override;
   void write(std::uint64_t handle, Writer& out) override;
   void apply(Bytes entries, const Peer& from) override;
+  void on_probe(std::uint64_t floor) override;
   void on_surveyed() override;
 
   std::uint64_t total() const;

@@ -10,7 +10,6 @@ namespace starling {
 
 namespace {
 
-constexpr Duration frequent_comparison_time = std::chrono::seconds(30);
 constexpr int rare_comparison_factor = 10;
 constexpr std::uint32_t expiry_checks_max = 4'096;  // per tick
 
@@ -48,7 +47,7 @@ void remove_from_checksum(LogState& state, SenderLog& log) {
 void compare_heads_soon(LogState& state, Instant now) {
   const Duration interval = state.shard.options.swim.probe_interval;
   if (state.comparison.unexpired == 0 || interval <= Duration::zero()) return;
-  state.comparison.frequent_until = now + frequent_comparison_time;
+  state.comparison.frequent_until = now + head_spread_time;
   TimerWheel& wheel = state.shard.wheel;
   const TimerId id = state.timer(LogTimer::comparison);
   if (wheel.armed(id) && wheel.due(id) <= now + interval + std::chrono::milliseconds(1)) return;
@@ -64,12 +63,15 @@ void compare_heads(LogState& state, Instant now) {
     if (log.checksum != 0 && now - log.head_at >= HeadComparison::lifetime)
       remove_from_checksum(state, log);
   }
+  // Only shard 0 receives the probes of peers.
+  if (state.shard.id != shard_zero) state.horizon.on_round(Instant::min());
   if (comparison.unexpired == 0) return;
   const int factor = now < comparison.frequent_until ? 1 : rare_comparison_factor;
   state.shard.wheel.arm(state.timer(LogTimer::comparison),
                         now + state.shard.options.swim.probe_interval * factor);
-  if (const std::optional<Endpoint> peer = state.random_peer()) comparison.probe(*peer);
-  if (const std::optional<Endpoint> peer = random_remote_peer(state)) comparison.probe(*peer, true);
+  if (const std::optional<Endpoint> peer = state.random_peer()) comparison.probe(now, *peer);
+  if (const std::optional<Endpoint> peer = random_remote_peer(state))
+    comparison.probe(now, *peer, true);
 }
 
 Instant survey_heads(LogState& state, Instant now) {
@@ -100,16 +102,20 @@ void route_log_head(LogState& state, Instant now, const LogHead& head, const Com
 SenderLog* apply_log_head(LogState& state, Instant now, const LogHead& head) {
   const Instant appended_at = now - std::chrono::milliseconds(head.age_ms);
   // A full table keeps the logs that it has, rather than exchange them for older ones.
-  if (state.logs.full() && appended_at <= state.logs.oldest()->head_at &&
-      state.logs.find(head.log) == nullptr) {
-    return nullptr;
+  if (state.logs.full() && state.logs.find(head.log) == nullptr) {
+    const EvictedLog& earlier = state.evicted(head.log);
+    if ((earlier.key == EvictedLog::key_of(head.log) && head.head.packet <= earlier.packets) ||
+        (appended_at < state.since() && appended_at <= state.logs.horizon()))
+      return nullptr;
   }
+  const Instant since = state.since();  // before an eviction raises it
   SenderLog& log = find_or_add_log(state, now, head.log, head.epoch);
   const bool is_new = state.extend(log, head.head, appended_at);
+  if (is_new && appended_at >= since) state.horizon.on_news(now, appended_at);
   // The age of a resumed log is wrong if the wall clock was.
   if (head.head == log.head && now - log.head_at >= HeadComparison::lifetime &&
       now - appended_at < HeadComparison::lifetime / 2) {
-    log.head_at = appended_at;
+    state.set_head_time(log, appended_at);
     state.mark_ready(log);
   }
   if (appended_at < state.since()) state.skip_old(log, head.head, appended_at);

@@ -11,6 +11,9 @@
 
 namespace starling {
 
+// The time of frequent comparisons after a change, in which it reaches every member.
+inline constexpr Duration head_spread_time = std::chrono::seconds(30);
+
 LogHead head_of(const SenderLog& log, Instant now);
 
 // Brings the log's share of the checksum up to date.

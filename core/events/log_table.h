@@ -1,7 +1,7 @@
 // LogTable: what one shard knows about each sender log that it owns.
 //
 // The table only stores data. Logs are indexed by sender, so the runs of one sender can be listed,
-// and are kept in the order of their last activity. Memory is not touched until it is used.
+// and form a heap by the time of their heads. Memory is not touched until it is used.
 #pragma once
 
 #include <concepts>
@@ -106,7 +106,7 @@ struct SenderLog {
   std::uint64_t complete = 0;      // all packets from `oldest` to before this one are stored
   std::uint64_t received_end = 0;  // no later packet is stored
   LogPosition head;                // follows the last packet that is known to exist
-  Instant head_at{};               // when that packet was appended
+  Instant head_at{};               // when that packet was appended; see LogState::set_head_time()
   // All packets before `mark` were appended at or before `mark_at`.
   LogPosition mark;
   Instant mark_at = Instant::min();
@@ -136,7 +136,7 @@ struct SenderLog {
   LogOrdering ordering;
 
   // Maintained by LogTable.
-  std::uint32_t same_chain = list_end, newer = list_end, older = list_end;
+  std::uint32_t same_chain = list_end, heap_index = 0;
 };
 
 class LogTable {
@@ -151,16 +151,16 @@ class LogTable {
   SenderLog& add(const LogId& id);
   // Replaces `log` with a new log. Call when the table is full.
   SenderLog& replace(SenderLog& log, const LogId& id);
-  // Makes `log` the most recently active one.
-  void touch(SenderLog& log);
+  // Sets the time by which `log` is evicted. That of a new log is Instant::max().
+  void touch(SenderLog& log, Instant at);
 
   bool full() const { return size_ == logs_.size(); }
   std::uint32_t size() const { return size_; }
   SenderLog& at(std::uint32_t index) { return logs_[index]; }
-  // These return nullptr at the end of the order of activity.
-  SenderLog* newest() { return entry(newest_); }
-  SenderLog* oldest() { return entry(oldest_); }
-  SenderLog* older_than(const SenderLog& log) { return entry(log.older); }
+  // The table must not be empty.
+  SenderLog& oldest() { return logs_[heap_[0].index]; }
+  // Returns the time of oldest() if the table is full, and otherwise Instant::min().
+  Instant horizon() const { return full() ? heap_[0].at : Instant::min(); }
 
   // Calls each(SenderLog&) for every log with the sender and the scope of `id`.
   template <std::invocable<SenderLog&> Each>
@@ -171,17 +171,20 @@ class LogTable {
   }
 
  private:
+  struct Age {
+    Instant at;
+    std::uint32_t index;
+  };
   SenderLog* entry(std::uint32_t link) { return link == list_end ? nullptr : &logs_[link - 1]; }
   std::uint32_t& chain(std::uint64_t sender);
   SenderLog& insert(std::uint32_t index, const LogId& id);
-  void unlink(SenderLog& log);
-  void link_as_newest(SenderLog& log);
 
   std::span<SenderLog> logs_;
   std::span<std::uint32_t> chains_;
+  std::span<Age> heap_;
   HashKey hash_key_;
   std::uint32_t size_ = 0, serial_ = 0;
-  std::uint32_t newest_ = list_end, oldest_ = list_end;
+  std::uint32_t touched_ = list_end;
 };
 
 }  // namespace starling

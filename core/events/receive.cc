@@ -17,24 +17,21 @@ constexpr std::size_t foreign_packet_margin_bytes = 256;
 
 SenderLog& add_log(LogState& state, Instant now, const LogId& id) {
   if (!state.logs.full()) return state.logs.add(id);
-  for (std::size_t i = 0; i < state.own.size() && state.writer(state.logs.oldest()->id); ++i)
-    state.logs.touch(*state.logs.oldest());
-  SenderLog& evicted = *state.logs.oldest();
+  SenderLog& evicted = state.logs.oldest();
   ++state.shard.counters.logs_evicted;
   // The log may be seen again, and its earlier events must not be delivered twice.
-  state.evicted_until =
-      std::max(state.evicted_until, std::min(evicted.head_at + age_error_max, now));
+  const Duration error = age_error_max + (now - evicted.head_at) / age_drift_divisor;
+  state.evicted_until = std::max(state.evicted_until, std::min(evicted.head_at + error, now));
   abandon_delivery(state, now, evicted);
   end_relay(state, evicted);
   set_busy(state, evicted, false);
   remove_from_checksum(state, evicted);
   state.shard.wheel.cancel(state.timer(evicted));
-  const auto key_of = [](const LogId& log) { return log.sender ^ log.run; };
-  const std::span<EvictedLog> cache = state.evicted_logs;
-  const EvictedLog earlier = cache[key_of(id) % cache.size()];
-  cache[key_of(evicted.id) % cache.size()] = {key_of(evicted.id), evicted.events_accounted};
+  const EvictedLog earlier = state.evicted(id);
+  state.evicted(evicted.id) = {EvictedLog::key_of(evicted.id), evicted.events_accounted,
+                               evicted.head.packet};
   SenderLog& log = state.logs.replace(evicted, id);
-  if (earlier.key == key_of(id)) log.events_accounted = earlier.events;
+  if (earlier.key == EvictedLog::key_of(id)) log.events_accounted = earlier.events;
   return log;
 }
 
@@ -101,7 +98,7 @@ SenderLog& find_or_add_log(LogState& state, Instant now, const LogId& id, std::u
   if (known != nullptr && epoch <= log.epoch) return log;
   log.epoch = epoch;
   if (++state.runs_version == 0) ++state.runs_version;
-  if (known == nullptr) log.head_at = now;
+  if (known == nullptr) state.set_head_time(log, now);
   if (OwnLog& own = state.own_for(id.is_fleet()); id.sender == own.id.sender && id != own.id)
     own.epoch_min = std::max(own.epoch_min, epoch + 1);
   state.mark_ready(log);

@@ -162,8 +162,9 @@ Instant repair_log(LogState& state, Instant now, SenderLog& log) {
   if (!state.downtime_deficit && !log.has_start() && log.complete < log.head.packet &&
       has_peers(state, log.id))
     return now + vote_check_interval;
-  // A peer's packets could be from either side of the revert.
-  if (log.fork.conflict && log.complete < log.head.packet) {
+  // A peer's packets could be from either side of the revert. A gap for any sender has none.
+  if ((log.fork.conflict || log.id.sender == events::Gap::any_sender) &&
+      log.complete < log.head.packet) {
     if (log.delivered < log.complete) return now + repair_tail_delay;
     state.discard_before(log, log.head.packet);
     return now;

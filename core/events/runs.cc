@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "core/events/append.h"
+#include "core/events/heads.h"
 #include "core/events/receive.h"
 #include "core/events/relay.h"
 
@@ -106,7 +107,7 @@ void resume_logs(LogState& state, Instant start) {
     const Instant appended_at = start + place.appended_at.time_since_epoch();
     SenderLog& log = find_or_add_log(state, start, place.log, place.epoch);
     state.skip_old(log, place.position, appended_at, true);
-    log.head_at = appended_at;
+    state.set_head_time(log, appended_at);
     log.fork = {place.position.packet, place.nonce};
     log.old_reported = place.position.packet;
     if (place.old) continue;
@@ -121,8 +122,12 @@ void resume_logs(LogState& state, Instant start) {
     if (state.owner(head.log.sender) != state.shard.id || state.writer(head.log)) continue;
     state.extend(find_or_add_log(state, start, head.log, head.epoch), head.position,
                  start + head.appended_at.time_since_epoch());
+    // The earlier run may have ended before its consumers had the gap for this head.
+    state.horizon.on_news(start, start + head.appended_at.time_since_epoch());
   }
   const EngineOptions& options = state.shard.options;
+  if (options.events.joined_at)
+    state.horizon.on_outage(start - options.events.downtime.length - head_spread_time);
   if (options.events.joined_at && options.events.downtime.end_us != 0 &&
       options.environment.wall_us != nullptr)
     state.downtime_deficit.reset();
@@ -147,9 +152,8 @@ void correct_downtime(LogState& state, Instant now) {
   const Duration step = excess - std::exchange(state.downtime_excess, excess);
   for (std::uint32_t index = 0; index < state.logs.size(); ++index) {
     SenderLog& log = state.logs.at(index);
-    for (Instant* const at : {&log.head_at, &log.mark_at}) {
-      if (*at + step <= shard.created) *at += step;
-    }
+    if (log.head_at + step <= shard.created) state.set_head_time(log, log.head_at + step);
+    if (log.mark_at + step <= shard.created) log.mark_at += step;
     state.comparison.publish(log, log.checksum);
     state.mark_ready(log);
   }
@@ -265,9 +269,6 @@ Instant replace_reverted_run(LogState& state, Instant now) {
   state.shared().run_began.store(now, std::memory_order_relaxed);
   ++state.shard.counters.runs_reverted;
   std::uint64_t resent = 0;
-  for (const OwnLog& own : state.own) {
-    if (own.log != nullptr) state.logs.touch(*own.log);  // a full table must evict another log
-  }
   for (OwnLog& own : state.own) {
     const std::uint64_t first = own.revert ? own.revert->packet : own.acked;
     own.revert.reset();
@@ -280,6 +281,7 @@ Instant replace_reverted_run(LogState& state, Instant now) {
     old->fork.reverted = true;
     own.epoch_min = std::max({own.epoch_min, old->epoch, old->epoch + 1});  // saturates
     resent += move_packets(state, now, *old, own_log(state, own, now), first);
+    state.set_head_time(*old, old->head_at);
   }
   ShardState& shard = state.shard;
   shard.report.trace(now, TraceKind::run_reverted, {.endpoint = witness, .number = resent},

@@ -69,7 +69,7 @@ SenderLogs::SenderLogs(Arena& arena, ShardState& shard, EventGossipState& event_
     : state_(arena, shard, event_gossip, std::move(log_ring), first_timer, start) {
   if (!enabled()) return;
   shard.log_listener = this;
-  // These pair with the loads in LogState::since() and apply_ping().
+  // These pair with the loads in LogState::joined() and apply_ping().
   const Instant joined =
       start + shard.options.events.joined_at.value_or(Instant{}).time_since_epoch();
   state_.shared().joined_at.store(joined.time_since_epoch().count(), std::memory_order_relaxed);
@@ -155,7 +155,7 @@ void SenderLogs::on_join(Instant now) {
   if (state_.shard.join_evidence.table_received || state_.shard.options.events.joined_at) return;
   if (state_.shard.serf_total() > std::max(state_.shard.hosted.size(), 1u)) return;
   if (state_.surveyed && state_.in_fleet()) return;  // its peers may be in other cells
-  // Pairs with the load in LogState::since().
+  // Pairs with the load in LogState::joined().
   state_.shared().joined_at.store(now.time_since_epoch().count(), std::memory_order_relaxed);
 }
 
@@ -250,6 +250,7 @@ SenderLogs::PollEnd SenderLogs::end_poll(Instant now) {
     }
   }
   end.next_due = std::min(end.next_due, continue_finish(now));
+  end.next_due = std::min(end.next_due, state_.horizon.report(state_, now));
   if (state_.ready_count > 0) end.next_due = now;
   end.delivered = std::exchange(state_.ring_written, false);
   return end;

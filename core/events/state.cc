@@ -40,7 +40,7 @@ std::uint64_t run_secret(const ShardState& shard, Instant start) {
 
 // At least a page, which stays untouched until an eviction.
 std::size_t evicted_logs_max(const CapacityOptions& capacity) {
-  return std::max(2uz * capacity.logs_max, small_page_bytes / sizeof(EvictedLog));
+  return std::max(2uz * capacity.logs_max, small_page_bytes / sizeof(EvictedLog) + 1);
 }
 
 std::uint32_t own_logs(const EngineOptions& options) {
@@ -123,9 +123,13 @@ ShardId LogState::owner(std::uint64_t sender) const {
 }
 
 Instant LogState::since() const {
+  return std::max(joined(), evicted_until);
+}
+
+Instant LogState::joined() const {
   // Pairs with the store in SenderLogs::on_join().
   const Instant joined{Duration(shared().joined_at.load(std::memory_order_relaxed))};
-  return std::max(joined - downtime_deficit.value_or(Duration::zero()), evicted_until);
+  return joined - downtime_deficit.value_or(Duration::zero());
 }
 
 const StoredPacket* LogState::packet(const SenderLog& log, std::uint64_t number) const {
@@ -158,7 +162,12 @@ void LogState::store(SenderLog& log, const StoredPacket& header, Bytes bytes, bo
   if (header.serf_copies) log.copies_end = std::max(log.copies_end, header.position.packet + 1);
   if (header.position.packet == log.complete) ++log.complete;
   while (packet(log, log.complete) != nullptr) ++log.complete;
-  extend(log, header.end(), header.appended_at);
+  // A LogStatus gives a head without its time.
+  if (!extend(log, header.end(), header.appended_at) && header.end() == log.head &&
+      header.appended_at + age_error_max < log.head_at) {
+    set_head_time(log, header.appended_at);
+    comparison.publish(log, log.checksum);
+  }
   mark_ready(log);
 }
 
@@ -189,7 +198,7 @@ void LogState::skip_old(SenderLog& log, const LogPosition& position, Instant app
                           ? appended_at >= joined && evicted_until > joined &&
                                 (appended_at < evicted_until || log.events_accounted > 0)
                           : shard.options.events.joined_at &&
-                                shard.options.events.places.size() < EventOptions::places_max;
+                                shard.options.events.places.size() < shard.options.places_max();
   if (certain || !unseen || appended_at < shard.created - log_head_lifetime)
     log.events_accounted = std::max(log.events_accounted, position.event);
   log.skipped = log.delivered > position.packet;
@@ -200,8 +209,7 @@ bool LogState::extend(SenderLog& log, const LogPosition& head, Instant appended_
   if (head.packet > log.written_end) log.fork.ahead_at = std::min(log.fork.ahead_at, appended_at);
   if (head.packet <= log.head.packet) return false;
   log.head = head;
-  log.head_at = appended_at;
-  logs.touch(log);
+  set_head_time(log, appended_at);
   mark_ready(log);
   return true;
 }

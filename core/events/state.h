@@ -7,6 +7,7 @@
 #include "core/event_gossip/event_gossip.h"
 #include "core/events/flow_control.h"
 #include "core/events/head_comparison.h"
+#include "core/events/horizon.h"
 #include "core/events/tree_table.h"
 #include "core/state/shard_state.h"
 #include "core/transport/flight.h"
@@ -52,7 +53,8 @@ struct LogPeer {
 
 // What remains of an evicted log, so that a later gap does not count its earlier events.
 struct EvictedLog {
-  std::uint64_t key = 0, events = 0;
+  std::uint64_t key = 0, events = 0, packets = 0;
+  static std::uint64_t key_of(const LogId& log) { return log.sender ^ log.run; }
 };
 
 // This shard's rows in the tree. Used by tree_rows.
@@ -148,6 +150,12 @@ struct LogState {
   void set_run(std::uint32_t run);
   // Events that were appended before this time are not delivered from a log that has not started.
   Instant since() const;
+  // Like since(), but regardless of evictions.
+  Instant joined() const;
+  // Returns the entry for `id`, which may be that of another log.
+  EvictedLog& evicted(const LogId& id) const {
+    return evicted_logs[EvictedLog::key_of(id) % evicted_logs.size()];
+  }
 
   // Returns nullptr if the packet is not stored. The result is valid until the next store().
   const StoredPacket* packet(const SenderLog& log, std::uint64_t number) const;
@@ -163,6 +171,11 @@ struct LogState {
                 bool certain = false);
   // Records that the log extends at least to `head`. Returns true if that was not known.
   bool extend(SenderLog& log, const LogPosition& head, Instant appended_at);
+  // This node's own logs are never evicted.
+  void set_head_time(SenderLog& log, Instant at) {
+    log.head_at = at;
+    logs.touch(log, writer(log.id) != nullptr ? Instant::max() : at);
+  }
   // Schedules the log for the end of this poll.
   void mark_ready(const SenderLog& log);
 
@@ -198,7 +211,8 @@ struct LogState {
   PacketStore quiet_store, busy_store;
   std::span<EvictedLog> evicted_logs;      // a direct-mapped cache
   Instant evicted_until = Instant::min();  // the last activity of any evicted log
-  Duration downtime_excess{};              // removed by correct_downtime()
+  Horizon horizon;
+  Duration downtime_excess{};  // removed by correct_downtime()
   // By how much a slow clock has shortened the downtime. Until a vote shows that, the time of the
   // join is uncertain, and no packet is skipped as older.
   std::optional<Duration> downtime_deficit = Duration::zero();
@@ -225,6 +239,7 @@ struct LogState {
                                              std::chrono::milliseconds(50)};
 
   TreeTable tree, cells;
+  Instant cell_lost_at = Instant::max();  // when a branch of `cells` became empty
   TreeRows rows;
   std::span<OwnLog> own;  // in a cell, the second is the fleet log
   AppendBudget budget;

@@ -116,6 +116,7 @@ void Comparison::on_message(Instant now, const Peer& from, const ComparisonMessa
   } else if (const auto* const root = std::get_if<SetRoot>(&message.body)) {
     if (verified) on_root(from, *root, common);
   } else if (const auto* const probe = std::get_if<SetProbe>(&message.body)) {
+    if (!probe->wants_reply && message.echoed_cookie == SyncCookie{}) on_probe(message.floor);
     const bool stale = surveys_ && (shard_.options.events.joined_at || size() == 0);
     if (probe->wants_reply && stale && now < shard_.created + unsurveyed_silence) return;
     if (probe->checksum == checksum_for(from))

@@ -17,7 +17,7 @@ namespace starling {
 
 class Comparison : private PulledSet {
  public:
-  // The size of an encoded probe.
+  // The size of an encoded probe without a floor.
   static constexpr std::size_t probe_bytes = 18;
   struct Peer {
     Endpoint at;
@@ -25,8 +25,11 @@ class Comparison : private PulledSet {
     bool fleet = false;   // it may be in another cell, so only the entries of the fleet count
   };
 
-  // Starts a comparison.
-  void probe(const Endpoint& peer, bool fleet = false) { send_probe({peer, {}, fleet}, false); }
+  // Starts a comparison. `floor` only informs the peer; see on_probe().
+  void probe(const Endpoint& peer, bool fleet = false, std::uint64_t floor = 0) {
+    const Peer to{peer, {}, fleet};
+    send(to, SetProbe{checksum_for(to)}, floor);
+  }
   // Starts one that ends with on_surveyed(), unless a message is lost.
   void survey(const Peer& peer);
   void on_message(Instant now, const Peer& from, const ComparisonMessage& message);
@@ -66,6 +69,8 @@ class Comparison : private PulledSet {
   virtual void write(std::uint64_t handle, Writer& out) = 0;
   // Merges the untrusted entries of a page.
   virtual void apply(Bytes entries, const Peer& from) = 0;
+  // Reports the floor of a peer that begins a comparison of heads.
+  virtual void on_probe(std::uint64_t) {}
   // Reports that this node has all entries of a peer.
   virtual void on_surveyed() {}
   std::size_t entry_bytes_max() const;

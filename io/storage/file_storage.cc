@@ -124,12 +124,15 @@ std::expected<node::Recovered, std::string> FileStorage::open_snapshot(const nod
   // Reading a pipe or a device might never finish.
   if (is_special_file(name))
     return std::unexpected("failed to open snapshot: " + name + " is not a regular file");
-  auto recovered =
-      recover_file(name, {.rejoin_after_leave = options.rejoin_after_leave,
-                          .names_max = std::max(std::size_t{1} << 16,
-                                                2 * static_cast<std::size_t>(options.members_max)),
-                          .seed = seed,
-                          .wall_us = system_environment().wall_us(nullptr, {})});
+  auto recovered = recover_file(
+      name,
+      {.rejoin_after_leave = options.rejoin_after_leave,
+       .names_max =
+           std::max(std::size_t{1} << 16, 2 * static_cast<std::size_t>(options.members_max)),
+       // A place, a head and the marks of ordering for each log.
+       .cursors_max = 65'536 + 4uz * shards_max * static_cast<std::size_t>(options.sender_logs_max),
+       .seed = seed,
+       .wall_us = system_environment().wall_us(nullptr, {})});
   if (!recovered) return std::unexpected("failed to recover snapshot: " + recovered.error());
   if (!recovered->warnings.empty()) {
     // As in Serf, the valid lines are used, because a power cut can damage the end of the file.

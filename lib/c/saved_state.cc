@@ -52,7 +52,7 @@ std::optional<SavedState> decode_state(Bytes bytes) {
     }
     state.peers.push_back({IpAddress(address), in.u16()});
   }
-  if (version > 1) field::List{node::snapshot_cursors_max}.read(in, state.cursors);
+  if (version > 1) field::List{}.read(in, state.cursors);
   if (in.left() > sizeof(std::uint64_t)) state.cell = read_fields<std::string>(in);
   const std::uint64_t hash = hash_bytes(bytes.first(bytes.size() - in.left()), 0);
   if (in.u64() != hash || !in.ok() || in.left() != 0) return std::nullopt;

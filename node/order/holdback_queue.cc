@@ -133,7 +133,8 @@ void HoldbackQueue::add(const Stamp& stamp, const events::User& event) {
 
 void HoldbackQueue::add_gap(const events::Gap& gap) {
   if (gap.sender == 0) return;  // gossip carries no ordered events
-  Held held{.event = gap_event(gap.name, gap.count), .received_at = state_.now.at};
+  Held held{.event = gap_event(gap.name, gap.sender == events::Gap::any_sender ? 0 : gap.count),
+            .received_at = state_.now.at};
   if (gap.origin && !gap.name.empty())
     held.request = {state_.rng.next(), gap.origin->run, gap.origin->event, gap.count};
   hold(gap.sender, std::move(held));

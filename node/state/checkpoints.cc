@@ -162,11 +162,12 @@ Instant Checkpoints::from_timeline(std::uint64_t ms) const {
 void Checkpoints::note_activity(const std::string& key, std::uint64_t ms) {
   by_activity_.erase({std::exchange(active_at_[key], ms), key});
   by_activity_.emplace(ms, key);
-  if (active_at_.size() <= places_max) return;
+  if (active_at_.size() <= member_.engine().options().places_max()) return;
   const auto [active_ms, oldest] = std::move(by_activity_.extract(by_activity_.begin()).value());
   active_at_.erase(oldest);
   store({{head_key_of(oldest), ""}});
-  dropped_until_ms_ = std::max(dropped_until_ms_, active_ms + age_error_ms_max);
+  const std::uint64_t drift_ms = (by_activity_.rbegin()->first - active_ms) / age_drift_divisor;
+  dropped_until_ms_ = std::max(dropped_until_ms_, active_ms + age_error_ms_max + drift_ms);
   if (cursors().contains(oldest) || (pending_ && pending_->changes.contains(oldest))) {
     moved_[oldest].clear();
   } else {

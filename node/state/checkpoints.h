@@ -43,8 +43,6 @@ class Checkpoints {
     // If set, adds the changes of the stage's own state. An empty value removes its key.
     std::function<void(Cursors& changes)> save = {};
   };
-  // Beyond this, the place of the least recently active log is dropped.
-  static constexpr std::size_t places_max = EventOptions::places_max;
 
   // `member` and `snapshot` must outlive this object. Create it before the first poll of the
   // member. Without a snapshot, the host saves cursors() itself.

@@ -163,7 +163,7 @@ void Recovery::on_cursor(std::string_view text) {
   const std::string key(text.substr(0, space));
   result_.cursors.erase(key);
   if (space + 1 == text.size()) return;
-  if (result_.cursors.size() == snapshot_cursors_max)
+  if (result_.cursors.size() == options_.cursors_max)
     return warn("too many cursors: " + shown(text));
   result_.cursors.emplace(key, text.substr(space + 1));
 }

@@ -34,8 +34,6 @@ inline constexpr std::string_view exit_prefix = "# starling exit: ";
 // Begins the keys of the cursors of command_history.h.
 inline constexpr std::string_view signed_prefix = "signed:";
 inline constexpr std::string_view contacts_prefix = "# starling contacts: ";
-// Bounds the memory for a corrupt file. Further cursors are skipped with a warning.
-inline constexpr std::size_t snapshot_cursors_max = 65'536;
 
 // Where consumers resume, by key. A key has no white space, and a value no newline. The keys of
 // Checkpoints contain a colon, and those of ordered handlers do not.
@@ -69,10 +67,11 @@ struct Recovered {
 
 struct RecoveryOptions {
   bool rejoin_after_leave = false;
-  std::size_t nodes_max = 1024;      // maximum members returned
-  std::size_t names_max = 1u << 20;  // maximum members tracked; further ones are skipped
-  std::uint64_t seed = 0;            // for the random sample and the hash of names
-  std::uint64_t wall_us = 0;         // the current time since 1970, which gives the downtime
+  std::size_t nodes_max = 1024;        // maximum members returned
+  std::size_t names_max = 1u << 20;    // maximum members tracked; further ones are skipped
+  std::size_t cursors_max = 1u << 27;  // likewise; enough for the largest log tables
+  std::uint64_t seed = 0;              // for the random sample and the hash of names
+  std::uint64_t wall_us = 0;           // the current time since 1970, which gives the downtime
 };
 
 // Maximum length of a record. Recovery skips longer lines with a warning.

@@ -63,6 +63,7 @@ core_tests = files(
   'events/deliver_test.cc',
   'events/flow_control_test.cc',
   'events/heads_test.cc',
+  'events/horizon_test.cc',
   'events/log_table_test.cc',
   'events/messages_test.cc',
   'events/packet_store_test.cc',

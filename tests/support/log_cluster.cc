@@ -240,7 +240,7 @@ void LogCluster::drain(int index, Node& node) {
       node.accounted += !user->auxiliary;
       if (node.allowance > 0) reader.pause_logs(--node.allowance == 0);
     } else if (const auto* const gap = event.as<events::Gap>()) {
-      node.delivered.push_back({.gap = gap->count});
+      node.delivered.push_back({.gap = gap->count, .gap_sender = gap->sender});
       node.accounted += gap->count;
       node.missed += gap->count;
     } else if (const auto* const stats = event.as<events::Stats>()) {

@@ -30,6 +30,7 @@ struct Delivered {
   LamportTime time{};
   std::uint64_t gap = 0;
   std::string stamp;
+  std::uint64_t gap_sender = 0;
 };
 
 class LogCluster {

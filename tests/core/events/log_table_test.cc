@@ -16,15 +16,15 @@ TEST(LogTable, ReplacingTheOldestLogInvalidatesItsKey) {
   const LogKey second = table.add({7, 2}).key;
   table.add({8, 1});
   ASSERT_TRUE(table.full());
-  table.touch(first);
-  ASSERT_EQ(table.oldest()->key, second);
+  table.touch(*table.find(second), Instant{1s});
+  table.touch(first, Instant{2s});
+  ASSERT_EQ(table.oldest().key, second);
 
-  table.replace(*table.oldest(), {9, 1});
+  table.replace(table.oldest(), {9, 1});
   EXPECT_EQ(table.find(second), nullptr);
   EXPECT_EQ(table.find(LogId{7, 2}), nullptr);
   EXPECT_EQ(table.find(LogId{7, 1}), &first);
-  EXPECT_EQ(table.newest()->id, (LogId{9, 1}));
-  EXPECT_EQ(table.older_than(*table.newest()), &first);
+  EXPECT_EQ(&table.oldest(), &first);
 }
 
 TEST(LogTable, ListsOnlyTheRunsOfOneSender) {
@@ -35,6 +35,18 @@ TEST(LogTable, ListsOnlyTheRunsOfOneSender) {
     std::uint64_t sum = 0;
     table.for_each_run({sender}, [&](const SenderLog& log) { sum += log.id.run; });
     EXPECT_EQ(sum, 2 * sender + 32);
+  }
+}
+
+TEST(LogTable, HorizonIsTheEarliestTimeInAnyOrderOfChanges) {
+  test::ArenaBlock memory(LogTable::footprint(37));
+  LogTable table(memory.arena(), 37, HashKey(1));
+  for (std::uint32_t i = 0; i < 37; ++i) table.add({i, 1});
+  std::vector<Instant> times(37, Instant::max());
+  for (std::uint32_t step = 0; step < 2'000; ++step) {
+    SenderLog& log = step % 2 == 0 ? table.oldest() : table.at(step * 11 % 37);
+    table.touch(log, times[log.key.index] = Instant{1s * (step * 7'919 % 1'009)});
+    ASSERT_EQ(table.horizon(), std::ranges::min(times));
   }
 }
 

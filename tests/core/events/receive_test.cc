@@ -58,7 +58,7 @@ TEST(Receive, EvictedLogIsNotDeliveredAgain) {
   cluster.receive(0, again, 9);
   cluster.receive(0, test::one_event_packet({1, 1}, 1, 1, "next", record), 9);
   cluster.run(1ms);
-  ASSERT_EQ(cluster.accounted(0), 18u);
+  ASSERT_EQ(cluster.accounted(0), 18u + 1);  // with the gap for any sender
   EXPECT_EQ(cluster.delivered(0).back().payload, "next");
 }
 
@@ -83,7 +83,7 @@ TEST(Receive, BurstOfMoreSendersThanTheTableHoldsLosesNoEventSilently) {
     cluster.receive(0, data, 9);
     cluster.run(1ms);
   }
-  EXPECT_EQ(cluster.accounted(0), 100u);
+  EXPECT_EQ(cluster.accounted(0), 100u + 1);  // with the gap for any sender
 }
 
 }  // namespace

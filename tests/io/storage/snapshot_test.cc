@@ -366,11 +366,11 @@ TEST(Snapshot, RejectsDeviceFile) {
 TEST(Snapshot, RecoveryIgnoresTopicLinesAndWarnsAboutInvalidCursors) {
   EXPECT_TRUE(recover_text("# starling topic: 1797855347485689 web\n", {}).warnings.empty());
   std::string text = "# starling cursor: key\n";
-  for (std::size_t i = 0; i <= node::snapshot_cursors_max; ++i) {
+  for (std::size_t i = 0; i <= 100U; ++i) {
     text += "# starling cursor: " + std::to_string(i) + " 1-1\n";
   }
-  const node::Recovered recovered = recover_text(text, {});
-  EXPECT_EQ(recovered.cursors.size(), node::snapshot_cursors_max);
+  const node::Recovered recovered = recover_text(text, {.cursors_max = 100});
+  EXPECT_EQ(recovered.cursors.size(), 100U);
   EXPECT_EQ(recovered.warnings.size(), 2U);
 }
 

@@ -140,5 +140,12 @@ TEST_F(Holdback, EffectsDoNotWaitForCausesThatAGapAtTheEndOfALogCovers) {
   EXPECT_EQ(c.got.names, (Texts{"gap", "effect", "next", "effect", "next"}));
 }
 
+TEST_F(Holdback, GapForAnySenderReachesTheConsumersWithoutACount) {
+  c.ordering->on_gap(time, {.count = 1, .sender = events::Gap::any_sender, .name = "*"});
+  run(10ms);
+  ASSERT_EQ(c.got.names, Texts{"gap"});
+  EXPECT_EQ(c.got.all[0].missed, 0u);
+}
+
 }  // namespace
 }  // namespace starling::order

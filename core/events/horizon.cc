@@ -1,0 +1,73 @@
+#include "core/events/horizon.h"
+
+#include <algorithm>
+
+#include "core/events/heads.h"
+#include "core/events/messages.h"
+
+namespace starling {
+
+namespace {
+
+constexpr Duration horizon_gap_interval = std::chrono::seconds(10);
+constexpr Duration horizon_retry_interval = std::chrono::milliseconds(20);
+
+// Members that see the sign in the same period name the same log. Returns false if a queue is full.
+bool announce_gap(LogState& state, Instant now) {
+  const std::uint64_t period = time_us_at(now, state.shard.view->clock.lead()) /
+                               (head_spread_time / std::chrono::microseconds(1));
+  const std::uint32_t run = static_cast<std::uint32_t>(period) & ~LogId::fleet_bit;
+  const LogHead head{
+      {events::Gap::any_sender, state.in_fleet() ? run | LogId::fleet_bit : run}, 0, {1, 1}};
+  const ShardId owner = state.owner(head.log.sender);
+  if (owner != state.shard.id)
+    return post_log_message(state, owner, log_shard_messages::Head{head});
+  apply_log_head(state, now, head);
+  return true;
+}
+
+}  // namespace
+
+void Horizon::on_news(Instant now, Instant appended_at) {
+  const Duration reach = 2 * (now - appended_at);
+  if (reach > head_spread_time) on_outage(now - reach);
+}
+
+void Horizon::on_outage(Instant from) {
+  outage_from_ = std::min(outage_from_, from);
+  // The table may yet fill, and the horizons of the peers are from before the outage.
+  outage_rounds_left_ = static_cast<std::uint32_t>(2 * peers_.size());
+}
+
+void Horizon::on_round(Instant peer) {
+  std::shift_right(peers_.begin(), peers_.end(), 1);
+  peers_.front() = peer;
+  auto sorted = peers_;
+  std::ranges::sort(sorted);
+  peers_earliest_ = sorted.front();
+  peers_median_ = sorted[sorted.size() / 2];
+  if (outage_rounds_left_ > 0 && --outage_rounds_left_ == 0) outage_from_ = Instant::max();
+}
+
+Instant Horizon::report(LogState& state, Instant now) {
+  const Instant horizon = std::max(state.logs.horizon(),
+                                   peers_median_ > outage_from_ ? peers_median_ : peers_earliest_);
+  if (horizon > std::min(now - head_spread_time, outage_from_) && horizon > state.joined()) {
+    if (horizon <= outage_from_ || horizon <= state.shard.created) {
+      lost_at_ = std::max(lost_at_, horizon);
+    } else if (!announce_gap(state, now)) {
+      return now + horizon_retry_interval;
+    }
+    outage_from_ = Instant::max();
+  }
+  if (lost_at_ <= reported_at_) return Instant::max();
+  if (now < reported_at_ + horizon_gap_interval) return reported_at_ + horizon_gap_interval;
+  const log_records::Skipped gap{.log = {events::Gap::any_sender, 0}, .events = 1};
+  if (!LogRecords::send(state.ring, now, gap)) return now + horizon_retry_interval;
+  state.ring_written = true;
+  ++state.shard.counters.log_events_missed;
+  reported_at_ = now;
+  return Instant::max();
+}
+
+}  // namespace starling

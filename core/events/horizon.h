@@ -1,0 +1,49 @@
+// The horizon: the time of the oldest head in a full log table. Earlier logs are forgotten, so no
+// comparison can show that a member has missed them.
+//
+// That is harmless while heads spread long before the horizon passes them. Otherwise the member
+// delivers a gap of events::Gap::any_sender. There are two signs:
+//
+// - The horizon is within 30 s of now, after a burst of senders.
+// - A head arrives whose age is half of the horizon's. After an outage that began before the
+//   horizon, the oldest remaining head is such news to one side. The other side may have missed
+//   events too, and sees no sign. The gap is therefore a log without packets, which spreads like
+//   any head. A member that was not running at the horizon has no such events, and tells nobody.
+//
+// The tables of its peers may be smaller. A member therefore also takes the first sign from all of
+// its last peers, and the second from half of them.
+#pragma once
+
+#include <array>
+
+#include "core/api/events.h"
+
+namespace starling {
+
+struct LogState;
+
+// One for each shard.
+class Horizon {
+ public:
+  Horizon() { peers_.fill(Instant::min()); }
+
+  // Reports a head that this member lacked.
+  void on_news(Instant now, Instant appended_at);
+  // Reports the end of a time without heads of some peers, which began at `from`.
+  void on_outage(Instant from);
+  // Reports a round of comparison. `peer` is the peer's horizon, or Instant::min() if it has none.
+  void on_round(Instant peer);
+  // Reports a loss that no log can account for any more.
+  void on_loss(Instant now) { lost_at_ = now; }
+  // Delivers the gap that is due. Call at the end of each poll. Returns when to call it again.
+  Instant report(LogState& state, Instant now);
+
+ private:
+  std::array<Instant, 6> peers_;  // the latest first
+  Instant peers_earliest_ = Instant::min(), peers_median_ = Instant::min();
+  Instant outage_from_ = Instant::max();  // as far back as the late news reaches
+  std::uint32_t outage_rounds_left_ = 0;
+  Instant lost_at_ = Instant::min(), reported_at_ = Instant::min();
+};
+
+}  // namespace starling

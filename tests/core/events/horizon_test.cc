@@ -1,0 +1,131 @@
+#include "core/events/horizon.h"
+
+#include <gtest/gtest.h>
+
+#include "tests/core/events/log_packets.h"
+#include "tests/support/log_cluster.h"
+
+namespace starling {
+namespace {
+
+using namespace std::chrono_literals;
+using test::LogCluster;
+
+// The parameter is the number of shards.
+class FullLogTables : public testing::TestWithParam<std::uint32_t> {
+ protected:
+  // Sends one event of each of 100 new senders to the nodes from `first` on.
+  void turn_over(int first, Duration interval) {
+    for (int count = 0; count < 100; ++count) {
+      send_to(first, 4);
+      cluster.run(interval);
+    }
+  }
+  void send_to(int first, int end) {
+    std::string record;
+    const LogId log{++senders * 0x9e37'79b9'7f4a'7c15, 1};
+    for (int node = first; node < end; ++node)
+      cluster.receive(node, test::one_event_packet(log, 1, 0, "x", record), 9);
+  }
+  // Separates the nodes below `first` from the others.
+  void cut(int first) {
+    const auto passes = [first](int from, int to, const auto&) {
+      return (from < first) == (to < first);
+    };
+    cluster.on_log_message = passes;
+    cluster.on_comparison = passes;
+  }
+  void resize_first(std::uint32_t logs) {
+    first_logs_max = logs;
+    cluster.start(0);
+    cluster.run(5s);
+  }
+  std::size_t open_gaps(int node) const {
+    return static_cast<std::size_t>(std::ranges::count(
+        cluster.delivered(node), events::Gap::any_sender, &test::Delivered::gap_sender));
+  }
+
+  std::uint64_t senders = 0;
+  EventOptions first_events;
+  std::uint32_t first_logs_max = 16;
+  LogCluster cluster{
+      {.nodes = 4, .shards = GetParam(), .configure = [this](int node, EngineOptions& options) {
+         options.capacity.logs_max = node == 0 ? first_logs_max : 16;
+         if (node == 0) options.events = first_events;
+       }}};
+};
+INSTANTIATE_TEST_SUITE_P(Shards, FullLogTables, testing::Values(1u, 2u));
+
+TEST_P(FullLogTables, SteadyTurnoverCausesNoGapEvenWithAJoinAndAShortOutage) {
+  turn_over(0, 8s);
+  resize_first(16);
+  cut(1);
+  send_to(1, 4);
+  cluster.run(20s);
+  cut(0);
+  turn_over(0, 8s);
+  for (int node = 0; node < 4; ++node) {
+    EXPECT_EQ(cluster.missed(node), 0u);
+    EXPECT_EQ(cluster.accounted(node), node == 0 ? 101u : 201u);
+  }
+}
+
+TEST_P(FullLogTables, BothSidesOfALongPartitionReceiveAGap) {
+  cluster.run(5s);
+  cut(2);
+  send_to(0, 2);
+  turn_over(2, 4s);
+  ASSERT_EQ(cluster.missed(3), 0u);
+  cut(0);
+  cluster.run(300s);
+  for (int node = 0; node < 4; ++node) {
+    EXPECT_GE(open_gaps(node), 1u);
+    EXPECT_LE(open_gaps(node), 2u);
+  }
+}
+
+TEST_P(FullLogTables, LargerTableReceivesAGapForWhatItsPeersHaveForgotten) {
+  resize_first(1'024);
+  cut(1);
+  turn_over(1, 4s);
+  cut(0);
+  cluster.run(120s);
+  EXPECT_GE(open_gaps(0), 1u);
+}
+
+TEST_P(FullLogTables, BurstThatBuriesAMissedEventIsAGapAndThenEnds) {
+  resize_first(1'024);
+  send_to(3, 4);
+  turn_over(0, 1ms);
+  cluster.run(60s);
+  const std::uint64_t evicted = cluster.counters(1).logs_evicted;
+  const std::size_t missed = cluster.missed(1);
+  for (int node = 0; node < 3; ++node) EXPECT_GE(open_gaps(node), 1u);
+  cluster.run(120s);
+  EXPECT_EQ(cluster.counters(1).logs_evicted, evicted);
+  EXPECT_EQ(cluster.missed(1), missed);
+}
+
+TEST_P(FullLogTables, EvictionBesideAStoppedApplicationIsAGap) {
+  cluster.events_per_ms[0] = 0;
+  cluster.burst(1, 3'000, 2'000);
+  turn_over(0, 4s);
+  cluster.events_per_ms.clear();
+  cluster.run(15s);
+  EXPECT_GE(open_gaps(0), 1u);
+  EXPECT_EQ(open_gaps(2), 0u);
+}
+
+TEST_P(FullLogTables, LongDowntimeIsAGapOnlyForTheRestartedMember) {
+  cluster.stop(0);
+  turn_over(1, 4s);
+  first_events = {.joined_at = Instant{-400s}, .downtime = {400s}};
+  cluster.start(0);
+  cluster.run(300s);
+  EXPECT_GE(open_gaps(0), 1u);
+  EXPECT_LE(open_gaps(0), GetParam());
+  EXPECT_EQ(cluster.missed(1), 0u);
+}
+
+}  // namespace
+}  // namespace starling
