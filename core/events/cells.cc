@@ -16,16 +16,9 @@ CommandResult set_cell_branch(LogState& state, Instant now,
   }
   // A cell that has joined or returned may lack events, or have some that this one lacks.
   if (branch.size > 0 && state.cells.size(id) == 0 && command.level != own_bridges_level) {
-    state.comparison.probe(now, branch.members[0].at, true);
+    state.comparison.probe(branch.members[0].at, true);
     compare_heads_soon(state, now);
-    // Other cells receive no heads of cell logs, so no late one shows that those have filled the
-    // table.
-    const Instant lost_at = std::exchange(state.cell_lost_at, Instant::max());
-    if (lost_at <= now && state.logs.full() && !state.logs.oldest().id.is_fleet())
-      state.horizon.on_news(now, lost_at - head_spread_time);
   }
-  if (branch.size == 0 && command.level != own_bridges_level)
-    state.cell_lost_at = std::min(state.cell_lost_at, now);
   state.cells.set(0, id, branch);
   if (!state.shard.alone()) state.rows.unsent.set(tree_branches + to_number(id));
   return CommandResult::ok;

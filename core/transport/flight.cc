@@ -92,7 +92,10 @@ Flight::Stamp Flight::on_probe(Instant now) {
 
 Instant Flight::probe_time(const Path& path, Duration estimate) const {
   if (in_flight_ == 0) return Instant::max();
-  if (last_asked_ < at(sent_.last).transmission) return at(sent_.last).sent_at + tail_probe_delay;
+  // A narrow path drops the request for an ack with its packet.
+  const SentPacket& last = at(sent_.last);
+  if (last_asked_ < last.transmission + (path.may_be_narrow() ? 1 : 0))
+    return last.sent_at + tail_probe_delay;
   const Duration timeout = path.timeout(estimate);
   return std::max(asked_at_, progress_at_) +
          Backoff{timeout, flight_probe_interval_max}.delay(

@@ -50,6 +50,10 @@ bool Path::has_queue() const {
   return latest_ - base_ > queue_delay_min;
 }
 
+bool Path::may_be_narrow() const {
+  return size_rounds_ > 0 && size_rounds_ < narrow_rounds;
+}
+
 Duration Path::loss_delay(Instant now, std::uint64_t distance) const {
   const Duration longer = std::max(smoothed_, latest_);
   if (now < reorders_until_) return longer + longer / 2;
@@ -202,7 +206,10 @@ void Path::set_window(double packets) {
 void Path::note_size_acked(const Packet& packet) {
   if (packet.bytes < lost_bytes_) return;
   if (packet.sent_at >= size_round_start_ && is_narrow(packet.sent_at)) {
-    changes_.narrowed |= !std::exchange(narrow_reported_, true);
+    if (std::exchange(narrow_reported_, true)) return;
+    // The losses were no congestion.
+    changes_.narrowed = slow_start_ = true;
+    loss_rate_ = 0;
     return;
   }
   lost_bytes_ = size_rounds_ = 0;

@@ -55,6 +55,8 @@ class Path {
   bool has_queue() const;
   bool is_above_ceiling() const { return has_queue() && latest_ > ceiling_; }
   bool is_narrow(Instant now) const { return now < narrow_until_; }
+  // Returns true from the loss of a large packet until one is acked, or fragments are tried.
+  bool may_be_narrow() const;
 
   // Several streams can share a path. In these functions, `own` is the number of packets that the
   // calling stream has in flight before the call. A stream can always use its share of the window.

@@ -65,6 +65,13 @@ TEST_F(FlightTest, ProbesThatAreAckedDoNotBackOff) {
   EXPECT_EQ(flight.probe_time(path, {}), now + path.timeout({}));
 }
 
+TEST_F(FlightTest, OneProbeFollowsAtOnceAfterTheLossOfALargePacket) {
+  path.on_lost(now, {now, 1'400});
+  EXPECT_LE(flight.probe_time(path, 1s), now);
+  flight.on_probe(now);
+  EXPECT_EQ(flight.probe_time(path, 100ms), now + path.timeout(100ms));
+}
+
 TEST_F(FlightTest, AckOfAnUnsentTransmissionIsIgnored) {
   EXPECT_FALSE(flight.on_ack(now, path, {.largest = 9}, 9));
   EXPECT_FALSE(flight.has_ack());
