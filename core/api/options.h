@@ -153,6 +153,7 @@ struct EventOptions {
   std::optional<Instant> joined_at = {};
   Downtime downtime = {};
   std::vector<LogPlace> places = {};
+  bool places_dropped = false;  // see EngineOptions::places_max()
 
   // The earlier run has received these logs up to here, so their events are due even if no peer
   // knows them any more.

@@ -117,8 +117,9 @@ void HeadComparison::write(std::uint64_t handle, Writer& out) {
 
 void HeadComparison::on_probe(std::uint64_t floor) {
   const std::chrono::milliseconds rank(std::min<std::uint64_t>(floor, UINT32_MAX));
-  state_.horizon.on_round(floor == 0 ? Instant::min()
-                                     : std::min(now_, now_ + rank - lifetime + Pull::silence_max));
+  state_.horizon.on_round(now_, floor == 0
+                                    ? Instant::min()
+                                    : std::min(now_, now_ + rank - lifetime + Pull::silence_max));
 }
 
 void HeadComparison::on_surveyed() {

@@ -64,7 +64,7 @@ void compare_heads(LogState& state, Instant now) {
       remove_from_checksum(state, log);
   }
   // Only shard 0 receives the probes of peers.
-  if (state.shard.id != shard_zero) state.horizon.on_round(Instant::min());
+  if (state.shard.id != shard_zero) state.horizon.on_round(now, Instant::min());
   if (comparison.unexpired == 0) return;
   const int factor = now < comparison.frequent_until ? 1 : rare_comparison_factor;
   state.shard.wheel.arm(state.timer(LogTimer::comparison),

@@ -30,30 +30,32 @@ bool announce_gap(LogState& state, Instant now) {
 
 void Horizon::on_news(Instant now, Instant appended_at) {
   const Duration reach = 2 * (now - appended_at);
-  if (reach > head_spread_time) on_outage(now - reach);
+  if (reach > head_spread_time) on_outage(now, now - reach);
 }
 
-void Horizon::on_outage(Instant from) {
+void Horizon::on_outage(Instant now, Instant from) {
+  outage_seen_at_ = now;
   outage_from_ = std::min(outage_from_, from);
   // The table may yet fill, and the horizons of the peers are from before the outage.
   outage_rounds_left_ = static_cast<std::uint32_t>(2 * peers_.size());
 }
 
-void Horizon::on_round(Instant peer) {
+void Horizon::on_round(Instant now, Instant peer) {
   std::shift_right(peers_.begin(), peers_.end(), 1);
   peers_.front() = peer;
-  auto sorted = peers_;
-  std::ranges::sort(sorted);
-  peers_earliest_ = sorted.front();
-  peers_median_ = sorted[sorted.size() / 2];
-  if (outage_rounds_left_ > 0 && --outage_rounds_left_ == 0) outage_from_ = Instant::max();
+  peers_earliest_ = std::ranges::min(peers_);
+  peers_latest_ = std::ranges::max(peers_);
+  outage_rounds_left_ -= outage_rounds_left_ > 0;
+  if (outage_rounds_left_ == 0 && now > outage_seen_at_ + head_spread_time)
+    outage_from_ = Instant::max();
 }
 
 Instant Horizon::report(LogState& state, Instant now) {
   const Instant horizon = std::max(state.logs.horizon(),
-                                   peers_median_ > outage_from_ ? peers_median_ : peers_earliest_);
+                                   peers_latest_ > outage_from_ ? peers_latest_ : peers_earliest_);
   if (horizon > std::min(now - head_spread_time, outage_from_) && horizon > state.joined()) {
-    if (horizon <= outage_from_ || horizon <= state.shard.created) {
+    const bool downtime = outage_seen_at_ < state.shard.created + head_spread_time;
+    if (horizon <= outage_from_ || downtime) {
       lost_at_ = std::max(lost_at_, horizon);
     } else if (!announce_gap(state, now)) {
       return now + horizon_retry_interval;

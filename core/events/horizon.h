@@ -8,10 +8,10 @@
 // - A head arrives whose age is half of the horizon's. After an outage that began before the
 //   horizon, the oldest remaining head is such news to one side. The other side may have missed
 //   events too, and sees no sign. The gap is therefore a log without packets, which spreads like
-//   any head. A member that was not running at the horizon has no such events, and tells nobody.
+//   any head. After its own downtime, a member has no such events, and tells nobody.
 //
-// The tables of its peers may be smaller. A member therefore also takes the first sign from all of
-// its last peers, and the second from half of them.
+// Tables differ in size, so probes carry the horizon. The first sign also counts if all recent
+// peers show it, and the second with the horizon of any of them.
 #pragma once
 
 #include <array>
@@ -30,9 +30,9 @@ class Horizon {
   // Reports a head that this member lacked.
   void on_news(Instant now, Instant appended_at);
   // Reports the end of a time without heads of some peers, which began at `from`.
-  void on_outage(Instant from);
+  void on_outage(Instant now, Instant from);
   // Reports a round of comparison. `peer` is the peer's horizon, or Instant::min() if it has none.
-  void on_round(Instant peer);
+  void on_round(Instant now, Instant peer);
   // Reports a loss that no log can account for any more.
   void on_loss(Instant now) { lost_at_ = now; }
   // Delivers the gap that is due. Call at the end of each poll. Returns when to call it again.
@@ -40,8 +40,9 @@ class Horizon {
 
  private:
   std::array<Instant, 6> peers_;  // the latest first
-  Instant peers_earliest_ = Instant::min(), peers_median_ = Instant::min();
+  Instant peers_earliest_ = Instant::min(), peers_latest_ = Instant::min();
   Instant outage_from_ = Instant::max();  // as far back as the late news reaches
+  Instant outage_seen_at_{};
   std::uint32_t outage_rounds_left_ = 0;
   Instant lost_at_ = Instant::min(), reported_at_ = Instant::min();
 };

@@ -127,7 +127,7 @@ void resume_logs(LogState& state, Instant start) {
   }
   const EngineOptions& options = state.shard.options;
   if (options.events.joined_at)
-    state.horizon.on_outage(start - options.events.downtime.length - head_spread_time);
+    state.horizon.on_outage(start, start - options.events.downtime.length - head_spread_time);
   if (options.events.joined_at && options.events.downtime.end_us != 0 &&
       options.environment.wall_us != nullptr)
     state.downtime_deficit.reset();

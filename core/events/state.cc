@@ -197,8 +197,7 @@ void LogState::skip_old(SenderLog& log, const LogPosition& position, Instant app
   const bool unseen = logs.full()
                           ? appended_at >= joined && evicted_until > joined &&
                                 (appended_at < evicted_until || log.events_accounted > 0)
-                          : shard.options.events.joined_at &&
-                                shard.options.events.places.size() < shard.options.places_max();
+                          : shard.options.events.joined_at && !shard.options.events.places_dropped;
   if (certain || !unseen || appended_at < shard.created - log_head_lifetime)
     log.events_accounted = std::max(log.events_accounted, position.event);
   log.skipped = log.delivered > position.packet;

@@ -239,7 +239,6 @@ struct LogState {
                                              std::chrono::milliseconds(50)};
 
   TreeTable tree, cells;
-  Instant cell_lost_at = Instant::max();  // when a branch of `cells` became empty
   TreeRows rows;
   std::span<OwnLog> own;  // in a cell, the second is the fleet log
   AppendBudget budget;

@@ -17,6 +17,7 @@ using std::chrono::milliseconds;
 // join, and the cluster time. "log:SENDER:RUN" has the other fields of a LogPlace.
 // "head:SENDER:RUN" has those of the reader's place while the checkpoint trails it.
 constexpr const char* timeline_key = "time:";
+constexpr const char* dropped_key = "dropped:";  // present once a place has been dropped
 constexpr std::string_view place_prefix = "log:", head_prefix = "head:";
 // The timeline's first value, and the longest time that it represents: 139 years.
 constexpr std::uint64_t timeline_span_ms = std::uint64_t{1} << 42;
@@ -81,6 +82,7 @@ void resume_events(const Recovered& earlier, EngineOptions& options) {
   if (timeline->joined_ms != never_joined_ms)
     options.events.joined_at = before_start(timeline->joined_ms);
   options.events.downtime = timeline->downtime;
+  options.events.places_dropped = earlier.cursors.contains(dropped_key);
   for (const auto& [key, value] : earlier.cursors) {
     const bool is_head = key.starts_with(head_prefix);
     if (!is_head && !key.starts_with(place_prefix)) continue;
@@ -165,7 +167,7 @@ void Checkpoints::note_activity(const std::string& key, std::uint64_t ms) {
   if (active_at_.size() <= member_.engine().options().places_max()) return;
   const auto [active_ms, oldest] = std::move(by_activity_.extract(by_activity_.begin()).value());
   active_at_.erase(oldest);
-  store({{head_key_of(oldest), ""}});
+  store({{head_key_of(oldest), ""}, {dropped_key, "1"}});
   const std::uint64_t drift_ms = (by_activity_.rbegin()->first - active_ms) / age_drift_divisor;
   dropped_until_ms_ = std::max(dropped_until_ms_, active_ms + age_error_ms_max + drift_ms);
   if (cursors().contains(oldest) || (pending_ && pending_->changes.contains(oldest))) {

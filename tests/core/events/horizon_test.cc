@@ -47,10 +47,10 @@ class FullLogTables : public testing::TestWithParam<std::uint32_t> {
 
   std::uint64_t senders = 0;
   EventOptions first_events;
-  std::uint32_t first_logs_max = 16;
+  std::uint32_t first_logs_max = 16, other_logs_max = 16;
   LogCluster cluster{
       {.nodes = 4, .shards = GetParam(), .configure = [this](int node, EngineOptions& options) {
-         options.capacity.logs_max = node == 0 ? first_logs_max : 16;
+         options.capacity.logs_max = node == 0 ? first_logs_max : other_logs_max;
          if (node == 0) options.events = first_events;
        }}};
 };
@@ -125,6 +125,19 @@ TEST_P(FullLogTables, LongDowntimeIsAGapOnlyForTheRestartedMember) {
   EXPECT_GE(open_gaps(0), 1u);
   EXPECT_LE(open_gaps(0), GetParam());
   EXPECT_EQ(cluster.missed(1), 0u);
+}
+
+TEST_P(FullLogTables, SmallerTableReceivesAGapForALateEventThatItsPeersStillTake) {
+  other_logs_max = 1'024;
+  for (int node = 1; node < 4; ++node) cluster.start(node);
+  cluster.run(5s);
+  cut(3);
+  send_to(3, 4);
+  // Only the first event is news after the partition.
+  turn_over(0, 4s);
+  cut(0);
+  cluster.run(120s);
+  EXPECT_GE(open_gaps(0), 1u);
 }
 
 }  // namespace
