@@ -70,6 +70,31 @@ TEST_F(ConnectionTest, DeliversInOrderDespiteLossDuplicationAndReordering) {
   }
 }
 
+// Unlike a repeated letter, random bytes reveal a block or an offset that is wrong.
+TEST_F(ConnectionTest, SendBufferKeepsItsBytesAtBlockBoundariesAndWhenBlocksAreReused) {
+  constexpr std::size_t block = 32u << 10, length_bytes = 4;
+  std::vector<std::string> sent;
+  pair.faults = 0.05;
+  for (const bool drains : {true, false}) {
+    for (const std::size_t bytes :
+         {block - 1, block, block + 1, length_bytes, 3 * block, 2 * block - 1, 5uz, 2 * block}) {
+      std::string& text = sent.emplace_back(bytes - length_bytes, '\0');
+      pair.rng.fill(std::as_writable_bytes(std::span(text)));
+      const std::uint64_t start = client.written();
+      const Bytes first = as_bytes(text).first(text.size() / 3),
+                  rest = as_bytes(text).subspan(first.size());
+      client.write({}, first, rest.size());
+      client.append(rest);
+      ASSERT_EQ(client.written(), start + bytes);
+      const std::uint64_t end = drains ? client.written() : start + bytes / 2;
+      while (client.acked() < end && pair.now < Instant(60s)) pair.run(1ms);
+    }
+  }
+  pair.run(5s);
+  EXPECT_TRUE(pair.received[1] == sent);
+  EXPECT_EQ(client.acked(), client.written());
+}
+
 TEST_F(ConnectionTest, DelayedAckTravelsWithTheResponseOrFollowsWithoutAProbe) {
   budget.ack_delay = 20ms;
   pair.run(1s);
