@@ -43,14 +43,28 @@ int LargeSends::advance(Job& job, std::size_t bytes_max) {
   }
   const Prepared prepared{bytes, Bytes(bytes).subspan(signed_header_bytes), job.digest};
   node_.member().large_events().remember(job.copy.bytes, prepared.payload, job.digest);
-  // If the heap is full during the submission, the engine may have the bytes already.
   const auto lent = lent_.emplace(job.send.id, job.copy);
   lent_bytes_ += bytes.size();
-  const int code = job.send.submit(prepared);
+  const int code = submit(job.send, prepared);
   if (code == STARLING_OK) return code;
   lent_bytes_ -= bytes.size();
   lent_.erase(lent);
   return code;
+}
+
+// If the heap is full, no result will release the copies, and the engine may have them already.
+// They stay until the node ends, under an unused id and outside the quota.
+int LargeSends::submit(const Send& send, const Prepared& prepared) {
+  try {
+    return send.submit(prepared);
+  } catch (const std::bad_alloc&) {
+    while (auto lent = lent_.extract(send.id)) {
+      lent_bytes_ -= lent.mapped().bytes->size();
+      lent.key() = -1;
+      lent_.insert(std::move(lent));
+    }
+    throw;
+  }
 }
 
 void LargeSends::step() {

@@ -55,6 +55,7 @@ class LargeSends {
     PayloadDigest digest;
   };
   int advance(Job& job, std::size_t bytes_max);
+  int submit(const Send& send, const Prepared& prepared);
   void step();
   void discard(const Copy& copy);
 

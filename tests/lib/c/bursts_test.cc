@@ -46,6 +46,20 @@ TEST_F(Bursts, CompletionNamesTheEventsThatHaveFailed) {
   EXPECT_EQ(count, 0u);
 }
 
+TEST_F(Bursts, LargeSendThatFindsTheHeapFullKeepsItsCopyButNoQuota) {
+  capi::LargeSends& sends = start("a", 1).node->large_sends;
+  const std::string text(member::EventQueue::held_bytes_max, 'x');
+  Bytes lent;
+  const auto fails = [&](const capi::LargeSends::Prepared& copy) -> int {
+    lent = copy.payload;
+    throw std::bad_alloc();
+  };
+  EXPECT_THROW(sends.start({1, as_bytes(text), false, fails}), std::bad_alloc);
+  EXPECT_EQ(sends.start({2, as_bytes("x"), false, [](const auto&) { return 0; }}), STARLING_OK);
+  sends.release(1);
+  EXPECT_TRUE(as_text(lent) == text);
+}
+
 TEST_F(Bursts, FillTheArrayOfAnotherVersion) {
   Program& a = start("a", 1);
   run(100);
