@@ -126,6 +126,8 @@ bool apply_join_intent(MembershipState& membership, Instant now, const JoinInten
     return intent.time > shard.serf.status_time(*slot) &&
            shard.recent_intents.upsert(hash, IntentKind::join, intent.time, now);
   }
+  // Most copies are duplicates, for which the guard would hash the row twice.
+  if (!is_new(intent.time, shard.serf.status_time(*slot))) return false;
   const RowDigest digest(shard, *slot);
   const MemberStatus before = shard.serf.status(*slot);
   return carry_out(membership, now, *slot, shard.serf.join_intent(*slot, intent.time), before);

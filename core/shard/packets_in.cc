@@ -295,6 +295,13 @@ bool is(Bytes message, MessageType type) {
   return message.front() == std::byte{static_cast<std::uint8_t>(type)};
 }
 
+// Like peek_node(), but includes join intents, which are most of the gossip of a mass join.
+std::string_view peek_subject(Bytes message) {
+  if (!is_serf(message, SerfType::join)) return peek_node(message);
+  const Decoded<JoinIntent> intent = decode_join_intent(message.subspan(2));
+  return intent ? intent->node : std::string_view();
+}
+
 // Fills `routed_messages` with `messages` and their subjects, omitting alive messages that are
 // already known. Returns the number kept. If `updates_likely`, prefetches the members' table
 // entries.
@@ -305,7 +312,8 @@ std::size_t drop_known_alives(const ShardState& shard, std::span<const Bytes> me
   const bool check_known = shard.view->known && shard.admission.empty();
   const KnownAlives* const known = check_known ? &*shard.view->known : nullptr;
   for (std::size_t i = 0; i < messages.size(); ++i) {
-    const std::string_view name = peek_node(messages[i]);
+    const std::string_view name =
+        shard.alone() ? peek_subject(messages[i]) : peek_node(messages[i]);
     routed_messages[i] = {name.empty() ? NameHash{} : hash_name(name), messages[i]};
     if (known == nullptr || name.empty() || !is(messages[i], MessageType::alive)) continue;
     known->prefetch(routed_messages[i].subject);
