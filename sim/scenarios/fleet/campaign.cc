@@ -271,15 +271,14 @@ class FleetRun {
       report_.goal("so do the subscribers in all zones after",
                    time_until(start, [&] { return all_know(subscribers, {victim}); }), "ms", 1'100);
     }
-    // Observers cannot tell an outage below 8 s from a pause, and would lengthen the detection time
-    // of this machine, which may be in the rack that fails next.
-    if (options_.scenarios.contains("rack")) run_for(8s);
+    spared_rack_ = layout_.rack_of(victim);
     restart({victim});
   }
 
   void rack() {
     const std::size_t cell = random_.below(layout_.full_cells());
-    const std::size_t number = random_.below(FleetLayout::racks);
+    std::size_t number = random_.below(FleetLayout::racks);
+    if (number == spared_rack_) number = (number + 1) % FleetLayout::racks;
     Agents victims = in_cell(cell);
     std::erase_if(victims, [&](std::size_t agent) { return layout_.rack_of(agent) != number; });
     report_.print("A rack of " + std::to_string(victims.size()) + " machines in " +
@@ -482,6 +481,9 @@ class FleetRun {
   FleetCluster cluster_;
   bool converged_ = false;
   FleetCosts costs_;
+  // Observers cannot tell an outage below 8 s from a pause, and lengthen that machine's detection
+  // time. Its rack therefore does not fail next.
+  std::optional<std::size_t> spared_rack_;
 };
 
 // Returns the cost of an ordinary agent in another fleet. Reports only that fleet's missed goals.
