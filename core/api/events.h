@@ -171,7 +171,10 @@ struct User {
   bool fleet = false;      // see commands::UserEvent::fleet
   // Differs between equal events of sender logs, and is the same after a restart. Otherwise 0.
   std::uint64_t place = 0;
-  static constexpr auto views = std::tuple(&User::name, &User::payload, &User::stamp);
+  // Set for a fleet event without a stamp, because other cells have no row of its sender.
+  std::string_view sender_name = {};
+  static constexpr auto views =
+      std::tuple(&User::name, &User::payload, &User::stamp, &User::sender_name);
 };
 
 // User events that this node will never deliver. The gap takes their place in the sender's order.

@@ -163,6 +163,7 @@ const Event* LogReader::user(const LogEvent& event) {
   result->past = packet_.past;
   result->fleet = packet_.log.is_fleet();
   result->sender = packet_.log.sender;
+  result->sender_name = event.sender;
   result->place = packet_.log.sender + (std::uint64_t{packet_.log.run} << 32) +
                   (packet_.place.position.packet << 16) + rest_.size();
   return &event_;

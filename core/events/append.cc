@@ -224,8 +224,12 @@ bool append_event(LogState& state, OwnLog& own, Instant now, std::uint64_t reque
   own.event.name = command.name;
   own.event.payload = payload;
   own.event.stamp = command.stamp;
+  if (own.id.is_fleet() && command.stamp.empty() &&
+      shard.options.name.size() <= event_sender_bytes_max)
+    own.event.sender = shard.options.name;
   LogEventPrefix prefix;
-  const std::array<Bytes, 4> parts{encode_log_event_prefix(own.event, prefix), command.stamp,
+  const std::array<Bytes, 5> parts{encode_log_event_prefix(own.event, prefix),
+                                   as_bytes(own.event.sender), command.stamp,
                                    as_bytes(command.name), payload};
   if (!write_event(state, own, now, parts)) return false;
 

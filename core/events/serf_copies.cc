@@ -17,6 +17,7 @@ void pass_on_copy(LogState& state, Instant now, const SenderLog& log, const Stor
   Decoded<LogEvent> event = decode_log_event(record);
   if (!event || !event->serf_copy) return;
   event->stamp = {};
+  event->sender = {};
   std::array<std::byte, copy_record_bytes_max> buffer;
   Writer plain(buffer);
   LogEventPrefix prefix;

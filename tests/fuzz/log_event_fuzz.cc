@@ -16,6 +16,7 @@ void check_record(Bytes record) {
   std::vector<std::byte> buffer(record.size());
   Writer out(buffer);
   out.put(encode_log_event_prefix(*event, prefix));
+  out.put(as_bytes(event->sender));
   out.put(event->stamp);
   out.put(as_bytes(event->name));
   out.put(event->payload);
@@ -24,13 +25,15 @@ void check_record(Bytes record) {
   CHECK(again && again->time == event->time && again->name == event->name);
   CHECK(equal(again->payload, event->payload) && again->coalesce == event->coalesce);
   CHECK(again->benchmark == event->benchmark && again->serf_copy == event->serf_copy);
+  CHECK(again->sender == event->sender);
   CHECK(equal(again->stamp, event->stamp) && again->auxiliary == event->auxiliary);
 }
 
 void check_log_events(Bytes input) {
   check_record(input);
   while (const auto length = log_event_length(input)) {
-    CHECK(*length > 0 && *length <= event_bytes_upper + 2 * LogEventPrefix().size());
+    CHECK(*length > 0 &&
+          *length <= event_bytes_upper + event_sender_bytes_max + 2 * LogEventPrefix().size());
     if (*length > input.size()) return;
     check_record(input.first(*length));
     input = input.subspan(*length);

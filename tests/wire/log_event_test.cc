@@ -66,6 +66,17 @@ TEST(LogEvent, StampPrecedesTheNameAndIsBounded) {
   EXPECT_EQ(decode_log_event(as_bytes(record)).error().fault, WireFault::too_large);
 }
 
+TEST(LogEvent, SenderPrecedesTheStampAndIsBounded) {
+  const LogEvent event = decode_log_event(as_bytes("\x0d\x28\x07\x01\x02\x03whostnhi")).value();
+  EXPECT_EQ(event.sender, "who");
+  EXPECT_EQ(as_text(event.payload), "hi");
+  LogEventPrefix prefix;
+  EXPECT_EQ(as_text(encode_log_event_prefix(event, prefix)), "\x0d\x28\x07\x01\x02\x03");
+  const std::string sender(event_sender_bytes_max + 1, 's');
+  const std::string record = log_record_of({.sender = sender}) + sender;
+  EXPECT_EQ(decode_log_event(as_bytes(record)).error().fault, WireFault::too_large);
+}
+
 TEST(LogEvent, OversizedRecordOrNameIsRejected) {
   LogEventPrefix buffer;
   Writer out(buffer);

@@ -42,6 +42,7 @@ std::optional<WireError> add_log_events(Json& events, Bytes stream) {
                       {"benchmark", event->benchmark},
                       {"serf_copy", event->serf_copy}});
     if (!event->stamp.empty()) events.back()["stamp"] = stamp_json(event->stamp);
+    if (!event->sender.empty()) events.back()["sender"] = text_value(event->sender);
     if (event->auxiliary) events.back()["auxiliary"] = true;
     stream = stream.subspan(*length);
   }
