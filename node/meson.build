@@ -97,6 +97,7 @@ fleet_sources = files(
   'fleet/event_routes.cc',
   'fleet/events.cc',
   'fleet/feed_server.cc',
+  'fleet/mailbox.cc',
   'fleet/messages.cc',
   'fleet/name_conflicts.cc',
   'fleet/placement.cc',

@@ -19,6 +19,7 @@ namespace starling::fleet {
 enum class ChannelKind : std::uint32_t {
   cell_feed = 1,
   subscription = 2,
+  messages = 20,  // node/fleet/mailbox.h
   // Calls (node/fleet/calls.h).
   cells = 5,
   placement = 6,
@@ -34,6 +35,7 @@ enum class ChannelKind : std::uint32_t {
   explain_lookup = 16,
   explain_in_cell = 17,
   cell_failure = 18,
+  locate = 19,
 };
 
 class Channels;
@@ -50,6 +52,7 @@ class Channel : public std::enable_shared_from_this<Channel> {
   // Queues a message of up to message_bytes_max bytes. The peer only acks an empty one. The queue
   // has no bound, so the caller must watch unsent_bytes().
   void send(std::string_view message);
+  const Endpoint& peer() const { return connection_.peer().at; }
   std::size_t unsent_bytes() const { return connection_.unsent_bytes(); }
   std::uint64_t acked_bytes() const { return connection_.acked(); }
   // While the channel is paused, on_message is not called, and the peer's messages wait.

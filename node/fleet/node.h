@@ -61,7 +61,7 @@ class Node final : member::FleetLink {
 
   PlacementServer placement_{topology, channels, cells, roster};
   NameConflicts name_conflicts_{topology, channels};
-  RequestServer request_server_{topology, channels, majority};
+  RequestServer request_server_{topology, channels, majority, view};
   unsigned peers_chosen_ = 0;  // alternates between the backbone and the cell
 };
 

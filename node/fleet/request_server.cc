@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/swim/versions.h"
 #include "node/member/commands/command_error.h"
 
 namespace starling::fleet {
@@ -111,12 +112,25 @@ CallServer::Options RequestServer::options_for(ChannelKind kind) {
               }};
 }
 
-RequestServer::RequestServer(Topology& topology, Channels& channels, const CellMajority& majority)
+RequestServer::RequestServer(Topology& topology, Channels& channels, const CellMajority& majority,
+                             View& view)
     : topology_(topology),
       majority_(majority),
+      view_(view),
       queries_(channels, options_for<CellQuery>(ChannelKind::query)),
       keys_(channels, options_for<CellKeyRequest>(ChannelKind::keys)),
-      leaves_(channels, options_for<CellForceLeave>(ChannelKind::force_leave)) {}
+      leaves_(channels, options_for<CellForceLeave>(ChannelKind::force_leave)),
+      locations_(channels, options_for<LocateRequest>(ChannelKind::locate)) {}
+
+void RequestServer::serve(const LocateRequest& request, const std::shared_ptr<Reply>& reply) {
+  if (request.in_fleet && !(topology_.options().directory && view_.complete()))
+    return reply->finish("the directory lacks members of other cells");
+  const auto row =
+      (request.in_fleet ? view_.members() : topology_.cell().mirror()).find(request.name);
+  if (row && member::is_live_status(row->status) && speaks_extensions(row->versions))
+    reply->send(encode_fields(row->endpoint));
+  reply->finish();
+}
 
 void RequestServer::serve(CellQuery query, const std::shared_ptr<Reply>& reply) {
   member::Member& cell = topology_.cell();

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "node/fleet/calls.h"
-#include "node/fleet/cell_majority.h"
+#include "node/fleet/view.h"
 
 namespace starling::fleet {
 
@@ -79,6 +79,18 @@ struct CellForceLeave {
   }
 };
 
+// The response is the gossip address of the live starling member with this name, if there is one.
+struct LocateRequest {
+  std::string name;
+  bool in_fleet = false;  // search all cells, which only a directory can
+
+  static constexpr const char* label = "locate_request";
+  static void fields(auto& self, auto&& field) {
+    field("name", self.name);
+    field("in_fleet", self.in_fleet);
+  }
+};
+
 // Executes `request` in the cell of `member`.
 void request_keys(member::Member& member, const CellKeyRequest& request,
                   member::KeyManager::Done done);
@@ -88,7 +100,7 @@ class RequestServer {
   static constexpr std::uint32_t result_bytes_max = 4u << 20;  // of named acks, and of responses
 
   // The arguments must outlive the server.
-  RequestServer(Topology& topology, Channels& channels, const CellMajority& majority);
+  RequestServer(Topology& topology, Channels& channels, const CellMajority& majority, View& view);
 
  private:
   template <class Request>
@@ -96,11 +108,13 @@ class RequestServer {
   void serve(CellQuery query, const std::shared_ptr<Reply>& reply);
   void serve(const CellKeyRequest& request, const std::shared_ptr<Reply>& reply);
   void serve(const CellForceLeave& request, const std::shared_ptr<Reply>& reply);
+  void serve(const LocateRequest& request, const std::shared_ptr<Reply>& reply);
 
   Topology& topology_;
   const CellMajority& majority_;
+  View& view_;
   std::size_t key_requests_ = 0;  // pending; they outlast their calls
-  CallServer queries_, keys_, leaves_;
+  CallServer queries_, keys_, leaves_, locations_;
 };
 
 }  // namespace starling::fleet

@@ -253,4 +253,40 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
   });
 }
 
+void Requests::locate(const std::string& name, const Located& done) {
+  const auto ask_cells = [this, name, done] {
+    cells_.fetch([this, name, done](const CellList::Result& cells) {
+      cells ? locate_in(*cells, {name}, done) : done(std::unexpected(Error(cells.error())));
+    });
+  };
+  if (roster_.directories().empty()) return ask_cells();
+  locate_in({{.bridges = roster_.directories()}}, {name, true}, [=](const auto& address) {
+    address || address.error().code == ErrorCode::not_found ? done(address) : ask_cells();
+  });
+}
+
+// The first address ends the wait, so that an unreachable cell does not delay it.
+void Requests::locate_in(const std::vector<CellInfo>& servers, const LocateRequest& request,
+                         Located done) {
+  const auto report = [once = std::make_shared<Located>(std::move(done))](const auto& result) {
+    if (*once) std::exchange(*once, nullptr)(result);
+  };
+  const auto error = std::make_shared<Error>(ErrorCode::not_found, "no live member has this name");
+  const Id id = ++last_id_;
+  open_[id] = {.kind = ChannelKind::locate,
+               .on_response =
+                   [report](std::string_view, Bytes response) {
+                     if (const auto address = read_message<Endpoint>(response)) report(*address);
+                   },
+               .on_failure =
+                   [error](std::string_view cell, std::string_view reason) {
+                     *error = member::format_text("failed to locate the member: cell={}: {}", cell,
+                                                  reason);
+                   },
+               .on_done = [report, error] { report(std::unexpected(*error)); },
+               .timeout = Channels::timeout};
+  call_other_cells(id, servers, encode_fields(request));
+  finish_step(id);
+}
+
 }  // namespace starling::fleet

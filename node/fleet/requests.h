@@ -35,6 +35,10 @@ class Requests {
   void request_keys(const CellKeyRequest& request, member::KeyManager::Done done);
   // Marks a member of any cell as left. With cell_name_prefix, forgets a failed cell.
   void force_leave(const std::string& name, bool prune, Done done);
+  // Finds the gossip address of a live starling member of another cell. Asks a directory, or all
+  // cells if none responds. Fails with not_found only if the search was complete.
+  using Located = std::function<void(const std::expected<Endpoint, Error>& address)>;
+  void locate(const std::string& name, const Located& done);
 
  private:
   // One request to many cells.
@@ -56,6 +60,7 @@ class Requests {
   void omit_from_key_request(Id id, const std::string& cell, bool partial);
   void call_other_cells(Id id, const std::vector<CellInfo>& cells, const std::string& request);
   void finish_step(Id id);
+  void locate_in(const std::vector<CellInfo>& servers, const LocateRequest& request, Located done);
   void query_other_cells(Id id, const member::QueryParams& params, std::size_t ack_bytes_max);
   void request_remote_keys(const CellKeyRequest& request, const std::vector<CellInfo>& cells,
                            member::KeyOutcome local, const std::string& local_error,

@@ -1,5 +1,6 @@
 // Fuzzes the decoders of the messages between cells.
 #include "node/fleet/feed_server.h"
+#include "node/fleet/mailbox.h"
 #include "node/fleet/name_conflicts.h"
 #include "node/fleet/placement.h"
 #include "node/fleet/request_server.h"
@@ -10,8 +11,8 @@ namespace {
 
 void check_fleet_messages(Bytes input) {
   check_round_trips<CellInfo, PlacementRequest, Placement, NameConflict, CellQuery, CellQueryResult,
-                    CellKeyRequest, CellKeyResult, CellForceLeave, Contacts, RollCallPing,
-                    RollCallAck, FeedRow>(input);
+                    CellKeyRequest, CellKeyResult, CellForceLeave, LocateRequest, MessagePart,
+                    Contacts, RollCallPing, RollCallAck, FeedRow>(input);
   if (const auto row = read_message<FeedRow>(input)) {
     if (row->status != MemberStatus::none) member::decode_tags(row->tags);
     has_subscribed_tag(row->tags, row->name);

@@ -1,5 +1,6 @@
 #include "node/fleet/messages.h"
 
+#include "node/fleet/mailbox.h"
 #include "node/fleet/name_conflicts.h"
 #include "node/fleet/placement.h"
 #include "node/fleet/request_server.h"
@@ -38,7 +39,8 @@ TEST(FleetMessages, MatchesItsSpecification) {
   EXPECT_EQ(
       (test::missing_field_table<Contacts, Contact, RollCallPing, RollCallAck, FeedRow, CellInfo,
                                  CellSummary, PlacementRequest, Placement, NameConflict, CellQuery,
-                                 CellQueryResult, CellKeyRequest, CellKeyResult, CellForceLeave>()),
+                                 CellQueryResult, CellKeyRequest, CellKeyResult, CellForceLeave,
+                                 LocateRequest, MessagePart>()),
       "");
 }
 
