@@ -2,6 +2,7 @@
 #include "core/swim/tree_position.h"
 #include "lib/c/node.h"
 #include "node/cell.h"
+#include "node/fleet/mailbox.h"
 
 namespace starling::capi {
 namespace {
@@ -61,8 +62,16 @@ class CellMember final : public CellService, member::Service {
         tags.emplace(key, value);
     }
   }
+  void send(const std::string& to, Bytes payload, node::Done done) override {
+    mailbox_.send(to, payload, std::move(done));
+  }
 
  private:
+  bool deliver(const events::Message& message) {
+    if (!node_.accepts_messages()) return false;
+    node_.member().route({node_.now(), message});
+    return true;
+  }
   static fleet::FleetOptions options_of(Node& node) {
     fleet::FleetOptions options = node::fleet_options_of(node.settings());
     options.advertise = node.settings().engine.advertise;
@@ -80,6 +89,10 @@ class CellMember final : public CellService, member::Service {
 
   Node& node_;
   node::Cell cell_;
+  fleet::Mailbox mailbox_{cell_.fleet.channels,
+                          cell_.fleet.requests,
+                          {node_.member().name(), node_.settings().engine.messages.bytes_max,
+                           std::bind_front(&CellMember::deliver, this)}};
   member::CallbackHandle rows_;
 };
 

@@ -43,6 +43,9 @@ class CellService {
   virtual int admit_event() const = 0;
   // Adds the cell's own tags to those of the application.
   virtual void keep_tags(member::Tags& tags) const = 0;
+  // See fleet::Mailbox::send().
+  virtual void send(const std::string& to, Bytes payload,
+                    std::function<void(const Error&)> done) = 0;
 };
 // The steps of a start with "cell". Only starling_config_enable_cells() refers to their code.
 struct CellSteps {

@@ -428,8 +428,7 @@ void ManagedNode::unlock() {
   const Pause before = std::exchange(pause_, needed_pause());
   if ((before.all && !pause_.all) || (before.peers && !pause_.peers)) work_.ring();
   // Read by MessageInbox. A message that the engine has acked must not be dropped later.
-  const bool full = pending.bytes() >= settings().event_queue_bytes / 2;
-  messages_paused_.store(full, std::memory_order_relaxed);
+  messages_paused_.store(!accepts_messages(), std::memory_order_relaxed);
   shared_->mutex.unlock();
 }
 

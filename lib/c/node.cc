@@ -294,9 +294,16 @@ int Node::send_borrowing(starling_request id, Bytes payload,
   if (borrowed_bytes_ >= borrowed_bytes_max) return fail(STARLING_EBUSY);
   const auto copy = std::make_shared<std::string>(as_text(payload));
   borrowed_bytes_ += copy->size();
-  member_->commands().send(command(as_bytes(*copy)), [this, id, copy](const events::Done& done) {
+  const auto complete = [this, id, copy](const auto& result) {
     borrowed_bytes_ -= copy->size();
-    requests.complete(id, done);
+    requests.complete(id, result);
+  };
+  const commands::Any made = command(as_bytes(*copy));
+  const auto* const message = std::get_if<commands::SendMessage>(&made);
+  const std::string to(cell && message != nullptr ? message->to : "");
+  member_->commands().send(made, [=, this](const events::Done& done) {
+    if (to.empty() || done.result != CommandResult::no_recipient) return complete(done);
+    cell->send(to, as_bytes(*copy), complete);
   });
   return STARLING_OK;
 }
@@ -416,6 +423,14 @@ void Node::on_member(const Event& event, MemberStatus) {
   if (auto changed = members_->apply(*event.as<events::Member>())) report(std::move(*changed));
 }
 
+std::string_view Node::sender_of(const events::User& user) {
+  std::string_view name = members_->name_of(user.sender);
+  if (!name.empty() || !user.fleet) return name;
+  name = user.stamp.empty() ? user.sender_name
+                            : read_message<Stamp>(user.stamp).value_or(Stamp{}).sender;
+  return to_number(hash_name(name)) == user.sender && !name.contains('\0') ? name : "";
+}
+
 // A stamped event arrives here only if its service is not enabled.
 void Node::on_user_event(const events::User& user) {
   if (user.auxiliary && !user.stamp.empty() && stamp_kind(user.stamp) == StampKind::batch) {
@@ -427,7 +442,7 @@ void Node::on_user_event(const events::User& user) {
   if (user.sender == 0 && user.name.size() + user.payload.size() > user_event_bytes_sane) {
     return report(gap_event({.count = 1}));
   }
-  const std::string_view sender = members_->name_of(user.sender);
+  const std::string_view sender = sender_of(user);
   if (user.stamp.empty() && user.name.size() + user.payload.size() <= PlainEvent::bytes_max &&
       member_->context().gate.signer().empty()) {
     return pending.push_plain(

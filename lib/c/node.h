@@ -59,12 +59,14 @@ class Node : public member::Host {
   // Consecutive broadcasts may share an id. `event.payload` is invalid afterwards.
   int broadcast(starling_request id, commands::UserEvent& event);
   int send(starling_request id, const commands::Any& command);
-  // Like send(), for a command that borrows a copy of `payload` until it completes.
+  // Like send(), for a command that borrows a copy of `payload` until it completes. A message whose
+  // recipient is not in this cell goes to the other cells.
   int send_borrowing(starling_request id, Bytes payload,
                      const std::function<commands::Any(Bytes copy)>& command);
 
   // Queues an event for the application.
   void report(OwnedEvent event) { pending.push(std::move(event)); }
+  bool accepts_messages() const { return pending.bytes() < settings_.event_queue_bytes / 2; }
   // Returns the counters of the node's own sockets, if it has any.
   virtual Pairs transport_counters() const { return {}; }
   // Returns true if the node listens at this address, or advertises it.
@@ -126,6 +128,7 @@ class Node : public member::Host {
   TraceSet wanted_traces() const;
   void on_trace(const events::Trace& trace);
   void on_user_event(const events::User& user);
+  std::string_view sender_of(const events::User& user);
   int submit(starling_request id, const commands::UserEvent& event);
   void report_batch(const events::User& user);
   void log_suppressed_later();

@@ -27,8 +27,12 @@ member::QueryCallbacks query_callbacks(Node* node, starling_request id) {
   const auto responses = std::make_shared<std::uint64_t>(0);
   member::QueryCallbacks callbacks;
   callbacks.on_ack = [=](std::string_view from) {
-    node->report(
-        {.fields = {.kind = STARLING_QUERY_ACK, .request_id = id}, .sender = std::string(from)});
+    node->report({.fields = {.kind = STARLING_QUERY_ACK, .request_id = id, .count = 1},
+                  .sender = std::string(from)});
+  };
+  callbacks.on_counted_acks = [=](std::string_view cell, std::uint64_t acks) {
+    node->report({.fields = {.kind = STARLING_QUERY_ACK, .request_id = id, .count = acks},
+                  .name = std::string(cell)});
   };
   callbacks.on_response = [=](std::string_view from, std::string_view payload) {
     ++*responses;

@@ -31,8 +31,8 @@ typedef enum {
   STARLING_COMPLETE = 10,
 
   /* A user event: `name`, `payload`, `lamport_time`, `flags`, and `sender` unless it arrived by
-     gossip or from an unlisted member of another cell. An ordered event also has `order`, `topic`,
-     `id` and `timestamp_us`. With a policy, a signed event or query has the pair "signer". */
+     gossip. An ordered event also has `order`, `topic`, `id` and `timestamp_us`. With a policy, a
+     signed event or query has the pair "signer". */
   STARLING_USER_EVENT = 11,
   /* `count` user events will never be reported; 0 if unknown. `sender` is empty if unknown. */
   STARLING_USER_EVENT_GAP = 12,
@@ -43,7 +43,9 @@ typedef enum {
   /* A query whose filters match the local member: `query_id`, `name`, `payload`, `sender`,
      `lamport_time`. `count` is the time to respond, in milliseconds from its arrival. */
   STARLING_QUERY = 14,
-  STARLING_QUERY_ACK = 15, /* `sender` has acked the query `request_id` */
+  /* `count` members have acked the query `request_id`: either `sender` alone or, if that is empty,
+     the members of the cell `name` beyond the limit on named acks. */
+  STARLING_QUERY_ACK = 15,
   STARLING_QUERY_RESPONSE =
       16, /* `sender` has responded to the query `request_id` with `payload` */
 

@@ -76,10 +76,11 @@ STARLING_API starling_request starling_broadcast_burst(starling_node* node,
 
 /* Sends a message to the library member named `to`. If `reliable` is 0, it must fit in a datagram,
    and may be lost. Otherwise it travels by TCP, and may have "message_size_limit" bytes.
+   To another cell, both kinds travel by UDP, and complete when the recipient has responded.
 
    Fails with STARLING_ENOTFOUND, STARLING_ETOOLARGE, STARLING_ETIMEOUT or STARLING_EFAILED, and
    with STARLING_EBUSY while too many messages are in transit. A member that is known only through a
-   Serf peer gives STARLING_ENOTFOUND until its first probe, and a member of another cell always. */
+   Serf peer gives STARLING_ENOTFOUND until its first probe. */
 STARLING_API starling_request starling_send(starling_node* node, const char* to,
                                             const void* payload, size_t bytes, int reliable);
 

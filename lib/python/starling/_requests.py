@@ -68,13 +68,17 @@ class _Outcome:
     def __init__(self) -> None:
         self.completion: decode.Completion | None = None
         self.acks: set[str] = set()
+        self.counted_acks = 0
         self.responses: dict[str, bytes] = {}
 
     def receive(self, raw: native.Event) -> None:
         if raw.kind == Kind.COMPLETE:
             self.completion = decode.completion(raw)
         elif raw.kind == Kind.QUERY_ACK:
-            self.acks.add(native.text(raw.sender))
+            if sender := native.text(raw.sender):
+                self.acks.add(sender)
+            else:
+                self.counted_acks += raw.count
         elif raw.kind == Kind.QUERY_RESPONSE:
             self.responses[native.text(raw.sender)] = decode.payload(raw)
 
@@ -226,7 +230,8 @@ class Requests(Reads):
         )
         outcome = _Outcome()
         completion = await self._complete(outcome, "query", name, *sized(payload), options)
-        return QueryResult(outcome.acks, outcome.responses, completion.count - len(outcome.responses))
+        dropped = completion.count - len(outcome.responses)
+        return QueryResult(outcome.acks, outcome.responses, dropped, outcome.counted_acks)
 
     async def respond(self, query: Query, payload: bytes | str) -> None:
         """Responds to a query, once. Raises TimedOutError after the query's deadline."""

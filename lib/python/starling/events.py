@@ -47,11 +47,15 @@ class Member:
 
 @dataclass(frozen=True)
 class QueryResult:
-    """The acks and responses of a query, by member name. A full event queue has dropped `dropped` further responses."""
+    """The acks and responses of a query, by member name. A full event queue has dropped `dropped` further responses.
+
+    `counted_acks` is the number of further acks from other cells, beyond the limit on named acks.
+    """
 
     acks: set[str]
     responses: dict[str, bytes]
     dropped: int
+    counted_acks: int = 0
 
 
 @dataclass(frozen=True)

@@ -8,6 +8,7 @@
 #include <functional>
 #include <list>
 #include <thread>
+#include <utility>
 
 #include "tests/lib/c/application.h"
 #include "tests/support/temporary_directory.h"
@@ -160,6 +161,17 @@ TEST_F(LibraryCells, PolledNodeWaitsForABridgeAndThenReachesTheOtherCell) {
     EXPECT_TRUE(reports(*to, STARLING_USER_EVENT, text));
     starling_publish(from->node, "e", text.data(), text.size(), &causal);
     EXPECT_TRUE(reports(*to, STARLING_ORDERED_EVENT, text));
+    const char *const sender = from == &west ? "west" : "east", *const name =
+                                                                    to == &west ? "west" : "east";
+    EXPECT_EQ(
+        finish(*from, starling_send(from->node, name, text.data(), text.size(), from == &east))
+            .result,
+        STARLING_OK);
+    EXPECT_TRUE(reports(*to, STARLING_MESSAGE, text));
+    for (const ReportedEvent& event : to->events)
+      EXPECT_TRUE(event.text != text || event.sender == sender) << event.kind;
+    EXPECT_EQ(finish(*from, starling_send(from->node, "none", "", 0, 0)).result,
+              STARLING_ENOTFOUND);
     starling_kv_set(from->node, "new", text.data(), text.size(), 0);
     EXPECT_TRUE(reports(*to, STARLING_KV_SET, text));
     const starling_query_options patient{.size = sizeof patient, .timeout_ms = 30'000};
@@ -168,6 +180,54 @@ TEST_F(LibraryCells, PolledNodeWaitsForABridgeAndThenReachesTheOtherCell) {
   EXPECT_EQ(finish(west, starling_keys(west.node, STARLING_KEYS_INSTALL, second_key)).count, 3u);
   EXPECT_EQ(finish(bridge, starling_leave(bridge.node)).result, STARLING_OK);
   EXPECT_TRUE(eventually([&] { return starling_ready(west.node) == STARLING_ENOTREADY; }));
+}
+
+class LibraryCellRestart : public LibraryCells {
+ protected:
+  // Stops a member between its runs, while another cell sends an event.
+  void expect_each_event_once(const Options& options, bool restores) {
+    std::string state, received;
+    for (const std::string run : {"1", "2"}) {
+      const Config settings = config("reader", options);
+      if (!state.empty()) starling_config_restore(settings.get(), state.data(), state.size());
+      Peer& reader = managed(settings);
+      ASSERT_TRUE(becomes_ready(reader)) << starling_last_error();
+      if (run == "2") {
+        ASSERT_TRUE(reports(reader, STARLING_USER_EVENT, "down1"));
+      }
+      send("up" + run);
+      ASSERT_TRUE(reports(reader, STARLING_USER_EVENT, "up" + run));
+      if (restores) state = finish(reader, starling_save_state(reader.node)).text;
+      EXPECT_EQ(starling_stop(std::exchange(reader.node, nullptr), 30'000), STARLING_OK);
+      send("down" + run);
+      for (const ReportedEvent& event : reader.events) {
+        EXPECT_NE(event.kind, STARLING_USER_EVENT_GAP);
+        if (event.kind == STARLING_USER_EVENT) received += event.sender + ":" + event.text + " ";
+      }
+    }
+    EXPECT_EQ(received, "east:up1 east:down1 east:up2 ");
+  }
+  void send(const std::string& text) {
+    EXPECT_EQ(finish(east_, starling_broadcast(east_.node, "e", text.data(), text.size(), nullptr))
+                  .result,
+              STARLING_OK);
+  }
+
+  const Peer& east_ = managed(config("east", {{"cell", "east"}}));
+};
+
+TEST_F(LibraryCellRestart, OnlyMemberOfACellResumesFromItsDataDirectory) {
+  const TemporaryDirectory directory;
+  expect_each_event_once({{"cell", "west"},
+                          {"retry_join", east_.address},
+                          {"data_dir", std::string(directory.path())}},
+                         false);
+}
+
+TEST_F(LibraryCellRestart, MemberOfAnAutomaticCellResumesFromItsSavedState) {
+  const Options in_west{{"cell", "auto"}, {"zone", "west"}, {"retry_join", east_.address}};
+  ASSERT_TRUE(becomes_ready(managed(config("peer", in_west))));
+  expect_each_event_once(in_west, true);
 }
 
 TEST_F(LibraryCells, AutomaticCellIsThatOfTheEarlierRun) {

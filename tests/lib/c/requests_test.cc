@@ -1,3 +1,4 @@
+#include "lib/c/node.h"
 #include "tests/lib/c/cluster.h"
 
 namespace starling::test {
@@ -22,8 +23,36 @@ TEST_F(Cluster, FilteredQueryReachesTheMatchingMembers) {
   EXPECT_EQ(finish(b, starling_respond(b.node, asked.query_id, "8", 1)).result, STARLING_EFAILED);
   EXPECT_EQ(finish(a, query).count, 1u);
   EXPECT_EQ(all(a, STARLING_QUERY_ACK).size(), 2u);
+  EXPECT_EQ(all(a, STARLING_QUERY_ACK).at(0).count, 1u);
   EXPECT_EQ(all(a, STARLING_QUERY_RESPONSE).at(0).text, "7");
   EXPECT_TRUE(all(a, STARLING_QUERY).empty());
+}
+
+struct FleetThatCountsAcks final : node::Fleet {
+  member::QueryTicket send_query(const member::QueryParams&, member::QueryCallbacks callbacks,
+                                 node::Done) override {
+    callbacks.on_counted_acks("east", 507);
+    callbacks.on_done();
+    return 1;
+  }
+  bool is_expected() const override { return false; }
+  bool is_joined() override { return true; }
+  node::ViewStatus view() override { return {}; }
+  bool removes_locally(std::string_view) override { return true; }
+  void force_leave(const std::string&, bool, node::Done) override {}
+  void forget_query(member::QueryTicket) override {}
+  void request_keys(std::optional<member::KeyChange>, const std::string&,
+                    member::KeyManager::Done) override {}
+  void finish_events(member::Handover, std::function<void(member::Handover)>) override {}
+};
+
+TEST_F(Cluster, QueryReportsTheCountedAcksOfACell) {
+  static FleetThatCountsAcks fleet;  // outlives the node
+  Program& a = start("a", 1);
+  a.node->inner().set_fleet(fleet);
+  EXPECT_EQ(finish(a, starling_query(a.node, "q", "", 0, nullptr)).result, STARLING_OK);
+  const ReportedEvent acks = all(a, STARLING_QUERY_ACK).at(0);
+  EXPECT_EQ(std::tie(acks.sender, acks.name, acks.count), std::tuple("", "east", 507u));
 }
 
 TEST_F(Cluster, KeysRotateOnAllMembers) {
