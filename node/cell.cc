@@ -239,17 +239,15 @@ void Cell::on_placement(const fleet::Placement& placement, const Endpoint& seed)
 }
 
 // The bridges of other cells repair the events of a cell's only member.
-void Cell::finish_events(member::Handover cell, std::function<void(member::Handover)> done) {
-  fleet.topology.finish_events([this, cell, done](member::Handover backbone) {
-    using enum member::Handover;
-    const member::Member* const engine = fleet.topology.backbone();
-    if (!fleet.topology.knows_other_cells() && (engine == nullptr || !engine->has_unlisted_peers()))
-      return done(cell);
-    if (engine == nullptr || cell == acked || cell == unacked || backbone != acked)
-      return done(std::max(cell, backbone));
-    const member::Handover peers = engine->without_ack();
-    done(peers == unacked ? acked : std::max(cell, peers));
-  });
+member::Handover Cell::finish(member::Handover cell) {
+  using enum member::Handover;
+  fleet.topology.freeze_role();
+  const member::Member* const engine = fleet.topology.backbone();
+  if (engine == nullptr || cell == acked || cell == unacked ||
+      (!fleet.topology.knows_other_cells() && !engine->has_unlisted_peers()))
+    return cell;
+  const member::Handover peers = engine->without_ack();
+  return peers == unacked ? acked : std::max(cell, peers);
 }
 
 bool Cell::removes_locally(std::string_view name) {

@@ -49,8 +49,7 @@ class Cell final : private Fleet {
     fleet.requests.request_keys({change ? std::string(to_text(*change)) : "", argument},
                                 std::move(done));
   }
-
-  void finish_events(member::Handover cell, std::function<void(member::Handover)> done) override;
+  member::Handover finish(member::Handover cell) override;
 
   // Receives the answer of a placement request, and whether a seed has responded.
   using Placed = std::function<void(const std::expected<fleet::Placement, std::string>&,

@@ -304,14 +304,12 @@ void Node::stop(Duration drain_max, Done done) {
   if (std::exchange(phase_, Phase::stopping) == Phase::stopping) return;
   member_.begin_departure(member::Member::Course::stops);
   drain(context_.host.now() + drain_max, [this](const char* obstacle) {
-    // Each engine has a time limit of its own, unless a shard hangs.
+    // The engine has a time limit of its own, unless a shard hangs.
     stop_timeout_.after(4 * options_.broadcast_timeout + std::chrono::seconds(1));
     member_.finish_events([this, obstacle](member::Handover cell) {
       // The engine's completion overtakes its last events, which the checkpoint needs.
-      context_.timers.after({}, [=, this] {
-        fleet_ != nullptr ? fleet_->finish_events(cell, std::bind_front(&Node::end, this, obstacle))
-                          : end(obstacle, cell);
-      });
+      context_.timers.after(
+          {}, [=, this] { end(obstacle, fleet_ != nullptr ? fleet_->finish(cell) : cell); });
     });
   });
 }

@@ -58,8 +58,8 @@ class Fleet {
   virtual void forget_query(member::QueryTicket ticket) = 0;
   virtual void request_keys(std::optional<member::KeyChange> change, const std::string& argument,
                             member::KeyManager::Done done) = 0;
-  // Continues Member::finish_events(), which had the result `cell`, on the backbone.
-  virtual void finish_events(member::Handover cell, std::function<void(member::Handover)> done) = 0;
+  // Ends all changes of role, and returns the fleet's result if Member::finish_events() had `cell`.
+  virtual member::Handover finish(member::Handover cell) = 0;
 };
 
 class Node final : private member::Service {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 
 #include "core/swim/detect_time.h"
 #include "core/swim/tree_position.h"
@@ -59,6 +60,10 @@ EngineOptions backbone_options(EngineOptions options, const FleetOptions& fleet)
   options.events = {};
   options.capacity.members_max = 65'536;
   options.capacity.hosted_max = 1;
+  // The backbone carries no events, so these are the smallest valid sizes.
+  options.capacity.logs_max = 16;
+  options.capacity.log_store_bytes = 256u << 10;
+  options.capacity.log_ring_bytes = std::bit_ceil(4 * options.tx_buffer_bytes());
   // Bridges change while a fleet grows, and each former one would otherwise stay for a day.
   options.serf = {.reconnect_timeout = options.serf.reconnect_timeout,
                   .tombstone_timeout = std::chrono::minutes(10),
@@ -122,11 +127,6 @@ void Topology::assign_cell(std::string cell) {
   if (delayed_until_ != Instant{}) delayed_until_ = started_ + start_delay;
   if (!declines_) bridges_ = {{hash_name(cell_.name()), options_.advertise}};
   update_role_.after({});
-}
-
-void Topology::finish_events(std::function<void(member::Handover)> done) {
-  finishing_ = true;
-  backbone_ != nullptr ? backbone_->finish_events(std::move(done)) : done(member::Handover::acked);
 }
 
 void Topology::add_seed(const Endpoint& seed) {
@@ -404,15 +404,13 @@ void Topology::update_role() {
   if (!permanent && now() < delayed_until_) return update_role_.at(delayed_until_);
   const bool alive = lists_alive(cell_, cell_.name());
   if (link_ == Link::left && alive)
-    stop_backbone();  // an agent that leaves still needs it for finish_events()
+    stop_backbone();  // an agent that leaves still takes the routes of its events from it
   if (alive && (permanent || bridge_rank() || awaits_successor() || is_on_probation())) {
     needed_at_ = now();
     if (backbone_ == nullptr) start_backbone();
   } else if (backbone_ != nullptr && !is_leaving() &&
              (!alive || now() >= needed_at_ + handover_time)) {
-    // A new bridge first hands its events to the backbone. The leave of the cell takes a second.
-    const Instant earliest = backbone_started_ + std::chrono::milliseconds(400);
-    if (now() < earliest) return update_role_.at(earliest);
+    if (!alive && link_ == Link::joining && backbone_->mirror().living() <= 1) return;  // no routes
     link_ = Link::leaving;
     backbone_->leave([this](const events::Done&) { link_ = Link::left; });
   }

@@ -59,8 +59,8 @@ class Topology final : member::Service {
   // Replaces unassigned_cell, in which the agent takes no role. The caller sets the label and tag.
   void assign_cell(std::string cell);
   bool has_cell() const { return options_.cell != unassigned_cell; }
-  // As in member::Member. The backbone then runs until this object is destroyed, or does not start.
-  void finish_events(std::function<void(member::Handover)> done);
+  // The backbone then runs until this object is destroyed, or does not start.
+  void freeze_role() { finishing_ = true; }
 
   // Adds the gossip address of any agent of the fleet.
   void add_seed(const Endpoint& seed);
