@@ -56,6 +56,7 @@ Cell::Cell(Node& node, const EngineOptions& engine, const fleet::FleetOptions& o
     };
   };
   node_.set_fleet(*this);
+  if (node_.expects_peers()) fleet.topology.on_search(member::ClusterSearch::dialing);
   roles_ = fleet.topology.role_changes.add([this] { is_joined(); });  // before the peers depart
   bridge_tags_ = fleet.topology.bridge_tag_changes.add([this](const std::string& value) {
     node_.tags.generate({{fleet::bridge_tag, value}}, [this](const Error& error) {
@@ -226,7 +227,10 @@ void Cell::on_placement(const fleet::Placement& placement, const Endpoint& seed)
     expects_fleet_ = true;
   }
   if (node_.member().mirror().living() > 1) return;
+  if (placement.alive <= 1 && placement.members.front() == options.advertise)
+    fleet.topology.end_start_delay();
   if (placement.alive == 0) {
+    new_cell_ = true;
     fleet.topology.request_contacts(seed);  // the seed may fail before this cell has a bridge
     context_.log.routine("cell").info("fleet: Starting a new cell: cell={} zone={}", options.cell,
                                       options.zone);

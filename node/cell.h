@@ -33,6 +33,7 @@ class Cell final : private Fleet {
 
  private:
   bool is_expected() const override { return expects_fleet_; }
+  bool is_new_cell() const override { return new_cell_; }
   bool is_joined() override;
   ViewStatus view() override;
   bool removes_locally(std::string_view name) override;
@@ -77,7 +78,7 @@ class Cell final : private Fleet {
   member::Timer save_contacts_{context_, [this] { save_contacts(); }};
   std::size_t cells_saved_ = 0;
   Instant contacts_saved_at_{};
-  bool expects_fleet_ = false, joined_fleet_ = false;
+  bool expects_fleet_ = false, joined_fleet_ = false, new_cell_ = false;
 };
 
 }  // namespace starling::node

@@ -105,27 +105,25 @@ void Node::on_join_update() {
   const member::JoinMonitor& monitor = member_.join_monitor();
   if (monitor.state() == JoinState::joined && snapshot_) snapshot_->on_rejoined();
   if (!expects_peers()) return;
-  // In a fleet, the bridges decide whether a cell is whole.
-  if (monitor.has_table() && fleet_ != nullptr) return advance_search(Search::found);
-  if (search_ == Search::dialing && monitor.reached_only_self() && fleet_ != nullptr &&
-      fleet_->is_expected())
-    return advance_search(Search::founded);  // a seed has named a new cell
+  if (fleet_ != nullptr && fleet_->is_new_cell()) {
+    if (monitor.has_table()) return advance_search(Search::found);
+    if (search_ == Search::dialing && monitor.reached_only_self())
+      return advance_search(Search::founded);
+  }
   const bool has_contact =
       monitor.has_table() || (search_ == Search::dialing && monitor.reached_only_self());
   if (has_contact && search_ != Search::waiting) await_cluster();
 }
 
-// New seeds and reinstalled ones look alike until the peers of the latter have dialed them. In a
-// fleet, only the bridges do that. A Serf peer cannot be asked, so one that this member has joined
+// New seeds and reinstalled ones look alike until the peers of the latter have dialed them.
+// A Serf peer cannot be asked, so one that this member has joined
 // counts as established, unless it lacks a saved peer. One that has joined this member may be new.
 void Node::await_cluster() {
   advance_search(Search::waiting);
-  const Duration interval = fleet_ != nullptr
-                                ? options_.retry_interval
-                                : member::JoinLoop::missing_seed_interval(options_.retry_interval);
+  const Duration interval = member::JoinLoop::missing_seed_interval(options_.retry_interval);
   search_timeout_.after(std::max(interval, redial_time_min) + push_pull_time);
   probe_check_.after(probe_check_interval);
-  if (fleet_ == nullptr) find_established_peer();
+  find_established_peer();
 }
 
 void Node::find_established_peer() {

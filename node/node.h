@@ -45,6 +45,8 @@ class Fleet {
   virtual ~Fleet() = default;
   // Returns true if a seed or the snapshot has named another cell.
   virtual bool is_expected() const = 0;
+  // Returns true if a seed has found no trace of this cell, so that it has no former members.
+  virtual bool is_new_cell() const = 0;
   // Returns true once the node has its cell's table and has reached a peer on the backbone.
   virtual bool is_joined() = 0;
   // Returns the state of the members of other cells that the node stores.

@@ -8,7 +8,8 @@ CellMajority::CellMajority(Topology& topology, RollCalls& calls)
     : topology_(topology), calls_(calls), check_(topology.cell().context(), [this] { check(); }) {
   rows_ = topology.cell().mirror().changes().add([this](const auto& change) {
     const events::Member& row = change.event;
-    if (row.change == MemberEventKind::failed && !topology_.siblings().empty()) {
+    if (row.change == MemberEventKind::failed &&
+        (!topology_.siblings().empty() || topology_.has_lost_backbone())) {
       unconfirmed_.emplace(row.name);
       check_.after({});
     } else if (row.change && !unconfirmed_.empty()) {
@@ -33,18 +34,12 @@ void CellMajority::check() {
     if (std::ranges::count(siblings, row.endpoint) == 0) agents.push_back(row.endpoint);
   });
   const std::size_t enough = std::min(voters, RollCall::agents_max + 1) / 2;
-  const auto done = [this, enough, voters, failed = unconfirmed_,
+  const auto done = [this, enough, failed = unconfirmed_,
                      began = cell.context().host.now()](const std::vector<Endpoint>& present) {
-    const auto is_present = [&](const Endpoint& at) { return std::ranges::count(present, at) > 0; };
-    const auto has_lowest_address = [&] {
-      return std::ranges::all_of(topology_.siblings(), [&](const Endpoint& at) {
-        return encode_fields(topology_.options().advertise) < encode_fields(at);
-      });
-    };
-    if (present.size() >= enough) reached_at_ = began;
-    const bool wins_tie = 2 * (present.size() + 1) == voters && has_lowest_address();
-    finish(failed, present.size() >= enough || wins_tie ||
-                       std::ranges::all_of(topology_.siblings(), is_present));
+    const bool has_majority = present.size() >= enough;
+    if (has_majority) reached_at_ = began;
+    if (!has_majority) topology_.set_minority(static_cast<std::uint32_t>(present.size() + 1));
+    finish(failed, has_majority ? Verdict::confirms : judge_minority(present));
   };
   call_ = std::make_unique<RollCall>(calls_, RollCall::Options{.cell = topology_.options().cell,
                                                                .agents = std::move(agents),
@@ -53,9 +48,22 @@ void CellMajority::check() {
                                                                .done = done});
 }
 
-void CellMajority::finish(const Names& failed, bool confirms) {
+CellMajority::Verdict CellMajority::judge_minority(const std::vector<Endpoint>& present) const {
+  if (!topology_.leads_minorities(present)) return Verdict::yields;
+  const bool expired =
+      retains() && topology_.cell().context().host.now() >= retains_since_ + minority_time;
+  return topology_.has_lost_backbone() && !expired ? Verdict::retains : Verdict::confirms;
+}
+
+void CellMajority::finish(const Names& failed, Verdict verdict) {
   call_ = nullptr;
-  if (!std::exchange(yields_, !confirms) && yields_) {
+  if (verdict == Verdict::retains && unconfirmed_.empty()) verdict = Verdict::confirms;
+  const bool changed = std::exchange(verdict_, verdict) != verdict;
+  if (verdict == Verdict::confirms) topology_.set_minority(std::nullopt);
+  if (changed && retains()) {
+    retains_since_ = topology_.cell().context().host.now();
+    for (const std::string& name : unconfirmed_) changes.notify(name);
+  } else if (changed && yields()) {
     topology_.cell()
         .context()
         .log.refused("cell minority")
@@ -65,9 +73,9 @@ void CellMajority::finish(const Names& failed, bool confirms) {
     yielded.notify();
   }
   for (const std::string& name : failed) {
-    if (confirms && unconfirmed_.erase(name) > 0) confirmations.notify(name);
+    if (verdict == Verdict::confirms && unconfirmed_.erase(name) > 0) changes.notify(name);
   }
-  if (yields_ || !unconfirmed_.empty()) check_.after({});
+  if (verdict != Verdict::confirms || !unconfirmed_.empty()) check_.after({});
 }
 
 }  // namespace starling::fleet

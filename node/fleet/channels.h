@@ -36,6 +36,7 @@ enum class ChannelKind : std::uint32_t {
   explain_in_cell = 17,
   cell_failure = 18,
   locate = 19,
+  backbone_state = 21,
 };
 
 class Channels;

@@ -30,6 +30,11 @@ std::optional<Contact> contact_of(const member::MemberView& row) {
                  *gossip, row.endpoint};
 }
 
+CellSummary summary_of(const member::MemberView& row) {
+  return read_message<CellSummary>(as_bytes(find_tag(row.tags, summary_tag).value_or("")))
+      .value_or(CellSummary{});
+}
+
 events::Member event_of(const member::MemberView& row, std::optional<MemberEventKind> change,
                         std::string& meta) {
   meta.assign("\xff").append(row.tags);  // Serf's marker of tags

@@ -41,6 +41,8 @@ struct Contact {
 inline constexpr const char* gossip_tag = "at";        // encode_fields() of Contact::gossip
 inline constexpr const char* directory_tag = "view";   // present on a directory
 inline constexpr const char* summary_tag = "summary";  // encode_fields() of a CellSummary
+// On a member without its cell's majority: encode_fields() of the u32 of agents that it reaches.
+inline constexpr const char* minority_tag = "min";
 std::optional<Contact> contact_of(const member::MemberView& row);
 
 struct CellSummary {
@@ -57,6 +59,8 @@ struct CellSummary {
     field("successors", self.successors);
   }
 };
+// Returns the summary in a row of the backbone, or an empty one.
+CellSummary summary_of(const member::MemberView& row);
 
 struct CellInfo {
   std::string name, zone;

@@ -6,6 +6,7 @@
 #include "node/fleet/name_conflicts.h"
 #include "node/fleet/placement.h"
 #include "node/fleet/requests.h"
+#include "node/fleet/table_check.h"
 #include "node/fleet/view.h"
 
 namespace starling::fleet {
@@ -61,6 +62,7 @@ class Node final : member::FleetLink {
 
   PlacementServer placement_{topology, channels, cells, roster};
   NameConflicts name_conflicts_{topology, channels};
+  TableCheck table_check_{topology, channels, roll_calls};
   RequestServer request_server_{topology, channels, majority, view};
   unsigned peers_chosen_ = 0;  // alternates between the backbone and the cell
 };

@@ -169,10 +169,10 @@ void PlacementServer::respond(const PlacementRequest& request, const std::vector
   Placement placement{.cell = request.cell.empty() ? assign(request, cells) : request.cell,
                       .seed_cell = topology_.options().cell};
   const auto cell = std::ranges::find(cells, placement.cell, &CellInfo::name);
+  if (cell != cells.end()) placement.alive = cell->summary.alive;
   if (cell != cells.end() && !cell->bridges.empty()) {
     if (const std::string error = conflict_between(request, *cell); !error.empty())
       return reply.finish(error);
-    placement.alive = cell->summary.alive;
     placement.members = cell->bridges;
   } else if (request.cell.empty()) {
     placement.members = {request.gossip};  // it asks again with the name

@@ -34,7 +34,7 @@ struct PlacementRequest {
 
 struct Placement {
   std::string cell, seed_cell;
-  std::uint64_t alive = 0;        // in the cell; 0 if it is new or unreachable
+  std::uint64_t alive = 0;        // by its last summary; 0 if the cell is new
   std::vector<Endpoint> members;  // to join. For a new cell, they include the requester.
 
   static constexpr const char* label = "placement";

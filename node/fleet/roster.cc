@@ -1,6 +1,7 @@
 #include "node/fleet/roster.h"
 
 #include "core/swim/tree_position.h"
+#include "node/fleet/table_check.h"
 #include "node/order/host.h"
 
 namespace starling::fleet {
@@ -52,7 +53,8 @@ std::optional<Endpoint> Roster::address_of(std::string_view name) const {
 }
 
 void Roster::on_backbone_member(const events::Member& event) {
-  if (topology_.options().sequencer && event.name != topology_.cell().name()) {
+  if (topology_.options().sequencer && !is_inherited(event.versions) &&
+      event.name != topology_.cell().name()) {
     for (member::Service* service : topology_.cell().services()) service->on_remote_member(event);
   }
   const std::string name(event.name);

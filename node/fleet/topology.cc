@@ -23,8 +23,9 @@ constexpr unsigned warning_ticks = 3, resignation_ticks = 10;
 constexpr unsigned cell_ping_ticks = 10, cell_silence_ticks = cell_ping_ticks + 5;
 constexpr std::array bridge_ping{static_cast<std::byte>(DirectMessageKind::backbone_ping)},
     bridge_ack{static_cast<std::byte>(DirectMessageKind::backbone_ack)};
-// After this time, a new agent in a cell that stays split serves the part that it knows.
-constexpr Duration cell_merge_time_max = std::chrono::seconds(30);
+// New agents cannot tell a new fleet or cell from their own restart. Former peers contact them
+// about once per tick, so this much silence is taken for their absence.
+constexpr Duration founding_time = 4 * topology_tick;
 constexpr Duration contacts_refresh_interval = std::chrono::seconds(30);
 // The first request is only the kind.
 constexpr std::array repeated_contacts_request{
@@ -45,6 +46,13 @@ std::string hashed_label(const std::string& text, std::size_t bytes) {
 bool lists_alive(member::Member& cluster, std::string_view name) {
   const auto row = cluster.mirror().find(name);
   return row && row->status == MemberStatus::alive;
+}
+
+std::optional<std::uint64_t> minority_of(const member::MemberView& row) {
+  const auto size =
+      read_message<std::uint32_t>(as_bytes(find_tag(row.tags, minority_tag).value_or("")));
+  if (!size) return std::nullopt;
+  return *size;
 }
 
 EngineOptions backbone_options(EngineOptions options, const FleetOptions& fleet) {
@@ -93,6 +101,10 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
   cell_.direct().read({DirectMessageKind::contacts_request}, [this](const ReplyTo& from,
                                                                     Bytes request) {
     const std::vector<Contact> contacts = from.proven ? current_contacts() : std::vector<Contact>();
+    if (from.proven && is_joining() && std::ranges::count(requesters_, from.at) == 0) {
+      if (requesters_.size() == random_contacts_max) requesters_.erase(requesters_.begin());
+      requesters_.push_back(from.at);
+    }
     if (contacts.empty() && request.size() > 1) return;
     cell_.direct().reply(from,
                          as_bytes(encode_fitting(Contacts{}, contacts, direct_message_bytes_max)));
@@ -102,7 +114,9 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
     if (!response || !from.proven) return;
     if (response->contacts.raw.empty())
       return cell_.direct().reply(from, repeated_contacts_request);
-    on_contacts(response->contacts.to_vector());
+    const std::vector<Contact> contacts = response->contacts.to_vector();
+    if (contacts.front().gossip != from.at) lost_seeds_.erase(from.at);  // it runs, as no bridge
+    on_contacts(contacts);
   });
   cell_.direct().read({DirectMessageKind::backbone_ping}, [this](const ReplyTo& from, Bytes) {
     cell_.direct().reply(from, bridge_ack);
@@ -131,7 +145,10 @@ void Topology::assign_cell(std::string cell) {
 
 void Topology::add_seed(const Endpoint& seed) {
   if (seed == options_.advertise || std::ranges::count(seeds_, seed) > 0) return;
-  if (seeds_.size() == seeds_max) seeds_.erase(seeds_.begin());
+  if (seeds_.size() == seeds_max) {
+    lost_seeds_.erase(seeds_.front());
+    seeds_.erase(seeds_.begin());
+  }
   seeds_.push_back(seed);
   next_request_ = now();
   if (options_.sequencer || options_.directory) request_contacts(seed);
@@ -139,6 +156,55 @@ void Topology::add_seed(const Endpoint& seed) {
 
 void Topology::end_start_delay() {
   if (std::exchange(delayed_until_, Instant{}) != Instant{}) update_role_.after({});
+}
+
+void Topology::on_search(member::ClusterSearch search) {
+  established_ = search >= member::ClusterSearch::found;
+  update_role_.after({});
+}
+
+std::vector<Endpoint> Topology::known_agents() {
+  std::vector<Endpoint> all, others = bridges();
+  for (const Contact& contact : current_contacts()) all.push_back(contact.gossip);
+  for (const Contact& contact : contacts_) others.push_back(contact.gossip);
+  for (const auto* list : {&seeds_, &requesters_})
+    others.insert(others.end(), list->begin(), list->end());
+  rng_.shuffle(std::span(others));
+  for (const Endpoint& agent : others) {
+    if (std::ranges::count(all, agent) == 0) all.push_back(agent);
+  }
+  std::erase(all, options_.advertise);
+  return all;
+}
+
+void Topology::defer_founding() {
+  founds_at_ = now() + founding_time;
+}
+
+void Topology::confirm_table() {
+  founds_at_ = {};
+  update_link();
+  if (!is_joining()) update_role_.after({});
+}
+
+void Topology::set_minority(std::optional<std::uint32_t> reached) {
+  if (reached) reached = std::max(reached, minority_);  // samples must not keep changing the tag
+  if (std::exchange(minority_, reached) != reached) update_role_.after({});
+}
+
+bool Topology::leads_minorities(const std::vector<Endpoint>& present) const {
+  return std::ranges::all_of(siblings_, [&](const auto& sibling) {
+    const auto& [name, gossip] = sibling;
+    if (name == cell_.name() || std::ranges::count(present, gossip) > 0) return true;
+    const auto reached = minority_of(*backbone_->mirror().find(name));
+    return reached && std::pair(*reached, encode_fields(options_.advertise)) <
+                          std::pair(std::uint64_t{minority_.value_or(0)}, encode_fields(gossip));
+  });
+}
+
+bool Topology::has_lost_backbone() const {
+  if (backbone_ == nullptr || !knows_other_cells()) return false;
+  return !connected() || backbone_->mirror().living() <= siblings_.size();
 }
 
 std::vector<Endpoint> Topology::bridges() {
@@ -192,7 +258,14 @@ std::string Topology::loading() const {
          "; start an agent or a managed node in it";
 }
 
+void Topology::track_seed(const Endpoint& gossip, MemberStatus status) {
+  lost_seeds_.erase(gossip);
+  if (!member::is_live_status(status) && std::ranges::count(seeds_, gossip) > 0)
+    lost_seeds_.insert(gossip);
+}
+
 void Topology::on_member(const events::Member& event) {
+  track_seed(event.endpoint, event.status);
   if (event.name == cell_.name()) {
     declines_ = own_bridge_tag() == bridge_never;
     update_role_.after({});
@@ -226,12 +299,13 @@ void Topology::on_backbone_member(std::string_view name) {
   for (member::Service* service : cell_.services()) service->on_remote_peers();
   const auto row = backbone_->mirror().find(name);
   if (!row) return;
-  if (!member::is_live_status(row->status) && find_tag(row->tags, directory_tag)) {
-    if (const auto contact = contact_of(*row)) lost_directories_[contact->name] = contact->gossip;
-  }
+  const auto contact = contact_of(*row);
+  if (contact) track_seed(contact->gossip, row->status);
+  if (contact && !member::is_live_status(row->status) && find_tag(row->tags, directory_tag))
+    lost_directories_[contact->name] = contact->gossip;
   if (find_tag(row->tags, cell_tag) != options_.cell) {
     other_cells_ = std::max(other_cells_, OtherCells::listed);
-  } else if (const auto contact = contact_of(*row); contact && row->status == MemberStatus::alive) {
+  } else if (contact && row->status == MemberStatus::alive) {
     siblings_[contact->name] = contact->gossip;
   }
 }
@@ -270,11 +344,7 @@ std::vector<CellInfo> Topology::cells() {
   std::vector<CellInfo> all;
   for (const auto& [key, row] : rows) {
     const auto [cell, failed, hash] = key;
-    CellSummary summary =
-        cell == options_.cell
-            ? summarize()
-            : read_message<CellSummary>(as_bytes(find_tag(row.tags, summary_tag).value_or("")))
-                  .value_or(CellSummary{});
+    CellSummary summary = cell == options_.cell ? summarize() : summary_of(row);
     std::vector<Endpoint> candidates = std::exchange(summary.successors, {});
     if (all.empty() || all.back().name != cell) {
       all.push_back({.name = std::string(cell),
@@ -302,6 +372,8 @@ void Topology::tick() {
     repair_backbone();
     ping_backbone();
     merge_cell();
+    if (is_joining()) join_prober(*backbone_);
+    if (!established_ && !has_cell_table_ && !cell_.join_monitor().has_table()) join_prober(cell_);
   } else if (!lacks_bridge() || !has_cell()) {
     silent_ticks_ = 0;
   } else if (++silent_ticks_ == warning_ticks) {
@@ -410,7 +482,8 @@ void Topology::update_role() {
     if (backbone_ == nullptr) start_backbone();
   } else if (backbone_ != nullptr && !is_leaving() &&
              (!alive || now() >= needed_at_ + handover_time)) {
-    if (!alive && link_ == Link::joining && backbone_->mirror().living() <= 1) return;  // no routes
+    // The last events of an agent that leaves still need routes.
+    if (!alive && is_joining() && backbone_->mirror().living() <= 1) return;
     link_ = Link::leaving;
     backbone_->leave([this](const events::Done&) { link_ = Link::left; });
   }
@@ -427,34 +500,41 @@ bool Topology::awaits_successor() const {
 }
 
 void Topology::update_link() {
-  if (link_ == Link::joining) {
-    const bool settled = now() >= backbone_started_ + start_delay;
-    const bool waits =
-        other_cells_ == OtherCells::listed ? !joining_.empty() : expects_other_cells_;
-    if (backbone_->join_monitor().state() == member::JoinState::loading ||
-        (other_cells_ != OtherCells::joined && (waits || !settled)))
+  if (is_joining()) {
+    const bool confirmed = founds_at_ == Instant{};
+    const bool waits = other_cells_ == OtherCells::unseen
+                           ? expects_other_cells_
+                           : other_cells_ == OtherCells::listed && !confirmed && !joining_.empty();
+    if (waits || now() < founds_at_ ||
+        backbone_->join_monitor().state() == member::JoinState::loading)
       return;
   }
   link_ = now() - acked_at_ > isolation_time ? Link::isolated : Link::serving;
-}
-
-bool Topology::has_waited_for_fleet() const {
-  return now() >= started_ + cell_merge_time_max;
 }
 
 bool Topology::has_cell_table() {
   using enum member::JoinState;
   const member::JoinState state = cell_.join_monitor().state();
   if (has_cell_table_ || state == loading) return has_cell_table_;
-  if (state == alone)
+  if (state == alone) {
+    if (!has_backbone_table() || !siblings().empty()) return false;
+    // The cell may have yet to replace its failed bridges.
     return has_cell_table_ =
-               has_backbone_table() && siblings_.size() == siblings_.count(cell_.name());
-  // The table may come from a peer that has just restarted too.
-  const auto listed = [this](const auto& sibling) {
-    return cell_.mirror().row_of(sibling.first).has_value();
-  };
-  return has_cell_table_ = (has_backbone_table() && std::ranges::all_of(siblings_, listed)) ||
-                           has_waited_for_fleet();
+               now() >= backbone_started_ + founding_time ||
+               !backbone_->mirror().any_of({.statuses = {MemberStatus::failed}},
+                                           [this](const auto& row) { return can_bridge(row); });
+  }
+  // Of two parts that cannot merge, the larger one is the cell.
+  const bool whole =
+      established_ && std::ranges::all_of(siblings_, [this](const auto& sibling) {
+        const auto listed = cell_.mirror().find(sibling.first);
+        if (listed && listed->status != MemberStatus::failed) return true;
+        const member::MemberView row = *backbone_->mirror().find(sibling.first);
+        return (listed || merge_failed_) &&
+               minority_of(row).value_or(summary_of(row).alive) <= cell_.mirror().living();
+      });
+  has_cell_table_ = whole && has_backbone_table();
+  return whole;
 }
 
 member::Tags Topology::backbone_tags() {
@@ -464,6 +544,9 @@ member::Tags Topology::backbone_tags() {
                     {gossip_tag, encode_fields(options_.advertise)},
                     {summary_tag, summary_}};
   if (options_.directory) tags[directory_tag] = "all";
+  // A new member of a smaller part has seen no failure, and must not make the largest part yield.
+  if (minority_ || (merge_failed_ && !has_cell_table()))
+    tags[minority_tag] = encode_fields(minority_.value_or(0));
   for (const auto& [key, value] : member::decode_tags(cell_.mirror().find(cell_.name())->tags)) {
     if (key == detect_tag || key.starts_with(order::sequencer_tag)) tags[key] = value;
   }
@@ -505,7 +588,8 @@ void Topology::merge_cell() {
       commands::Join{.at = sibling->second, .ignore_old = !row},
       [this, peer = sibling->first, known = row.has_value()](const events::Done& done) {
         merging_ = false;
-        if (done.result == CommandResult::ok || known) return;
+        merge_failed_ = done.result != CommandResult::ok;
+        if (!merge_failed_ || known) return;
         cell_.context()
             .log.refused("cell merge")
             .warn(
@@ -514,6 +598,16 @@ void Topology::merge_cell() {
                 "agents the same -cell-serf",
                 options_.cell, peer);
       });
+}
+
+// Peers that have not noticed a restart only probe this member.
+void Topology::join_prober(member::Member& cluster) {
+  if (cluster.join_monitor().state() == member::JoinState::loading) return;
+  cluster.commands().request_stats([&cluster](const Stats* stats) {
+    if (stats == nullptr || stats->unknown_prober.at.address.empty()) return;
+    cluster.commands().send(
+        commands::Join{.at = stats->unknown_prober.at, .announce = true, .ignore_old = true}, {});
+  });
 }
 
 void Topology::start_backbone() {
@@ -550,6 +644,7 @@ void Topology::start_backbone() {
   });
   backbone_changes.notify(backbone_);
   acked_at_ = whole_at_ = next_request_ = backbone_started_ = now();
+  founds_at_ = std::max(now() + start_delay, established_ ? now() : started_ + founding_time);
   request_from_seed();
   repair_backbone();
 }
@@ -579,7 +674,15 @@ void Topology::repair_backbone() {
   if (living <= 1) {
     for (const auto& [hash, bridge] : bridges_) request_contacts(bridge);
   }
-  if (rng_.below(living + 1) > repairs_per_tick) return;
+  // Only its own cell notices the loss of a seed that is no bridge.
+  const bool repairs = rng_.below(living + 1) <= repairs_per_tick;
+  for (const Endpoint& seed : lost_seeds_) {
+    const auto is_seed = [&](const member::MemberView& row) { return row.endpoint == seed; };
+    if (repairs ||
+        cell_.mirror().any_of({.statuses = {MemberStatus::failed, MemberStatus::left}}, is_seed))
+      request_contacts(seed);
+  }
+  if (!repairs) return;
   // A directory that restarts without seeds would soon take its own cell for the whole fleet.
   if (!lost_directories_.empty()) {
     const auto count = static_cast<std::uint32_t>(lost_directories_.size());
@@ -617,15 +720,19 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
     next_request_ = now() + (sufficient ? contacts_refresh_interval : interval);
     return;
   }
+  join_backbone(first);
+}
+
+void Topology::join_backbone(const Contact& peer) {
   // A join of an unreachable peer lasts until its timeout, and must not delay other joins.
   const bool busy = !joining_.empty() && now() < join_started_ + topology_tick;
-  if (busy || is_leaving() || first.name == cell_.name() || !joining_.insert(first.name).second)
+  if (busy || is_leaving() || peer.name == cell_.name() || !joining_.insert(peer.name).second)
     return;
   join_started_ = now();
   backbone_->commands().send(
-      commands::Join{.at = first.backbone, .announce = true, .ignore_old = true},
-      [this, first, outside](const events::Done& done) {
-        joining_.erase(first.name);
+      commands::Join{.at = peer.backbone, .announce = true, .ignore_old = true},
+      [this, peer, outside = peer.cell != options_.cell](const events::Done& done) {
+        joining_.erase(peer.name);
         if (outside && done.result == CommandResult::ok) other_cells_ = OtherCells::joined;
         update_role_.after(std::chrono::milliseconds(100));  // the join monitor's interval
         if (done.result == CommandResult::ok) return;
@@ -634,7 +741,7 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
             .warn(
                 "fleet: Failed to join the backbone, will retry: peer={} address={}; allow TCP and "
                 "UDP to this port",
-                first.name, member::format_endpoint(first.backbone));
+                peer.name, member::format_endpoint(peer.backbone));
       });
 }
 
@@ -653,9 +760,10 @@ std::optional<Contact> Topology::random_contact() {
 
 std::optional<std::vector<Endpoint>> Topology::backbone_peers() {
   const bool joins = !is_leaving() && (backbone_ != nullptr || bridge_rank()) &&
-                     !(connected() && has_cell_table());
-  const bool lacks_cells = !has_backbone_table() && knows_other_cells();
-  if (!has_cell() || (joins && (lacks_cells || !has_waited_for_fleet()))) return std::nullopt;
+                     !(has_backbone_table() && has_cell_table());
+  // A fleet of one cell does not need its backbone.
+  if (!has_cell() || (joins && (knows_other_cells() || silent_ticks_ < warning_ticks)))
+    return std::nullopt;
   std::vector<Endpoint> peers;
   if (backbone_ == nullptr) return peers;
   member::MembersMirror::Walk walk;

@@ -64,10 +64,31 @@ class Topology final : member::Service {
 
   // Adds the gossip address of any agent of the fleet.
   void add_seed(const Endpoint& seed);
-  // Lets a bridge start at once, because it has events for other cells.
+  // Lets a bridge start at once, because it founds its cell or has events for other cells.
   void end_start_delay();
   // Records that the fleet has another cell; see connected().
   void expect_other_cells() { expects_other_cells_ = true; }
+  // Follows the node's search for its cell, which is over unless reported otherwise.
+  void on_search(member::ClusterSearch search) override;
+
+  // The steps of TableCheck, which require is_joining().
+  bool is_joining() const { return link_ == Link::joining; }
+  // Returns gossip addresses that may belong to the backbone, those of its live members first.
+  std::vector<Endpoint> known_agents();
+  // Starts a push/pull, unless one has just started.
+  void join_backbone(const Contact& peer);
+  // Records that an established member of the backbone has responded.
+  void defer_founding();
+  // Records that the table has the members of such a peer.
+  void confirm_table();
+
+  // Sets or removes minority_tag.
+  void set_minority(std::optional<std::uint32_t> reached);
+  // Returns true if each sibling that is not `present` has a lower minority_tag than this agent.
+  // The address decides a tie.
+  bool leads_minorities(const std::vector<Endpoint>& present) const;
+  // Returns true if this member of the backbone knows other cells, and reaches none on it.
+  bool has_lost_backbone() const;
 
   const FleetOptions& options() const { return options_; }
   member::Member& cell() { return cell_; }
@@ -91,15 +112,15 @@ class Topology final : member::Service {
   bool has_serf_members() const { return has_serf_members_; }
   // Returns true if the agent is on the backbone, has its table and reaches its members.
   bool connected() const { return link_ == Link::serving; }
-  // Returns true once the agent has loaded its cell's member table, or has found on the backbone
-  // that the cell has no other member. A restarted agent can reach the backbone before its cell.
+  // Like connected(), but also while no member responds.
+  bool has_backbone_table() const { return link_ == Link::serving || link_ == Link::isolated; }
+  // Returns true once the agent has the table of an established cell, of which the backbone shows
+  // no other part, or has found on the backbone that the cell has no other member.
   bool has_cell_table();
   // Returns true if the backbone or a seed has shown another cell.
   bool knows_other_cells() const {
     return other_cells_ != OtherCells::unseen || expects_other_cells_;
   }
-  // Returns true once the agent has been in its cell for 30 s, after which it serves what it has.
-  bool has_waited_for_fleet() const;
   // Returns true if no bridge of a lower rank is on the backbone.
   bool is_first_bridge() const;
   // Returns true if the backbone has members of this cell that the cell itself does not list.
@@ -136,7 +157,6 @@ class Topology final : member::Service {
   enum class OtherCells : std::uint8_t { unseen, listed, joined };
   using Rank = std::pair<bool, NameHash>;  // whether the member has bridge_tag, and its name
 
-  bool has_backbone_table() const { return link_ == Link::serving || link_ == Link::isolated; }
   bool is_leaving() const { return link_ >= Link::leaving; }
   bool awaits_successor() const;
   Instant now() const { return cell_.context().host.now(); }
@@ -144,6 +164,7 @@ class Topology final : member::Service {
   bool take(const events::User&) override { return false; }
   void on_keyring(const Keyring& keyring) override;
   void on_backbone_member(std::string_view name);
+  void track_seed(const Endpoint& gossip, MemberStatus status);
   CellSummary summarize();
   member::Tags backbone_tags();
   void publish_tags();
@@ -154,6 +175,7 @@ class Topology final : member::Service {
   bool is_on_probation() const;
   std::optional<std::string_view> own_bridge_tag() const;
   void merge_cell();
+  void join_prober(member::Member& cluster);
   void request_from_seed();
   void tick();
   void update_role();
@@ -185,6 +207,10 @@ class Topology final : member::Service {
   Instant backbone_started_{}, next_summary_{}, acked_at_{}, whole_at_{};
   std::map<std::string, Endpoint> siblings_;  // the live backbone members with this cell's name
   std::map<std::string, Endpoint> lost_directories_;  // failed or left
+  std::set<Endpoint> lost_seeds_;                     // likewise, in this cell or on the backbone
+  std::vector<Endpoint> requesters_;  // of contacts, the latest ones while is_joining()
+  Instant founds_at_{};               // when the agent takes its backbone for the only one
+  std::optional<std::uint32_t> minority_;
   Link link_ = Link::off;
   OtherCells other_cells_ = OtherCells::unseen;
   unsigned silent_ticks_ = 0;  // since the last ack on the backbone
@@ -196,6 +222,8 @@ class Topology final : member::Service {
   std::set<std::string> joining_;  // the peers of the joins in progress
   Instant join_started_{};         // of the latest join
   bool finishing_ = false, has_cell_table_ = false;
+  bool established_ = true;    // see on_search()
+  bool merge_failed_ = false;  // see merge_cell()
 };
 
 }  // namespace starling::fleet

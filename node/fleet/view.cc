@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/swim/detect_time.h"
+#include "node/fleet/table_check.h"
 #include "node/member/base/address_text.h"
 
 namespace starling::fleet {
@@ -66,7 +67,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
       apply_(context_, [this] { resume_feeds(); }),
       probe_(context_, [this] { probe_feeds(); }),
       recheck_(context_, [this] { check_duplicates(); }) {
-  confirmations_ = majority.confirmations.add([this](std::string_view name) {
+  confirmations_ = majority.changes.add([this](std::string_view name) {
     cell_server_.send_row(name);
     if (directory_server_) directory_server_->send_row(name);
   });
@@ -121,7 +122,8 @@ FeedRow View::exported(const member::MemberView& row, bool merged) const {
   if (merged && is_remote(row.name)) {
     result.retained = retains(*rows_->row_of(row.name));
   } else if (majority_.is_unconfirmed(row.name)) {
-    result.status = MemberStatus::alive;
+    result.retained = majority_.retains();
+    if (!result.retained) result.status = MemberStatus::alive;
   }
   return result;
 }
@@ -164,8 +166,11 @@ std::vector<std::string> View::unreachable_cells() const {
 
 void View::on_backbone_member(const events::Member& event) {
   const std::string name(event.name);
-  if (const auto earlier = bridge_cells_.extract(name))
-    feeds_[earlier.mapped()].bridges.erase(name);
+  if (const auto earlier = bridge_cells_.extract(name)) {
+    Feed& feed = feeds_[earlier.mapped()];
+    feed.bridges.erase(name);
+    feed.forgotten = is_inherited(event.versions);
+  }
   connect_.after({});
   const auto row = topology_.backbone()->mirror().find(name);
   if (!row || row->status == MemberStatus::left) return;
@@ -223,7 +228,12 @@ void View::call_roll(Feed& feed) {
                             }};
   if (feed.channel) options.agents = {feed.server};
   options.preferred = options.agents.size();
-  for (const auto& [name, bridge] : feed.bridges) options.agents.push_back(bridge.gossip);
+  for (const auto& [name, bridge] : feed.bridges) {
+    options.agents.push_back(bridge.gossip);
+    if (feed.loaded || topology_.backbone() == nullptr) continue;
+    if (const auto row = topology_.backbone()->mirror().find(name))
+      std::ranges::copy(summary_of(*row).successors, std::back_inserter(options.agents));
+  }
   bool detects = feed.weight == 0;
   for (const std::uint32_t index : feed.rows) {
     const member::MemberView row = row_at(index);
@@ -264,7 +274,8 @@ View::CellState View::next_state(const Feed& feed) const {
     return context_.host.now() - std::max(since, feed.state_at);
   };
   if (feed.state == left && elapsed({}) >= left_cell_time) return removed;
-  if (feed.bridges.empty() || feed.state == left) return left;
+  const bool has_left = feed.bridges.empty() && !(feed.forgotten && feed.weight > 0);
+  if (has_left || feed.state == left) return left;
   if (feed.state == silent) return retained;
   const bool releases =
       elapsed(minority_at_) >= recovery_time || elapsed(alone_at_) >= minority_time;

@@ -20,7 +20,7 @@ class View {
   // As in a flat cluster, members are retained for this long after contact with a majority has
   // returned, or while only a minority responds.
   static constexpr Duration recovery_time = std::chrono::seconds(90),
-                            minority_time = std::chrono::minutes(15);
+                            minority_time = CellMajority::minority_time;
 
   // The arguments must outlive the view. Create it before the first poll of the cell's member.
   View(Topology& topology, Channels& channels, Roster& roster, RollCalls& roll_calls,
@@ -73,6 +73,7 @@ class View {
     std::unique_ptr<RollCall> roll_call;
     std::vector<Endpoint> present;    // at the last roll call; they replace the bridges
     std::size_t weight = 0;           // its live and retained rows
+    bool forgotten = false;           // its last bridge was an inherited row, and has not left
     bool loaded = false;              // a snapshot has ended at some time
     bool current = false;             // the snapshot of `channel` has ended
     bool refused = false;             // a row of `channel` exceeded FleetOptions::rows_max

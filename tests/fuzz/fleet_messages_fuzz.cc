@@ -4,6 +4,7 @@
 #include "node/fleet/name_conflicts.h"
 #include "node/fleet/placement.h"
 #include "node/fleet/request_server.h"
+#include "node/fleet/table_check.h"
 #include "tests/fuzz/round_trip.h"
 
 namespace starling::fleet {
@@ -12,7 +13,7 @@ namespace {
 void check_fleet_messages(Bytes input) {
   check_round_trips<CellInfo, PlacementRequest, Placement, NameConflict, CellQuery, CellQueryResult,
                     CellKeyRequest, CellKeyResult, CellForceLeave, LocateRequest, MessagePart,
-                    Contacts, RollCallPing, RollCallAck, FeedRow>(input);
+                    Contacts, RollCallPing, RollCallAck, FeedRow, BackboneState>(input);
   if (const auto row = read_message<FeedRow>(input)) {
     if (row->status != MemberStatus::none) member::decode_tags(row->tags);
     has_subscribed_tag(row->tags, row->name);

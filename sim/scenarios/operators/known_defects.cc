@@ -10,8 +10,6 @@ std::span<const KnownDefect> known_defects() {
   static const std::vector<KnownDefect> defects{
       {"future-timestamp-persists-in-cells", Rule::earlier_write_wins,
        {cells, kv, wrong_clock}, outages | Features{loss, jitter, competing_traffic}, {steps_in_faults}, 282},
-      {"directory-starts-without-a-cell", Rule::ready_without_members,
-       {cells, lookups, steps_in_faults}, {backbone_blocked}, {rolling_restart}, 1},
   };
   // clang-format on
   return defects;

@@ -24,5 +24,20 @@ TEST_F(FleetTest, BridgeThatIsCutOffFromItsCellExportsNoFailure) {
   }
 }
 
+TEST_F(FleetTest, LargestOfThreeMinoritiesServesTheCell) {
+  std::map<std::size_t, std::size_t> sides;  // of 4, 3 and 3 agents, with one bridge each
+  for (const auto role : {sim::FleetRole::bridge, sim::FleetRole::ordinary}) {
+    for (const std::size_t agent : in_last_cell(role)) sides.emplace(agent, sides.size() % 3);
+  }
+  ASSERT_EQ(sides.size(), 10u);
+  cut([sides](std::size_t one, std::size_t other) {
+    return one >= 30 && other >= 30 && sides.at(one) != sides.at(other);
+  });
+  run_for(90s);
+  EXPECT_FALSE(cluster.fleet_node(0).view.stale());
+  for (const auto& [agent, side] : sides)
+    EXPECT_EQ(status_at(0, agent), side == 0 ? MemberStatus::alive : MemberStatus::failed) << agent;
+}
+
 }  // namespace
 }  // namespace starling::fleet

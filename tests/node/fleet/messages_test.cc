@@ -4,6 +4,7 @@
 #include "node/fleet/name_conflicts.h"
 #include "node/fleet/placement.h"
 #include "node/fleet/request_server.h"
+#include "node/fleet/table_check.h"
 #include "tests/node/fleet/fixture.h"
 #include "tests/support/field_table.h"
 
@@ -38,7 +39,7 @@ TEST(FleetMessages, TruncatedRowIsAnError) {
 TEST(FleetMessages, MatchesItsSpecification) {
   EXPECT_EQ(
       (test::missing_field_table<Contacts, Contact, RollCallPing, RollCallAck, FeedRow, CellInfo,
-                                 CellSummary, PlacementRequest, Placement, NameConflict, CellQuery,
+                                 CellSummary, PlacementRequest, Placement, NameConflict, BackboneState, CellQuery,
                                  CellQueryResult, CellKeyRequest, CellKeyResult, CellForceLeave,
                                  LocateRequest, MessagePart>()),
       "");

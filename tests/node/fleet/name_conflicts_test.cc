@@ -41,7 +41,12 @@ TEST_F(NameConflictsTest, NewcomerQuitsAndIsNeverListed) {
 TEST_F(NameConflictsTest, NewDirectoryListsTheOlderOfTwoEstablishedMembers) {
   add(3, "west", "web");
   run_for(10s);
-  add(1, "east", "web");
+  // As a bridge, it would find its rival without a directory.
+  start(1, {.options = {.node_name = "web",
+                        .tags = {{bridge_tag, bridge_never}},
+                        .retry_join = {"n000"}},
+            .cell = FleetOptions{.cell = "east"},
+            .kv = false});
   run_for(NameConflicts::newcomer_time);
   for (int run = 0; run < 4; ++run) {  // the order of the feeds varies
     add(4, "hub");
@@ -49,6 +54,15 @@ TEST_F(NameConflictsTest, NewDirectoryListsTheOlderOfTwoEstablishedMembers) {
     EXPECT_TRUE(lists(3));
   }
   EXPECT_TRUE(host(1)->lost.empty() && host(3)->lost.empty());
+}
+
+TEST_F(NameConflictsTest, LoneDuplicateOfABridgeQuits) {
+  add(1, "east", "web");
+  run_for(10s);
+  add(3, "north", "web");
+  EXPECT_TRUE(within(10s, [&] { return !host(3)->lost.empty(); }));
+  EXPECT_TRUE(host(1)->lost.empty());
+  EXPECT_GT(host(1)->logged("rename that member"), 0u);
 }
 
 TEST_F(NameConflictsTest, MemberThatHasMovedKeepsItsName) {

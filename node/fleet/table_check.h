@@ -1,0 +1,64 @@
+// TableCheck: decides when a new member of the backbone lists the whole fleet.
+//
+// A push/pull proves little: the peer may be as new, and its failed rows are not merged. The member
+// therefore calls an established one on the gossip port, and waits until it lists that peer and as
+// many live members. It also inherits the failed rows of directories and of cells without a live
+// bridge, which may have lost only the backbone. The engine does not know these rows, so each stays
+// in the mirror only while its agents answer roll calls. Control thread only.
+#pragma once
+
+#include "node/fleet/name_conflicts.h"
+#include "node/fleet/roll_call.h"
+
+namespace starling::fleet {
+
+// The first response to the caller's Contact. Each further one is a FeedRow to inherit.
+struct BackboneState {
+  Contact sender;
+  std::uint32_t others = 0;     // the live members that do not have the caller's name
+  std::vector<Contact> rivals;  // the live member of another cell that has it, if any
+
+  static constexpr const char* label = "backbone_state";
+  static void fields(auto& self, auto&& field) {
+    field("sender", self.sender);
+    field("others", self.others);
+    field("rivals", self.rivals);
+  }
+};
+
+// Returns true for the versions of an inherited row.
+inline bool is_inherited(const Versions& versions) {
+  return versions.protocol_max == 0;
+}
+
+class TableCheck {
+ public:
+  // The arguments must outlive this object.
+  TableCheck(Topology& topology, Channels& channels, RollCalls& roll_calls);
+
+ private:
+  member::MembersMirror& table() { return topology_.backbone()->mirror(); }
+  std::optional<Contact> own_contact();
+  void serve(Bytes request, Reply& reply);
+  void call();
+  void on_end(std::string_view error);
+  bool confirm();
+  void report_rival(const Contact& rival);
+  void inherit(member::MemberView row);
+  void review();
+  void forget(const std::string& name);
+
+  Topology& topology_;
+  Channels& channels_;
+  RollCalls& roll_calls_;
+  CallServer server_;
+  std::unique_ptr<Call> call_;
+  std::vector<std::string> responses_;  // of the latest call
+  std::optional<BackboneState> state_;  // the first of them, once all have arrived
+  std::list<Call> conflicts_;
+  std::map<std::string, std::unique_ptr<RollCall>> inherited_;  // by name
+  member::Timer review_;
+  member::CallbackHandle roles_, backbone_;
+};
+
+}  // namespace starling::fleet

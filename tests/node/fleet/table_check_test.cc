@@ -1,0 +1,150 @@
+#include "node/fleet/table_check.h"
+
+#include "tests/node/node_cluster.h"
+
+namespace starling::fleet {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Machines without data directories, so that a restart keeps no contacts.
+struct WholeFleetTest : testing::Test, node::NodeCluster {
+  // Each letter is the cell of one machine. A capital one is a directory and a seed.
+  bool form(std::string letters) {
+    cells = std::move(letters);
+    for (std::size_t machine = 0; machine < cells.size(); ++machine) boot(machine);
+    run_for(30s);
+    return all_ready();
+  }
+  void boot(std::size_t machine) {
+    cut_power(machine);
+    node::NodeSetup setup{
+        .options = {.tags = {{"svc.web", "80"}}},
+        .cell = FleetOptions{.cell = std::string(1, static_cast<char>(cells[machine] | ' ')),
+                             .directory = cells[machine] < 'a'},
+        .kv = false};
+    if (!setup.cell->directory) setup.cell->subscriptions = {"svc.web"};
+    for (std::size_t seed = 0; seed < cells.size(); ++seed) {
+      if (cells[seed] < 'a') setup.options.retry_join.push_back(sim::name_of(sim::node_id(seed)));
+    }
+    world.start(sim::node_id(machine), std::move(setup));
+  }
+  // Drops the traffic between two ports, in both directions. Backbone ports begin at `size`.
+  void block(const std::function<bool(std::size_t, std::size_t)>& blocks) {
+    world.links().add_rule(
+        ++rules, {.action = [=](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
+          return blocks(index_of(from), index_of(to)) || blocks(index_of(to), index_of(from))
+                     ? sim::LinkAction::drop
+                     : sim::LinkAction::pass;
+        }});
+  }
+  Node& fleet_at(std::size_t machine) { return host(machine)->cell->fleet; }
+  MemberStatus status_at(std::size_t observer, std::size_t subject) {
+    return host(observer)
+        ->members()
+        .find(sim::name_of(sim::node_id(subject)))
+        .value_or(member::MemberView{})
+        .status;
+  }
+  // Restarts these machines at once, and expects that no ready agent omits any of the others.
+  void restart(const std::set<std::size_t>& machines, Duration downtime) {
+    for (const std::size_t machine : machines) cut_power(machine);
+    run_for(downtime);
+    for (const std::size_t machine : machines) boot(machine);
+    for (int step = 0; step < 800; ++step) {
+      run_for(50ms);
+      for (std::size_t observer = 0; observer < cells.size(); ++observer) {
+        if (!host(observer)->ready() || !fleet_at(observer).view.complete()) continue;
+        for (std::size_t subject = 0; subject < cells.size(); ++subject) {
+          ASSERT_TRUE(machines.contains(subject) ||
+                      status_at(observer, subject) == MemberStatus::alive)
+              << observer << " omits " << subject << " at step " << step << " after "
+              << downtime / 1ms;
+        }
+      }
+    }
+  }
+
+  std::string cells;
+  std::uint32_t rules = 0;
+};
+
+TEST_F(WholeFleetTest, NewDirectoryListsACellWithoutTheBackboneUntilItFails) {
+  ASSERT_TRUE(form("Aabbcc"));
+  block([](std::size_t one, std::size_t other) { return one >= size + 4 && other < size + 4; });
+  run_for(1min);
+  restart({0}, 1s);
+  ASSERT_TRUE(host(0)->ready());
+  EXPECT_EQ(fleet_at(0).topology.cells().size(), 3u);
+  cut_power(4);
+  cut_power(5);
+  run_for(30s);
+  EXPECT_NE(status_at(0, 4), MemberStatus::alive);
+  EXPECT_EQ(fleet_at(0).topology.cells().size(), 2u);
+}
+
+TEST_F(WholeFleetTest, RestartedBridgesExportTheirWholeCell) {
+  ASSERT_TRUE(form("Abbbbbbb"));
+  std::set<std::size_t> bridges;
+  for (std::size_t machine = 1; machine < size; ++machine) {
+    if (fleet_at(machine).topology.bridge_rank()) bridges.insert(machine);
+  }
+  for (const Duration downtime : {0s, 2s, 5s}) {
+    block([bridges](std::size_t one, std::size_t other) {
+      return bridges.contains(one) && !bridges.contains(other) && other > 0 && other < size;
+    });
+    world.at_instant(world.now() + downtime + 3s, [this] { world.links().heal_all(); });
+    restart(bridges, downtime);
+    ASSERT_TRUE(all_ready());
+  }
+}
+
+TEST_F(WholeFleetTest, RestartedSeedsWaitForTheFleet) {
+  ASSERT_TRUE(form("ABCddddd"));
+  for (const Duration downtime : {0s, 2s, 20s}) {
+    restart({0, 1, 2}, downtime);
+    ASSERT_TRUE(all_ready());
+  }
+  block([](std::size_t one, std::size_t other) { return one >= size + 3 && other < size + 3; });
+  restart({0, 1, 2}, 5s);
+  world.links().heal_all();
+  EXPECT_TRUE(all_ready());
+}
+
+TEST_F(WholeFleetTest, NewDirectoryInTheMinorityOfItsCellIsNotReady) {
+  ASSERT_TRUE(form("ABbbbbb"));
+  block([](std::size_t one, std::size_t other) {
+    return (one == 1 || one == 7) && other > 1 && other < 7;
+  });
+  run_for(90s);
+  cells += 'B';
+  boot(7);
+  EXPECT_FALSE(within(1min, [&] { return host(7)->ready(); }));
+  world.links().heal_all();
+  EXPECT_TRUE(all_ready());
+}
+
+TEST_F(WholeFleetTest, DirectoryWithoutItsCellAndTheBackboneExportsRetainedRows) {
+  ASSERT_TRUE(form("Aaaabb"));
+  block([](std::size_t one, std::size_t) { return one == size; });
+  run_for(90s);
+  block([](std::size_t one, std::size_t other) { return one == 0 && other > 0 && other < 4; });
+  run_for(90s);
+  View& view = fleet_at(4).view;
+  for (const char* name : {"n001", "n002", "n003"})
+    EXPECT_TRUE(view.retains(view.members().row_of(name).value())) << name;
+  world.links().heal_all();
+  EXPECT_TRUE(within(2min, [&] { return !view.stale() && view.members().living() == 6; }));
+}
+
+TEST_F(WholeFleetTest, NewCellIsListedAsFastAsANewMember) {
+  ASSERT_TRUE(form("Aabb"));
+  cells += 'c';
+  boot(4);
+  run_for(500ms);
+  for (std::size_t machine = 0; machine < 4; ++machine)
+    EXPECT_EQ(fleet_at(machine).topology.cells().size(), 3u);
+}
+
+}  // namespace
+}  // namespace starling::fleet
