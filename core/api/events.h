@@ -188,8 +188,9 @@ struct Gap {
   std::string_view name;     // the sender's name; empty if it is not known
   // The place of the first missing event in the sender's log, if it is known.
   struct Origin {
-    std::uint32_t run = 0;    // the sender's Engine::run()
+    std::uint32_t run = 0;    // see LogId::run
     std::uint64_t event = 0;  // see Done::event
+    Endpoint at = {};  // the sender's address if the log is a peer's fleet log; otherwise no port
   };
   std::optional<Origin> origin = {};
   static constexpr auto views = std::tuple(&Gap::name);

@@ -89,7 +89,7 @@ const Event* LogReader::skip(const log_records::Skipped& skipped) {
   if (missing.sender == events::Gap::any_sender) {
     missing.name = "*";
   } else if (!skipped.forked) {
-    missing.origin = {skipped.log.run, skipped.place.position.event - missing.count};
+    missing.origin = {skipped.log.run, skipped.place.position.event - missing.count, skipped.at};
   }
   event_.what = missing;
   return missing.count == 0 ? nullptr : &event_;

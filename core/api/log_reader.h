@@ -42,6 +42,7 @@ struct Skipped {
   std::string_view name;  // of the sender; empty if unknown
   LogPlace place = {};    // where the log continues
   bool forked = false;    // the log has two versions, so its positions are ambiguous
+  Endpoint at = {};       // see events::Gap::Origin
   static constexpr auto views = std::tuple(&Skipped::name);
 };
 

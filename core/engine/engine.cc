@@ -124,9 +124,9 @@ const EngineOptions& Engine::options() const {
   return impls_.front()->options();
 }
 
-std::uint64_t Engine::log_events() const {
+std::uint64_t Engine::log_events(bool fleet) const {
   // Pairs with the store in close_packet().
-  return impls_.front()->view().logs.own_events.load(std::memory_order_relaxed);
+  return impls_.front()->view().logs.own_events[fleet].load(std::memory_order_relaxed);
 }
 
 Instant Engine::joined_at() const {

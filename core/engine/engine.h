@@ -77,8 +77,9 @@ class Engine {
   Instant joined_at() const;
   // Returns the LogId::run of the node's own log. It changes after a revert. Any thread.
   std::uint32_t run() const;
-  // Returns the number of events in that log, except auxiliary ones. Any thread.
-  std::uint64_t log_events() const;
+  // Returns the number of events in the node's fleet log or its other one, except auxiliary ones.
+  // Any thread.
+  std::uint64_t log_events(bool fleet) const;
   // Returns the options of shard 0, as at the start. Any thread.
   const EngineOptions& options() const;
   // Returns the cluster time at `now`, when the wall clock of Environment::wall_us shows `wall_us`.

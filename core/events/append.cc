@@ -56,8 +56,7 @@ void close_packet(LogState& state, OwnLog& own, Instant now) {
   }
   state.store(log, header, own.buffer.first(header.size), now < log.reporting.busy_until);
   // Pairs with the load in Engine::log_events().
-  if (own.id == state.own_id)
-    state.shared().own_events.store(log.head.event, std::memory_order_relaxed);
+  state.shared().own_events[own.id.is_fleet()].store(log.head.event, std::memory_order_relaxed);
   begin_relay(state, now, log, 0, header.position.packet);
   if (const std::uint64_t rate = state.shard.options.events.bytes_per_second_max; rate != 0) {
     const auto cost = static_cast<Duration::rep>(header.size * std::uint64_t{1'000'000'000} / rate);

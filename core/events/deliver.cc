@@ -32,6 +32,7 @@ std::string_view sender_name(const LogState& state, const SenderLog& log) {
 
 bool write_skipped(LogState& state, Instant now, const SenderLog& log, const LogPosition& position,
                    Instant appended_at, std::uint64_t missed, bool old = false) {
+  const bool of_peer = state.in_fleet() && log.id.sender != state.own_id.sender;
   const log_records::Skipped record{.log = log.id,
                                     .events = missed,
                                     .name = sender_name(state, log),
@@ -40,7 +41,8 @@ bool write_skipped(LogState& state, Instant now, const SenderLog& log, const Log
                                               .position = position,
                                               .appended_at = appended_at,
                                               .old = old},
-                                    .forked = log.fork.conflict || missed > position.event};
+                                    .forked = log.fork.conflict || missed > position.event,
+                                    .at = of_peer ? log.origin.at : Endpoint{}};
   const bool written = LogRecords::send(state.ring, now, record);
   state.ring_written |= written;
   if (written) state.shard.counters.log_events_missed += missed;

@@ -69,9 +69,9 @@ struct alignas(cache_line_bytes) ShardView {
 
 // The values that the sender logs of all shards share (core/events/state.h). Any shard may write.
 struct alignas(cache_line_bytes) SharedLogView {
-  std::atomic<std::uint64_t> own_events{0};  // see Engine::log_events()
-  std::atomic<Instant::rep> joined_at{0};    // earlier events are not delivered
-  std::atomic<std::uint32_t> run{0};         // this node's LogId::run
+  std::array<std::atomic<std::uint64_t>, 2> own_events{};  // see Engine::log_events()
+  std::atomic<Instant::rep> joined_at{0};                  // earlier events are not delivered
+  std::atomic<std::uint32_t> run{0};                       // this node's LogId::run
   std::atomic<Instant> run_began{};
   std::atomic<std::uint64_t> position{0};  // this node's TreePosition
   std::atomic<std::int32_t> busy_logs{0};

@@ -132,7 +132,8 @@ std::vector<Bytes> Member::verified_parts(const events::User& user) const {
 }
 
 bool Member::is_own_log(std::uint32_t run, std::uint64_t events) const {
-  return run == first_run_ && run == engine_.run() && events <= engine_.log_events();
+  return (run | LogId::fleet_bit) == (first_run_ | LogId::fleet_bit) &&
+         first_run_ == engine_.run() && events <= engine_.log_events(LogId{.run = run}.is_fleet());
 }
 
 void Member::set_policy(Policy policy) {

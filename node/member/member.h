@@ -132,7 +132,7 @@ class Member {
   // services and the first poll().
   void set_policy(Policy policy);
   // Returns true if the log with this run has at least `events` events, all of this member and
-  // under the numbers of their completions. That is not so after a revert, or in a cell.
+  // under the numbers of their completions. That is not so after a revert.
   bool is_own_log(std::uint32_t run, std::uint64_t events) const;
 
   // If set, they receive the Lamport time of each user event and query that gossip could repeat.

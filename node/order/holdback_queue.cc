@@ -135,8 +135,10 @@ void HoldbackQueue::add_gap(const events::Gap& gap) {
   if (gap.sender == 0) return;  // gossip carries no ordered events
   Held held{.event = gap_event(gap.name, gap.sender == events::Gap::any_sender ? 0 : gap.count),
             .received_at = state_.now.at};
-  if (gap.origin && !gap.name.empty())
+  if (gap.origin && (!gap.name.empty() || gap.origin->at.port != 0)) {
     held.request = {state_.rng.next(), gap.origin->run, gap.origin->event, gap.count};
+    held.request_to = gap.origin->at;
+  }
   hold(gap.sender, std::move(held));
 }
 
@@ -158,7 +160,10 @@ Instant HoldbackQueue::wait_for_topics(Held& held) {
   if (now < held.request_at) return held.request_at;
   // A gap that has waited behind a causal event still gets one attempt.
   if (held.request_at >= held.received_at + topics_timeout) return Instant::min();
-  state_.send(held.event->delivery.sender, as_bytes(encode_fields(*held.request)));
+  const std::string request = encode_fields(*held.request);
+  held.request_to.port != 0
+      ? state_.reply({.at = held.request_to, .fleet = true}, as_bytes(request))
+      : state_.send(held.event->delivery.sender, as_bytes(request));
   return held.request_at = now + topics_retry_interval;
 }
 

@@ -59,6 +59,7 @@ class HoldbackQueue {
     std::size_t satisfied = 0;  // the leading dependencies that need no further check
     std::optional<TopicsRequest> request = {};  // for a gap, until its sender responds
     Instant request_at{};
+    Endpoint request_to = {};  // see events::Gap::Origin::at
     std::uint64_t sender = 0;
     std::size_t bytes() const { return event->bytes() + dependencies.size() * sizeof(Dependency); }
   };

@@ -29,6 +29,8 @@ class Host : public DirectSender {
   // Returns true if the engine's log with this run has at least `events` events, and only this
   // Ordering has sent ordered ones.
   virtual bool is_own_log(std::uint32_t /*run*/, std::uint64_t /*events*/) { return false; }
+  // Returns true if broadcast() appends to the fleet log.
+  virtual bool in_fleet() const { return false; }
   // Sets `sequencer_tag` to `topics`, and `since_tag` to `since` unless that is 0. Removes both
   // tags if `topics` is empty.
   virtual void advertise(std::string_view topics, std::uint64_t since) = 0;

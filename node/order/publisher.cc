@@ -2,6 +2,7 @@
 
 #include "core/serf/event_limits.h"
 #include "wire/log_event.h"
+#include "wire/log_messages.h"
 
 namespace starling::order {
 
@@ -252,6 +253,8 @@ void Publisher::on_broadcast_done(const events::Done& done) {
 
 TopicsResponse Publisher::topics_for(const TopicsRequest& request) const {
   if (!state_.host.is_own_log(request.run, request.first + request.count)) return {request.id};
+  // The member's other log has no ordered event.
+  if (LogId{.run = request.run}.is_fleet() != state_.host.in_fleet()) return {request.id, true};
   const TopicHistory::Range events{request.first, request.first + request.count};
   LostTopics topics = history_.topics_in(events);
   if (!topics) return {request.id};

@@ -241,6 +241,43 @@ TEST_F(OrderedNodes, LossInASendersLogIsAGapOnlyForTheTopicsOfTheLostEvents) {
   EXPECT_EQ(overrun_and_read([this] { crash(1); }), (Payloads{"", "fifo", "time"}));
 }
 
+TEST_F(OrderedNodes, LossInCellsIsAGapOnlyForTheTopicsOfTheLostEvents) {
+  for (const std::size_t machine : {0, 1, 2, 3}) {
+    start(machine, {.options = {.retry_join = {"n000"}},
+                    .cell = fleet::FleetOptions{.cell = machine < 2 ? "a" : "b"}});
+  }
+  ASSERT_TRUE(all_ready());
+  run_for(5s);
+  std::map<std::string, std::unique_ptr<order::Consumer>> consumers;
+  for (const char* topic : {"fifo", "time"})
+    consumers[topic] =
+        host(2)->ordering().subscribe(host(2)->order_time(), {.topic = topic}).value();
+  const auto overrun_and_read = [&](std::size_t sender, bool fleet) {
+    const std::string payload(10'000, 'x');
+    for (int i = 0; i < 100; ++i)
+      host(sender)->member().commands().send(
+          commands::UserEvent{.name = "e", .payload = as_bytes(payload), .fleet = fleet}, {});
+    run_for(10s);
+    world.links().heal_all();
+    run_for(3min);
+    std::set<std::string> with_gaps;
+    for (const auto& [topic, consumer] : consumers) {
+      while (const order::Delivery* const delivery = consumer->next()) {
+        if (delivery->kind == order::Delivery::Kind::gap) with_gaps.insert(topic);
+      }
+    }
+    return Payloads(with_gaps.begin(), with_gaps.end());
+  };
+  for (const std::size_t sender : {1, 3}) {
+    ASSERT_TRUE(publish(sender, "received", Order::time));
+    isolate(2);
+    ASSERT_TRUE(publish(sender, "lost", Order::fifo));
+    EXPECT_EQ(overrun_and_read(sender, true), Payloads{"fifo"}) << sender;
+  }
+  isolate(2);
+  EXPECT_EQ(overrun_and_read(3, false), Payloads{});
+}
+
 TEST_F(OrderedNodes, TimeOrderIgnoresTheWrongClockOfItsCaller) {
   start(1);
   ASSERT_TRUE(all_ready());
