@@ -398,11 +398,14 @@ std::expected<MapEntry, Error> KvReplica::write(LwwMap::Write write, Time time) 
   advance(time);
   if (unsent_.size() >= unsent_keys_max && can_broadcast()) broadcast_writes();
   if (write.timestamp == Timestamp{}) write.writer = options_.name;
+  const auto is_ahead = [&](Timestamp timestamp) {
+    return last_confirmed_ && time_at(last_confirmed_->now, {time.now, timestamp}) >
+                                  merge_limit(last_confirmed_->clock, true);
+  };
   const auto entry = [&]() -> std::expected<MapEntry, Error> {
     if (loading_) return std::unexpected(not_ready());
     // The peers would reject the write, and its timestamp cannot be corrected.
-    if (last_confirmed_ && time_at(last_confirmed_->now, {time.now, write.timestamp}) >
-                               merge_limit(last_confirmed_->clock, true)) {
+    if (is_ahead(write.timestamp)) {
       return std::unexpected(
           Error{ErrorCode::denied,
                 "the signed write is ahead of the last time that peers have confirmed; check the "
@@ -420,6 +423,7 @@ std::expected<MapEntry, Error> KvReplica::write(LwwMap::Write write, Time time) 
   }
   has_unconfirmed_ = true;
   confirmed_ = std::min(confirmed_, entry->timestamp);  // the clock may have been set back
+  broadcast_failed_ |= is_ahead(entry->timestamp);      // peers ack such a write, but may reject it
   if (members_ > 1) unsent_.emplace(write.key);
   if (!has_replica_)
     unshared_from_ = std::min(entry->timestamp, unshared_from_.value_or(entry->timestamp));

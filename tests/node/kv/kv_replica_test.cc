@@ -38,6 +38,23 @@ TEST(KvReplica, MembersWithoutStoreDoNotDelayAntiEntropy) {
   }
 }
 
+TEST(KvReplica, WriteAheadOfTheConfirmedTimeIsUnsharedUntilAPeerHasIt) {
+  Cluster cluster(1, 2);
+  cluster.run(settled);
+  cluster.set_group(0, 1);
+  const Timestamp clock{to_number(map_sync_noon) + settled / std::chrono::microseconds(1)};
+  cluster.sync(0).poll({.now = cluster.now, .clock = clock, .confirmed = true});
+  for (const bool ahead : {false, true}) {
+    if (ahead) cluster.set_clock(0, static_cast<std::int64_t>(hour_us));
+    ASSERT_TRUE(cluster.write(0, "key", "value"));
+    cluster.run(seconds(1));
+    EXPECT_EQ(cluster.sync(0).has_unshared_writes(), ahead);
+  }
+  cluster.set_group(0, 0);
+  cluster.run(settled);
+  EXPECT_FALSE(cluster.sync(0).has_unshared_writes());
+}
+
 TEST(KvReplica, TtlIsIndependentOfWallClocks) {
   Cluster cluster(1, 3);
   cluster.run(settled);
