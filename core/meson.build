@@ -9,6 +9,7 @@ core_sources = files(
   'base/slab.cc',
   'base/wheel.cc',
   'cluster_time/ballots.cc',
+  'cluster_time/remote_voters.cc',
   'cluster_time/time_keeper.cc',
   'coordinates/coordinate_cache.cc',
   'coordinates/coordinates.cc',

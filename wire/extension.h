@@ -297,6 +297,20 @@ struct TimeNonce {
   }
 };
 
+// The members of other cells that vote on the cluster time.
+struct TimeVoters {
+  static constexpr std::size_t count_max = 24, per_cell_max = 8;
+  static constexpr std::size_t bytes_max = 1 + count_max * 19;  // with IPv6 addresses
+  bool sampled = false;                                         // those cells have further members
+  Packed<Endpoint> members = {};
+
+  static constexpr const char* label = "time_voters";
+  static void fields(auto& self, auto&& field) {
+    field("sampled", self.sampled);
+    field("members", self.members, field::Records{.bytes_max = bytes_max - 1});
+  }
+};
+
 // The sender's clocks. A nonce requests the same from the recipient. The message is accepted
 // whatever the time of its envelope.
 struct TimeMessage {
@@ -307,6 +321,8 @@ struct TimeMessage {
   bool settled = false;   // the sender has just voted, so its cluster time will stay
   bool disputed = false;  // that vote had no majority
   bool fleet = false;     // the datagram has the fleet's label
+  // If not empty, the message requests TimeVoters of up to this size, or responds with them.
+  Bytes voters = {};
 
   static constexpr const char* label = "time";
   static void fields(auto& self, auto&& field) {
@@ -319,6 +335,7 @@ struct TimeMessage {
     field("settled", self.settled);
     field("disputed", self.disputed);
     field("fleet", self.fleet);
+    field("voters", self.voters, field::Items{.max = TimeVoters::bytes_max});
   }
 };
 

@@ -118,6 +118,12 @@ struct SetCellBranch {
   std::uint8_t level = 0, digit = 0;     // see core/swim/tree_position.h
   std::array<Endpoint, 4> bridges = {};  // gossip addresses; unused entries have no port
 };
+// Makes members of other cells vote on the cluster time (core/cluster_time/remote_voters.h).
+// Errors: refused without EngineOptions::fleet_label, and for an invalid list.
+struct SetTimeVoters {
+  Bytes list;  // encoded TimeVoters; if empty, the engine requests them from the cell's bridges
+  static constexpr auto views = std::tuple(&SetTimeVoters::list);
+};
 
 // Adds a hosted member. Errors: name_taken, hosting_full, no_capacity, and too_large for any field
 // that validate(HostedView) rejects.
@@ -301,11 +307,11 @@ struct PingMember {
 };
 
 // Any one command.
-using Any =
-    std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, Host, Unhost, Abandon, Fail,
-                 Stats, Coordinate, Explain, ChangeKeys, Query, Respond, Acknowledge, EndQuery,
-                 TraceEvent, DirectMessage, FinishEvents, SendMessage, Broadcast, SetLocalState,
-                 PingMember, SetLabel, OfferLogs, Establish, OfferQuery, SetCellBranch>;
+using Any = std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, Host, Unhost,
+                         Abandon, Fail, Stats, Coordinate, Explain, ChangeKeys, Query, Respond,
+                         Acknowledge, EndQuery, TraceEvent, DirectMessage, FinishEvents,
+                         SendMessage, Broadcast, SetLocalState, PingMember, SetLabel, OfferLogs,
+                         Establish, OfferQuery, SetCellBranch, SetTimeVoters>;
 
 }  // namespace commands
 

@@ -37,17 +37,23 @@ void report_clock(ShardState& shard, Instant now, TraceKind kind, const Endpoint
 
 }  // namespace
 
-TimeKeeper::TimeKeeper(ShardState& shard, const TreeTable& tree, Instant start)
+TimeKeeper::TimeKeeper(ShardState& shard, const SenderLogs& logs, Instant start)
     : shard_(shard),
       clock_(shard.view->clock),
-      tree_(tree),
+      tree_(logs.tree()),
+      remote_(shard, logs.cells()),
       active_(shard.id == ShardId{} && shard.options.environment.wall_us != nullptr),
       next_reading_(start),
-      tree_version_(tree.version()) {
+      tree_version_(tree_.version()) {
   if (!active_) return;
   const Environment& environment = shard.options.environment;
   wall_ = lead_of(environment.wall_us(environment.context, start), start);
   clock_.set_lead(wall_);
+}
+
+CommandResult TimeKeeper::set_voters(const commands::SetTimeVoters& command) {
+  return !shard_.options.fleet_label.empty() && remote_.set(command) ? CommandResult::ok
+                                                                     : CommandResult::refused;
 }
 
 bool TimeKeeper::is_corrected() const {
@@ -73,6 +79,8 @@ void TimeKeeper::send(Instant now, const TimePeer& to, TimeNonce nonce, TimeNonc
             {.nonce = nonce,
              .echo = echo,
              .wall_us = time_us_at(now, wall_),
+             // A confirmed time yields to no single host, so that host has to yield.
+             .has_peers = has_peers() || support_ > 0,
              .settled = is_settled(now),
              .disputed = outcome_ == Outcome::disputed});
 }
@@ -82,6 +90,7 @@ void TimeKeeper::on_message(Instant now, const Endpoint& from, const TimeMessage
   read_wall_clock(now);
   const Instant issued = issued_at(shard_, message.echo).value_or(Instant::max());
   const bool proven = issued <= now && issued >= now - vote_timeout;
+  if (!message.voters.empty()) return remote_.on_message(now, from, message, proven);
   const Instant asked_at = proven ? issued : now;
   // The peer has read its clocks during the round trip. No delay may look like a difference.
   const auto estimate = [&](std::uint64_t time_us) {
@@ -105,7 +114,7 @@ void TimeKeeper::on_message(Instant now, const Endpoint& from, const TimeMessage
              .wall = is_set_clock(message.wall_us) ? estimate(message.wall_us) : unset_clock,
              .cluster = theirs};
     last_ballot_ = {.has_peers = message.has_peers, .uptime_s = message.uptime_s};
-  } else if (tree_.occupied().empty() && (!contact_ || !shard_.has_live_peers())) {
+  } else if (!has_voters() && (!contact_ || !has_peers())) {
     if (!proven || !differs) return;
     contact_ = peer;
     request_vote(voter_count_ == 0 ? Duration::zero() : vote_pause);
@@ -142,14 +151,21 @@ void TimeKeeper::request_vote(Duration pause) {
   next_vote_ = std::min(next_vote_, began_ + pause);
 }
 
-// Each address has one vote. In a large cluster, each zone has as many as a branch has candidates.
-void TimeKeeper::choose_voters() {
-  voter_count_ = 0;
-  sampled_ = false;
+// Each address has one vote. Returns true if `peer` has become a voter.
+bool TimeKeeper::add_voter(const TimePeer& peer, bool has_vote) {
+  const auto has_address = [&](const Voter& other) {
+    return other.peer.at.address == peer.at.address;
+  };
+  if (std::ranges::any_of(voters(), has_address)) return false;
+  const bool added = has_vote && voter_count_ < voters_.size();
+  if (added) voters_[voter_count_++] = {peer};
+  sampled_ |= !added;
+  return added;
+}
+
+// In a large cluster, each zone has as many votes as a branch has candidates.
+void TimeKeeper::choose_in_cluster() {
   const std::span<const BranchId> branches = tree_.occupied();
-  if (branches.empty() && contact_) voters_[voter_count_++] = {*contact_};
-  if (branches.empty()) return;
-  contact_.reset();
   const bool by_zone =
       level_of(branches.front()) < tree_zone_levels && shard_.log_peers() > time_voters_max;
   std::size_t zone_votes = 0;
@@ -161,17 +177,33 @@ void TimeKeeper::choose_voters() {
     }
     sampled_ |= tree_.size(branch) > tree_direct_max;
     tree_.for_each_candidate(branch, [&](const TreeMember& member) {
-      const auto has_address = [&](const Voter& other) {
-        return other.peer.at.address == member.at.address;
-      };
-      if (std::ranges::any_of(voters(), has_address)) return;
-      if (voter_count_ == voters_.size() || (by_zone && zone_votes++ >= tree_direct_max)) {
-        sampled_ = true;
-      } else {
-        voters_[voter_count_++] = {{member.at}};
-      }
+      zone_votes += add_voter({member.at}, !by_zone || zone_votes < tree_direct_max);
     });
   }
+}
+
+// The branches take turns, so that a new time spreads from voter to voter through the whole cell.
+void TimeKeeper::choose_in_fleet() {
+  for (std::uint32_t turn = 0; turn < tree_direct_max; ++turn) {
+    for (const BranchId branch : tree_.occupied()) {
+      std::uint32_t index = 0;
+      tree_.for_each_candidate(branch, [&](const TreeMember& member) {
+        if (index++ == turn) add_voter({member.at}, voter_count_ + 1 < TimeVoters::per_cell_max);
+      });
+    }
+  }
+  const TimeVoters remote = remote_.list();
+  sampled_ |= remote.sampled;
+  remote.members.for_each([this](const Endpoint& at) { add_voter({at, true}); });
+}
+
+void TimeKeeper::choose_voters() {
+  voter_count_ = 0;
+  sampled_ = false;
+  if (!has_voters() && contact_) add_voter(*contact_);
+  if (!has_voters()) return;
+  contact_.reset();
+  remote_.in_fleet() ? choose_in_fleet() : choose_in_cluster();
   const auto own = std::ranges::find(voters(), shard_.options.advertise.address,
                                      [](const Voter& voter) { return voter.peer.at.address; });
   if (own != voters().end() && voter_count_ > 1) *own = voters_[--voter_count_];
@@ -179,9 +211,10 @@ void TimeKeeper::choose_voters() {
 
 void TimeKeeper::begin_vote(Instant now) {
   choose_voters();
+  // The outcome of the cell's own vote must not confirm the time meanwhile.
+  if (std::exchange(cell_only_, remote_.missing()) && !cell_only_) outcome_ = Outcome::unknown;
   // One host can claim any uptime, so it prevails only over a node whose time has no support.
-  sampled_ |=
-      voter_count_ == 1 && shard_.has_live_peers() && (contact_ || outcome_ != Outcome::unknown);
+  sampled_ |= voter_count_ == 1 && has_peers() && (contact_ || outcome_ != Outcome::unknown);
   tree_version_ = tree_.version();
   began_ = now;
   next_vote_ = Instant::max();
@@ -196,7 +229,7 @@ void TimeKeeper::begin_vote(Instant now) {
 void TimeKeeper::count_ballots(Instant now) {
   std::array<Ballot, time_voters_max + 1> ballots;
   ballots[0] = {is_set_clock(time_us_at(now, wall_)) ? std::optional(wall_) : std::nullopt,
-                clock_.lead(), shard_.has_live_peers(),
+                clock_.lead(), has_peers(),
                 static_cast<std::uint32_t>((now - shard_.created) / std::chrono::seconds(1))};
   std::size_t count = 1;
   for (const Voter& voter : voters()) {
@@ -214,11 +247,17 @@ void TimeKeeper::count_ballots(Instant now) {
   const std::optional<TimeLead> majority = majority_of_clocks(electorate);
   // A node that is about to join needs the time of its contact's cluster, whatever two clocks show.
   const bool joins = count == 2 && ballots[1].has_peers && !ballots[0].has_peers;
-  if (majority && (!joins || clocks_agree(*majority, ballots[1].cluster))) {
+  // The other cells may have outvoted the clocks of this one.
+  const bool outvoted =
+      majority && cell_only_ && std::ranges::any_of(voters(), [&](const Voter& voter) {
+        return voter.wall != unset_clock && clocks_agree(voter.wall, *majority) &&
+               !clocks_agree(voter.cluster, *majority);
+      });
+  if (majority && !outvoted && (!joins || clocks_agree(*majority, ballots[1].cluster))) {
     if (!may_move && waits && *majority != clock_.lead()) return;
     if (!may_move && refuses(now, *majority)) return end_vote(now, std::nullopt);
     outcome_ = Outcome::agreed;
-    if (shard_.has_live_peers()) support_ = std::max(support_, voter_count_);
+    if (has_peers()) support_ = std::max(support_, voter_count_);
     if (!may_move) return end_vote(now, clock_.lead());
     // A correction ends at a smaller difference than it begins, so that it does not flap.
     const TimeLead tolerance = is_corrected() ? ClusterClock::following_max : clock_tolerance;
@@ -232,7 +271,7 @@ void TimeKeeper::count_ballots(Instant now) {
   } else {
     const bool any_set = std::ranges::any_of(
         electorate.ballots, [](const Ballot& ballot) { return ballot.wall.has_value(); });
-    outcome_ = any_set ? Outcome::disputed : Outcome::unknown;
+    outcome_ = any_set && !outvoted ? Outcome::disputed : Outcome::unknown;
     if (clocks_agree(*median, clock_.lead())) median = clock_.lead();
   }
   end_vote(now, median);
@@ -280,7 +319,7 @@ void TimeKeeper::end_vote(Instant now, std::optional<TimeLead> result) {
 void TimeKeeper::warn(Instant now) {
   const TimeLead offset = wall_ - clock_.lead();
   // A vote with a contact precedes a join, after which most clocks may well agree.
-  if (outcome_ == Outcome::disputed && !shard_.has_live_peers()) return;
+  if (outcome_ == Outcome::disputed && !has_peers()) return;
   const Warning warning = outcome_ == Outcome::disputed ? Warning::disputed
                           : offset == TimeLead::zero()  ? Warning::none
                           : offset > TimeLead::zero()   ? Warning::ahead
@@ -306,12 +345,17 @@ Instant TimeKeeper::end_poll(Instant now) {
   if (const auto peer = std::exchange(shard_.freshness.peer_to_ask, std::nullopt))
     send(now, {*peer}, time_nonce(shard_, now));
   if (voting_) count_ballots(now);
-  const bool has_tree = !tree_.occupied().empty();
-  if (tree_version_ != tree_.version() && has_tree &&
+  if (tree_version_ != tree_.version() && has_voters() &&
       (voter_count_ == 0 || contact_ || outcome_ == Outcome::disputed))
     request_vote(voter_count_ == 0 || contact_ ? Duration::zero() : vote_pause);
-  if (!voting_ && now >= next_vote_) begin_vote(now);
-  clock_.set_confirmed(outcome_ == Outcome::agreed && has_tree);
+  if (remote_.take_change())
+    request_vote(voter_count_ == 0 || cell_only_ ? Duration::zero() : vote_pause);
+  const bool is_due = !voting_ && now >= next_vote_;
+  const std::optional<Instant> list_due =
+      is_due || remote_.missing() ? remote_.refresh(now) : std::nullopt;
+  // A new member needs its cell's time before the cell has reached the backbone.
+  if (is_due && (!list_due || remote_.missing())) begin_vote(now);
+  clock_.set_confirmed(outcome_ == Outcome::agreed && has_voters() && !cell_only_);
 
   if (voting_ && now >= retry_at_) {
     retry_at_ = now + ballot_retry_interval;
@@ -324,7 +368,8 @@ Instant TimeKeeper::end_poll(Instant now) {
     voter.to_ask = false;
     send(now, voter.peer, time_nonce(shard_, now, voting_ ? index : no_ballot));
   }
-  return voting_ ? retry_at_ : next_vote_;
+  if (list_due && !remote_.missing()) return *list_due;
+  return std::min(voting_ ? retry_at_ : next_vote_, list_due.value_or(Instant::max()));
 }
 
 }  // namespace starling

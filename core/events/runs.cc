@@ -135,7 +135,7 @@ void resume_logs(LogState& state, Instant start) {
 
 void correct_downtime(LogState& state, Instant now) {
   const ShardState& shard = state.shard;
-  // The only member of a cell holds no vote.
+  // The only member of a cell may have no voter.
   const bool decides =
       !state.downtime_deficit &&
       (shard.view->clock.has_voted() || (state.surveyed && state.tree.occupied().empty()));

@@ -59,6 +59,7 @@ class SenderLogs final : private LogListener {
   // Receives the messages about the log heads.
   Comparison& comparison() { return state_.comparison; }
   const TreeTable& tree() const { return state_.tree; }
+  const TreeTable& cells() const { return state_.cells; }
   // Handles the record of a shard_messages::Logs.
   void on_shard_message(Instant now, ShardId from, Bytes record);
   void on_timer(Instant now, TimerId id);

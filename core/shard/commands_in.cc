@@ -43,6 +43,9 @@ struct CommandVisitor {
   void operator()(const commands::SetCellBranch& command) {
     components.logs.set_branch(now, request_id, command);
   }
+  void operator()(const commands::SetTimeVoters& command) {
+    shard.report.done(now, request_id, components.time.set_voters(command));
+  }
   void operator()(const commands::Host& command) {
     host_member(*components.membership, now, request_id, command);
   }

@@ -49,7 +49,7 @@ Components::Components(Arena& arena, ShardState& shard, const EngineOptions& opt
       stats(make_stats({arena, shard, options, start}, *sync)),
       detector(arena, shard, detector_dependencies(), timers.detector),
       logs(arena, shard, *event_gossip, std::move(log_ring), timers.logs, start),
-      time(shard, logs.tree(), start),
+      time(shard, logs, start),
       messaging(make_messaging({arena, shard, options, start}, *sync)),
       fragments(arena, fragmented_bytes_max(options)) {}
 

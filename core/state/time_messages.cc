@@ -32,7 +32,7 @@ std::optional<Instant> issued_at(const ShardState& shard, const TimeNonce& nonce
 void send_time(ShardState& shard, Instant now, const TimePeer& to, TimeMessage message) {
   message.cluster_us = time_us_at(now, shard.view->clock.lead());
   message.uptime_s = static_cast<std::uint32_t>((now - shard.created) / std::chrono::seconds(1));
-  message.has_peers = shard.has_live_peers();
+  message.has_peers |= shard.has_live_peers();
   message.fleet = to.fleet;
   send_extension(shard, to.at, {}, message, {.fleet = to.fleet, .timed = true});
 }

@@ -8,6 +8,7 @@
 #include "node/fleet/requests.h"
 #include "node/fleet/table_check.h"
 #include "node/fleet/view.h"
+#include "node/fleet/voter_sample.h"
 
 namespace starling::fleet {
 
@@ -64,6 +65,7 @@ class Node final : member::FleetLink {
   NameConflicts name_conflicts_{topology, channels};
   TableCheck table_check_{topology, channels, roll_calls};
   RequestServer request_server_{topology, channels, majority, view};
+  VoterSample voter_sample_{topology};
   unsigned peers_chosen_ = 0;  // alternates between the backbone and the cell
 };
 

@@ -22,6 +22,7 @@ core_tests = files(
   'base/token_bucket_test.cc',
   'base/wheel_test.cc',
   'cluster_time/ballots_test.cc',
+  'cluster_time/remote_voters_test.cc',
   'coordinates/coordinate_cache_test.cc',
   'coordinates/coordinates_test.cc',
   'detector/deaths_test.cc',

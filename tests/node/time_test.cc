@@ -186,6 +186,19 @@ TEST(ClusterTime, WriteOfAnIsolatedHostKeepsItsTruePlace) {
   }
 }
 
+TEST(ClusterTime, PairRejoinsAfterAPartitionInWhichOneClockHasStepped) {
+  for (const std::size_t machine : {0, 1}) {
+    ClockCluster cluster;
+    cluster.add({0s, 0s}, 10s);
+    cluster.isolate(0);
+    cluster.run_for(1min);
+    cluster.clock(machine) = 8h;
+    cluster.run_for(5s);
+    cluster.heal();
+    cluster.expect_time(0s);
+  }
+}
+
 TEST(ClusterTime, WritesOfAFastMajorityAreCorrectedWithOrWithoutARestart) {
   for (const bool restarts : {false, true}) {
     ClockCluster cluster;
@@ -326,6 +339,116 @@ TEST(ClusterTime, ReplicaThatMissedWritesAndTheCorrectionBringsNoOldValueBack) {
       cluster.expect_value("new");
     }
   }
+}
+
+// The cells are in the zones in turn.
+struct ClockFleet : ClockCluster {
+  ClockFleet(std::size_t cells, std::size_t its_cell_size, std::size_t its_zones = 1,
+             std::uint32_t shards = 1)
+      : ClockCluster(std::max(cells * its_cell_size, size), shards),
+        machines(cells * its_cell_size),
+        cell_size(its_cell_size),
+        zones(its_zones) {}
+
+  void boot(std::size_t machine) {
+    const std::size_t cell = machine / cell_size;
+    start(machine, {.options = {.zone = std::to_string(cell % zones), .retry_join = {"n000"}},
+                    .cell = fleet::FleetOptions{.cell = std::to_string(cell)}});
+  }
+  void boot_all() {
+    for (std::size_t machine = 0; machine < machines; ++machine) {
+      boot(machine);
+      run_for(250ms);
+    }
+    run_for(25s);
+  }
+  void set_clocks(std::size_t cell, Duration error) {
+    for (std::size_t each = 0; each < cell_size; ++each) clock(cell * cell_size + each) = error;
+  }
+  void expect_confirmed(Duration error) {
+    for (std::size_t machine = 0; machine < machines; ++machine) {
+      EXPECT_LT(std::chrono::abs(error_at(machine) - error), 200ms) << machine;
+      EXPECT_TRUE(host(machine)->member().context().time().confirmed) << machine;
+    }
+  }
+
+  const std::size_t machines, cell_size, zones;
+};
+
+TEST(FleetTime, CellThatStartsWithWrongClocksFollowsTheOthers) {
+  for (const auto& [cell, error] : {std::pair<std::size_t, Duration>{0, 8h}, {0, 10s}, {2, -8h}}) {
+    ClockFleet cluster(3, 5, 1, cell == 0 ? 1 : 2);
+    cluster.set_clocks(cell, error);
+    cluster.boot_all();
+    cluster.expect_confirmed(0s);
+  }
+}
+
+TEST(FleetTime, StepOfACellOrAZoneMovesNoMemberAndAStepOfAllMovesAll) {
+  ClockFleet cluster(6, 7, 3);
+  cluster.boot_all();
+  for (const std::size_t cell : {1, 4}) {
+    cluster.set_clocks(cell, 8h);
+    EXPECT_FALSE(cluster.within(5s, [&] { return cluster.error_at(7 * cell) > 1s; }));
+    cluster.expect_confirmed(0s);
+  }
+  EXPECT_EQ(cluster.wrong.size(), 14u);
+  for (const std::size_t cell : {0, 2, 3, 5}) cluster.set_clocks(cell, 8h);
+  cluster.run_for(15s);
+  cluster.expect_confirmed(8h);
+}
+
+TEST(FleetTime, BridgesWithWrongClocksDoNotMoveTheirCells) {
+  ClockFleet cluster(2, 8);
+  cluster.boot_all();
+  for (std::size_t machine = 0; machine < cluster.machines; ++machine) {
+    if (cluster.host(machine)->cell->fleet.topology.bridge_rank()) cluster.clock(machine) = 8h;
+  }
+  cluster.run_for(15s);
+  cluster.expect_confirmed(0s);
+  EXPECT_EQ(cluster.wrong.size(), 6u);
+}
+
+TEST(FleetTime, MemberThatRestartsInAnOutvotedCellNeverConfirmsItsClock) {
+  ClockFleet cluster(3, 4);
+  cluster.boot_all();
+  cluster.set_clocks(1, -8h);
+  for (const std::size_t machine : {4, 5, 6, 7}) {
+    cluster.boot(machine);
+    EXPECT_FALSE(cluster.within(10s, [&] {
+      return cluster.host(machine)->member().context().time().confirmed &&
+             cluster.error_at(machine) < -1s;
+    }));
+  }
+  cluster.expect_confirmed(0s);
+}
+
+TEST(FleetTime, WriteOfAnIsolatedCellKeepsItsTruePlace) {
+  ClockFleet cluster(3, 1);
+  cluster.boot_all();
+  cluster.isolate(2);
+  cluster.run_for(1min);
+  cluster.clock(2) = 8h;
+  cluster.run_for(5s);
+  cluster.set(2, "earlier");
+  cluster.set(0, "later");
+  cluster.heal();
+  cluster.expect_confirmed(0s);
+  cluster.expect_value("later");
+}
+
+TEST(FleetTime, StopOfACellsOnlyMemberReportsAWriteThatOtherCellsMayReject) {
+  ClockFleet cluster(2, 1);
+  cluster.boot_all();
+  cluster.isolate(0);
+  cluster.run_for(5s);
+  cluster.clock(0) = 8h;
+  cluster.run_for(2s);
+  cluster.set(0, "fast");
+  cluster.world.links().heal_all();
+  ASSERT_TRUE(cluster.within(
+      1min, [&] { return cluster.host(0)->member().context().fleet->has_remote_peers(); }));
+  EXPECT_TRUE(cluster.exit(0, Exit::stop).text.contains("may be lost"));
 }
 
 TEST(StaleKvFile, KeepsTheWritesOfAPartitionThatOnlyTheOtherSideHasSurvived) {

@@ -113,8 +113,11 @@ void LoneNode::collect(const PollResult& result, std::span<TxPacket> tx) {
     const Bytes bytes = Bytes(packet.buffer).first(packet.bytes);
     SentPacket sent{.to = packet.to, .bytes = to_vector(bytes), .ungrouped = packet.ungrouped};
     EnvelopeDecoder envelope_decoder({}, workspace_);
+    EnvelopePolicy policy = policy_;
+    if (!options_.fleet_label.empty() && label_of(bytes) == options_.fleet_label)
+      policy.label.label = options_.fleet_label;
     const EnvelopeDecoder::Result decoded =
-        envelope_decoder.decode_envelope(bytes, policy_, cipher_, parts_);
+        envelope_decoder.decode_envelope(bytes, policy, cipher_, parts_);
     CHECK(!decoded.faulty);
     for (std::size_t i = 0; i < decoded.parts; ++i) sent.messages.push_back(to_vector(parts_[i]));
     packets_.push_back(std::move(sent));

@@ -78,7 +78,7 @@ TEST(ExtensionMessages, TraceResponseIsSameSizeAsRequest) {
 }
 
 TEST(ExtensionMessages, AreSpecified) {
-  EXPECT_EQ((missing_field_table<ExtensionMessage, MemberId, TimeNonce>()), "");
+  EXPECT_EQ((missing_field_table<ExtensionMessage, MemberId, TimeNonce, TimeVoters>()), "");
 }
 
 TEST(ExtensionMessages, RoundTrip) {

@@ -61,10 +61,9 @@ kv::KvReplica::Time KvService::time() const {
   const Instant now = context_.host.now();
   const std::uint64_t wall_us = context_.host.wall_us();
   const ClusterTime time = context_.engine.cluster_time(now, wall_us);
-  // Each cell votes by itself, so its majority says nothing about the entries of other cells.
   return {.now = now,
           .clock = kv::Timestamp{time.us},
-          .confirmed = time.confirmed && context_.fleet == nullptr,
+          .confirmed = time.confirmed,
           .correction_us = static_cast<std::int64_t>(time.us - wall_us)};
 }
 
@@ -154,6 +153,9 @@ void KvService::on_search(ClusterSearch) {
 Handover KvService::handover() const {
   const bool unshared = replica_.has_unshared_writes();
   if (!unshared && !replica_.has_unconfirmed_writes()) return Handover::acked;
+  if (unshared && context_.fleet != nullptr &&
+      context_.fleet->without_remote_ack() == Handover::unacked)
+    return Handover::unacked;
   const Handover result = member_.without_ack(ability_lacks_kv);
   return result == Handover::unacked && !unshared ? Handover::acked : result;
 }

@@ -34,6 +34,7 @@ TEST_P(KnownDefects, ScenarioStillFails) {
 }
 INSTANTIATE_TEST_SUITE_P(Operators, KnownDefects,
                          testing::Range<std::size_t>(0, known_defects().size()));
+GTEST_ALLOW_UNINSTANTIATED_PARAMETERIZED_TEST(KnownDefects);
 
 TEST(Operators, FeatureNamesRoundTrip) {
   const Features all = Features::between(Feature::cells, Feature::reverted_vm);
