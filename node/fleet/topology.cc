@@ -356,6 +356,8 @@ std::vector<CellInfo> Topology::cells() {
     if (!contact) continue;
     if (!failed && info.bridges.size() < bridges_per_cell) info.bridges.push_back(contact->gossip);
     if (!info.bridges.empty()) continue;
+    // A bridge that failed long ago may have known a much smaller cell.
+    info.summary.alive = std::max(info.summary.alive, summary.alive);
     candidates.push_back(contact->gossip);
     for (const Endpoint& each : candidates) {
       if (info.candidates.size() < candidates_max && std::ranges::count(info.candidates, each) == 0)
