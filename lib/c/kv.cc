@@ -8,6 +8,7 @@ using namespace starling::capi;
 namespace {
 
 void report_change(Node* node, const kv::MapEntry& entry) {
+  if (!node->reports_kv) return;
   node->report({.fields = {.kind = entry.deleted ? STARLING_KV_DELETED : STARLING_KV_SET},
                 .name = std::string(entry.key),
                 .sender = member::writer_text(entry.writer),

@@ -137,7 +137,9 @@ class LibraryCells : public testing::Test {
 };
 
 TEST_F(LibraryCells, PolledNodeWaitsForABridgeAndThenReachesTheOtherCell) {
-  const Peer& east = managed(config("east", {{"cell", "east"}}));
+  const Config with_kv = config("east", {{"cell", "east"}});
+  starling_config_enable_kv(with_kv.get());
+  const Peer& east = managed(with_kv);
   ASSERT_TRUE(becomes_ready(east));
   ASSERT_EQ(starling_kv_set(east.node, "old", "early", 5, 0), STARLING_OK);
   const Options in_west{{"cell", "auto"}, {"zone", "west"}, {"retry_join", east.address}};
@@ -177,6 +179,7 @@ TEST_F(LibraryCells, PolledNodeWaitsForABridgeAndThenReachesTheOtherCell) {
     const starling_query_options patient{.size = sizeof patient, .timeout_ms = 30'000};
     EXPECT_EQ(finish(*from, starling_query(from->node, "q", "", 0, &patient)).count, 3u);
   }
+  for (const ReportedEvent& event : bridge.events) EXPECT_NE(event.kind, STARLING_KV_SET);
   EXPECT_EQ(finish(west, starling_keys(west.node, STARLING_KEYS_INSTALL, second_key)).count, 3u);
   EXPECT_EQ(finish(bridge, starling_leave(bridge.node)).result, STARLING_OK);
   EXPECT_TRUE(eventually([&] { return starling_ready(west.node) == STARLING_ENOTREADY; }));
