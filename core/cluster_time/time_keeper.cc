@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "core/base/endpoint.h"
 #include "core/state/freshness.h"
 #include "core/state/send.h"
 
@@ -153,8 +154,13 @@ void TimeKeeper::request_vote(Duration pause) {
 
 // Each address has one vote. Returns true if `peer` has become a voter.
 bool TimeKeeper::add_voter(const TimePeer& peer, bool has_vote) {
+  const IpAddress address = unmapped(peer.at.address);
+  // One host could respond for any number of multicast groups.
+  const Bytes ip = address.bytes();
+  if (ip.empty() || (ip.size() == 4 ? ip[0] >> 4 == std::byte{14} : ip[0] == std::byte{255}))
+    return false;
   const auto has_address = [&](const Voter& other) {
-    return other.peer.at.address == peer.at.address;
+    return unmapped(other.peer.at.address) == address;
   };
   if (std::ranges::any_of(voters(), has_address)) return false;
   const bool added = has_vote && voter_count_ < voters_.size();

@@ -63,5 +63,15 @@ TEST_F(RemoteVotersTest, MemberAsksItsBridgesInTurnAndAcceptsOnlyAListWithItsNon
   EXPECT_EQ(ballots.at(0).to.port, 9);
 }
 
+TEST_F(RemoteVotersTest, MulticastAddressHasNoVote) {
+  std::string group = encode_fields(at(8));
+  group[group.find(as_text(at(8).address.bytes()))] = '\xe0';
+  node.command({1, commands::SetTimeVoters{as_bytes(list + group)}});
+  node.advance(5s);
+  const auto ballots = node.take_packets();
+  ASSERT_FALSE(ballots.empty());
+  for (const SentPacket& ballot : ballots) EXPECT_EQ(ballot.to.port, 9);
+}
+
 }  // namespace
 }  // namespace starling::test

@@ -39,9 +39,9 @@ TEST(FleetMessages, TruncatedRowIsAnError) {
 TEST(FleetMessages, MatchesItsSpecification) {
   EXPECT_EQ(
       (test::missing_field_table<Contacts, Contact, RollCallPing, RollCallAck, FeedRow, CellInfo,
-                                 CellSummary, PlacementRequest, Placement, NameConflict, BackboneState, CellQuery,
-                                 CellQueryResult, CellKeyRequest, CellKeyResult, CellForceLeave,
-                                 LocateRequest, MessagePart>()),
+                                 CellSummary, PlacementRequest, Placement, NameConflict,
+                                 BackboneState, CellQuery, CellQueryResult, CellKeyRequest,
+                                 CellKeyResult, CellForceLeave, LocateRequest, MessagePart>()),
       "");
 }
 
