@@ -51,9 +51,11 @@ std::string EarlierTopics::request_from(std::uint32_t bucket) const {
 }
 
 Instant EarlierTopics::poll() {
-  if (pulls_ == topic_pulls || state_.live_peers == state_.live_serf_peers) return Instant::max();
+  const bool alone = state_.live_peers == state_.live_serf_peers;
+  if (pulls_ == topic_pulls || (alone && !state_.host.in_fleet())) return Instant::max();
   const Instant now = state_.now.at;
-  joined_at_ = joined_at_.value_or(now);
+  // For the only member of a cell, the first response of another cell shows its join.
+  if (!joined_at_ || (alone && pulls_ == 0)) joined_at_ = now;
   if (now < ask_at_) return ask_at_;
   state_.host.send_to_random_peer(as_bytes(request_from(0)));
   return ask_at_ = now + std::clamp((now - *joined_at_) / 2, topic_pause_min, topic_pause_max);

@@ -278,6 +278,24 @@ TEST_F(OrderedNodes, LossInCellsIsAGapOnlyForTheTopicsOfTheLostEvents) {
   EXPECT_EQ(overrun_and_read(3, false), Payloads{});
 }
 
+TEST_F(OrderedNodes, ConsumerThatResumesAtTheOnlyMemberOfANewCellBeginsWithAGap) {
+  start(0, {.cell = fleet::FleetOptions{.cell = "a"}});
+  ASSERT_TRUE(all_ready());
+  ASSERT_TRUE(publish(0, "earlier", Order::fifo));
+  run_for(5s);
+  start(1, {.options = {.retry_join = {"n000"}}, .cell = fleet::FleetOptions{.cell = "b"}});
+  ASSERT_TRUE(all_ready());
+  const auto consumer =
+      host(1)
+          ->ordering()
+          .subscribe(host(1)->order_time(), {.topic = "fifo", .after = order::Cursor{}})
+          .value();
+  EXPECT_TRUE(within(10s, [&] {
+    const order::Delivery* const delivery = consumer->next();
+    return delivery != nullptr && delivery->kind == order::Delivery::Kind::gap;
+  }));
+}
+
 TEST_F(OrderedNodes, TimeOrderIgnoresTheWrongClockOfItsCaller) {
   start(1);
   ASSERT_TRUE(all_ready());
