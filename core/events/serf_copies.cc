@@ -1,6 +1,7 @@
 #include "core/events/serf_copies.h"
 
 #include "core/event_gossip/event_gossip.h"
+#include "core/events/append.h"
 #include "core/serf/event_limits.h"
 #include "core/state/broadcast.h"
 #include "core/state/route.h"
