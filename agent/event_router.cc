@@ -299,7 +299,7 @@ void EventRouter::count_user_events(std::string_view name, std::uint64_t count) 
 void EventRouter::take(Instant, const events::Gap& gap) {
   parts_.bench_tally.take(gap);
   if (gap.sender == events::Gap::any_sender) {
-    parts_.log.refused("limit:sender_logs")
+    parts_.log.refused("any-sender-gap")
         .warn(
             "agent: User events of any sender may be missing, because logs were evicted too early; "
             "raise sender_logs_max on the members that count logs_evicted");

@@ -8,7 +8,7 @@
 // - A head arrives whose age is half of the horizon's. After an outage that began before the
 //   horizon, the oldest remaining head is such news to one side. The other side may have missed
 //   events too, and sees no sign. The gap is therefore a log without packets, which spreads like
-//   any head. After its own downtime, a member has no such events, and tells nobody.
+//   any head. After its own downtime, a member has no such events, and tells no peer.
 //
 // Tables differ in size, so probes carry the horizon. The first sign also counts if all recent
 // peers show it, and the second with the horizon of any of them.

@@ -43,7 +43,8 @@ struct FleetThatCountsAcks final : node::Fleet {
   void forget_query(member::QueryTicket) override {}
   void request_keys(std::optional<member::KeyChange>, const std::string&,
                     member::KeyManager::Done) override {}
-  void finish_events(member::Handover, std::function<void(member::Handover)>) override {}
+  bool is_new_cell() const override { return false; }
+  member::Handover finish(member::Handover cell) override { return cell; }
 };
 
 TEST_F(Cluster, QueryReportsTheCountedAcksOfACell) {
