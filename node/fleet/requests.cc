@@ -246,8 +246,19 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
                  [error, removed, done] { done(*removed ? "" : *error); }};
     for (const CellInfo& cell : *cells) {
       if (!names_cell) call(id, cell, encode_fields(CellForceLeave{name, prune, false}));
-      if (cell.name == topology_.options().cell)
-        call(id, cell, encode_fields(CellForceLeave{name, prune, true}));
+      if (cell.name != topology_.options().cell) continue;
+      // A bridge that has joined after a failure lacks its row, so each one is called.
+      std::vector<Endpoint> bridges = cell.bridges;
+      const Endpoint& self = topology_.options().advertise;
+      if (topology_.has_backbone_table() && std::ranges::count(bridges, self) == 0)
+        bridges.push_back(self);
+      const std::string request = encode_fields(CellForceLeave{name, prune, true});
+      if (!names_cell || bridges.empty()) {
+        call(id, cell, request);
+        continue;
+      }
+      for (const Endpoint& bridge : bridges)
+        call(id, {.name = cell.name, .bridges = {bridge}}, request);
     }
     finish_step(id);
   });

@@ -146,5 +146,20 @@ TEST_F(WholeFleetTest, NewCellIsListedAsFastAsANewMember) {
     EXPECT_EQ(fleet_at(machine).topology.cells().size(), 3u);
 }
 
+TEST_F(WholeFleetTest, FailedCellIsRemovedAlthoughOnlyOneBridgeListsIt) {
+  for (const std::size_t oldest : {0, 1, 2}) {
+    for (std::size_t machine = 0; machine < 4; ++machine) cut_power(machine);
+    ASSERT_TRUE(form("AAAb"));
+    cut_power(3);
+    run_for(2min);
+    for (const std::size_t step : {1, 2}) boot((oldest + step) % 3);
+    run_for(1min);
+    ASSERT_EQ(fleet_at(oldest).topology.cells().size(), 2U);
+    host(oldest)->node.force_leave("cell:b", false, [](const Error&) {});
+    run_for(20s);
+    EXPECT_EQ(fleet_at(oldest).topology.cells().size(), 1U) << oldest;
+  }
+}
+
 }  // namespace
 }  // namespace starling::fleet
