@@ -157,7 +157,7 @@ bool TimeKeeper::add_voter(const TimePeer& peer, bool has_vote) {
   const IpAddress address = unmapped(peer.at.address);
   // One host could respond for any number of multicast groups.
   const Bytes ip = address.bytes();
-  if (ip.empty() || (ip.size() == 4 ? ip[0] >> 4 == std::byte{14} : ip[0] == std::byte{255}))
+  if (ip.empty() || (ip.size() == 4 ? (ip[0] >> 4) == std::byte{14} : ip[0] == std::byte{255}))
     return false;
   const auto has_address = [&](const Voter& other) {
     return unmapped(other.peer.at.address) == address;
