@@ -42,6 +42,7 @@ EventGossipState::EventGossipState(const ComponentSetup& setup)
       comparison(*this, timer(EventGossipTimer::pull)),
       tracing{.asked =
                   setup.arena.make_zeroed<EventTracing::Asked>(commands::delivery_reports_max)},
+      order{.from = shard.events.time()},
       without_past(shard.options.serf.ignore_old_events) {}
 
 ComponentNeeds event_gossip_needs(const EngineOptions&) {

@@ -141,5 +141,11 @@ TEST(ShardedEventsInOrder, OrderIsKeptAcrossReceivingShards) {
   EXPECT_EQ(delivered_times<events::Query>(node), (Times{1, 2, 3}));
 }
 
+TEST(EventsAtStart, EventInTheFirstPollIsNotHeldBack) {
+  LoneNode node(quiet_node());
+  node.receive(events_datagram({1}));
+  EXPECT_EQ(delivered_times(node), Times{1});
+}
+
 }  // namespace
 }  // namespace starling::test
