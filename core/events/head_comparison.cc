@@ -120,6 +120,8 @@ void HeadComparison::on_probe(std::uint64_t floor) {
   state_.horizon.on_round(now_, floor == 0
                                     ? Instant::min()
                                     : std::min(now_, now_ + rank - lifetime + Pull::silence_max));
+  store_shared(state_.shared().peers_horizon,
+               state_.horizon.latest_of_peers().time_since_epoch().count());
 }
 
 void HeadComparison::on_surveyed() {

@@ -31,6 +31,12 @@ bool announce_gap(LogState& state, Instant now) {
 void Horizon::on_news(Instant now, Instant appended_at) {
   const Duration reach = 2 * (now - appended_at);
   if (reach > head_spread_time) on_outage(now, now - reach);
+  was_cut_off_ |= appended_at < stopped_at_;
+}
+
+void Horizon::on_restart(Instant now, Duration downtime) {
+  stopped_at_ = now - downtime - head_spread_time;
+  on_outage(now, stopped_at_);
 }
 
 void Horizon::on_outage(Instant now, Instant from) {
@@ -44,17 +50,18 @@ void Horizon::on_round(Instant now, Instant peer) {
   std::shift_right(peers_.begin(), peers_.end(), 1);
   peers_.front() = peer;
   peers_earliest_ = std::ranges::min(peers_);
-  peers_latest_ = std::ranges::max(peers_);
   outage_rounds_left_ -= outage_rounds_left_ > 0;
   if (outage_rounds_left_ == 0 && now > outage_seen_at_ + head_spread_time)
     outage_from_ = Instant::max();
 }
 
 Instant Horizon::report(LogState& state, Instant now) {
-  const Instant horizon = std::max(state.logs.horizon(),
-                                   peers_latest_ > outage_from_ ? peers_latest_ : peers_earliest_);
+  // Pairs with the store in HeadComparison::on_probe().
+  const Instant latest{Duration(state.shared().peers_horizon.load(std::memory_order_relaxed))};
+  const Instant horizon =
+      std::max(state.logs.horizon(), latest > outage_from_ ? latest : peers_earliest_);
   if (horizon > std::min(now - head_spread_time, outage_from_) && horizon > state.joined()) {
-    const bool downtime = outage_seen_at_ < state.shard.created + head_spread_time;
+    const bool downtime = !was_cut_off_ && outage_seen_at_ < state.shard.created + head_spread_time;
     if (horizon <= outage_from_ || downtime) {
       lost_at_ = std::max(lost_at_, horizon);
     } else if (!announce_gap(state, now)) {

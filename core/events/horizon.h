@@ -14,6 +14,7 @@
 // peers show it, and the second with the horizon of any of them.
 #pragma once
 
+#include <algorithm>
 #include <array>
 
 #include "core/api/events.h"
@@ -31,8 +32,12 @@ class Horizon {
   void on_news(Instant now, Instant appended_at);
   // Reports the end of a time without heads of some peers, which began at `from`.
   void on_outage(Instant now, Instant from);
+  // Reports that the member resumes after `downtime`.
+  void on_restart(Instant now, Duration downtime);
   // Reports a round of comparison. `peer` is the peer's horizon, or Instant::min() if it has none.
   void on_round(Instant now, Instant peer);
+  // Returns the latest horizon of the recent peers. Shard 0 publishes it for all shards.
+  Instant latest_of_peers() const { return std::ranges::max(peers_); }
   // Reports a loss that no log can account for any more.
   void on_loss(Instant now) { lost_at_ = now; }
   // Delivers the gap that is due. Call at the end of each poll. Returns when to call it again.
@@ -40,9 +45,11 @@ class Horizon {
 
  private:
   std::array<Instant, 6> peers_;  // the latest first
-  Instant peers_earliest_ = Instant::min(), peers_latest_ = Instant::min();
+  Instant peers_earliest_ = Instant::min();
   Instant outage_from_ = Instant::max();  // as far back as the late news reaches
   Instant outage_seen_at_{};
+  Instant stopped_at_ = Instant::min();  // earlier heads had spread when the last run ended
+  bool was_cut_off_ = false;             // such a head is news, so that run was in an outage
   std::uint32_t outage_rounds_left_ = 0;
   Instant lost_at_ = Instant::min(), reported_at_ = Instant::min();
 };

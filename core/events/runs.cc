@@ -126,8 +126,7 @@ void resume_logs(LogState& state, Instant start) {
     state.horizon.on_news(start, start + head.appended_at.time_since_epoch());
   }
   const EngineOptions& options = state.shard.options;
-  if (options.events.joined_at)
-    state.horizon.on_outage(start, start - options.events.downtime.length - head_spread_time);
+  if (options.events.joined_at) state.horizon.on_restart(start, options.events.downtime.length);
   if (options.events.joined_at && options.events.downtime.end_us != 0 &&
       options.environment.wall_us != nullptr)
     state.downtime_deficit.reset();

@@ -75,8 +75,9 @@ struct alignas(cache_line_bytes) SharedLogView {
   std::atomic<Instant> run_began{};
   std::atomic<std::uint64_t> position{0};  // this node's TreePosition
   std::atomic<std::int32_t> busy_logs{0};
-  std::atomic<bool> consumer_lags{false};  // written by Engine::set_consumer_lag()
-  std::atomic<bool> peers_paused{false};   // written by Engine::pause_peer_logs()
+  std::atomic<bool> consumer_lags{false};              // written by Engine::set_consumer_lag()
+  std::atomic<bool> peers_paused{false};               // written by Engine::pause_peer_logs()
+  std::atomic<Instant::rep> peers_horizon{INT64_MIN};  // see Horizon::latest_of_peers()
   // See core/events/custody.h.
   std::array<std::atomic<std::uint32_t>, 2> logs_in_custody{};  // by LogId::is_fleet()
   std::atomic<bool> departing{false};

@@ -34,7 +34,8 @@ typedef enum {
      gossip. An ordered event also has `order`, `topic`, `id` and `timestamp_us`. With a policy, a
      signed event or query has the pair "signer". */
   STARLING_USER_EVENT = 11,
-  /* `count` user events will never be reported; 0 if unknown. `sender` is empty if unknown. */
+  /* `count` user events will never be reported; 0 if unknown. `sender` is empty if unknown.
+     The sender "*" stands for an unknown number of events of any members. */
   STARLING_USER_EVENT_GAP = 12,
   /* A `payload` from starling_send() at `address`. `sender` is empty in memberlist mode, where
      broadcasts also arrive as this kind. */

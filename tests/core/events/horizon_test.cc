@@ -140,5 +140,33 @@ TEST_P(FullLogTables, SmallerTableReceivesAGapForALateEventThatItsPeersStillTake
   EXPECT_GE(open_gaps(0), 1u);
 }
 
+TEST_P(FullLogTables, PartitionThatHealsJustAfterARestartIsAGapForTheOtherSide) {
+  cut(1);
+  turn_over(1, 4s);
+  first_events = {.joined_at = Instant{-400s}, .downtime = {1s}};
+  cluster.start(0);
+  cut(0);
+  cluster.run(120s);
+  EXPECT_GE(open_gaps(1), 1u);
+}
+
+TEST_P(FullLogTables, LateHeadOnAnyShardIsComparedWithTheHorizonOfAPeer) {
+  other_logs_max = 1'024;
+  for (int node = 1; node < 4; ++node) cluster.start(node);
+  for (int round = 0; round < 4; ++round) {  // the shard of the late log varies
+    cluster.run(5s);
+    cut(3);
+    send_to(3, 4);
+    turn_over(0, 4s);
+    const std::size_t before = open_gaps(0);
+    cluster.on_comparison = [](int from, int to, const auto&) {
+      return std::min(from, to) != 0 || std::max(from, to) != 3;
+    };
+    cluster.on_log_message = [](int, int, const auto&) { return true; };
+    cluster.run(120s);
+    EXPECT_GT(open_gaps(0), before) << round;
+  }
+}
+
 }  // namespace
 }  // namespace starling
