@@ -68,6 +68,7 @@ void Backlog::set_state(State state) {
 
 void MissedCounts::add(const HandlerEvent& event) {
   const bool is_gap = event.kind == HandlerEvent::Kind::gap;
+  if (is_gap && event.name == "*") return void(any_sender_ = true);
   counts_.at(std::to_underlying(is_gap ? event.missed_kind : event.kind)) +=
       is_gap ? event.missed : 1;
 }
@@ -81,6 +82,8 @@ void MissedCounts::take(const std::function<void(HandlerEvent)>& report) {
               .missed_kind = HandlerEvent::Kind{kind}});
     ++kind;
   }
+  if (std::exchange(any_sender_, false))
+    report({.kind = HandlerEvent::Kind::gap, .name = "*", .missed = 1});
 }
 
 }  // namespace starling::agent

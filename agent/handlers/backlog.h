@@ -114,6 +114,7 @@ class MissedCounts {
 
  private:
   std::array<std::uint64_t, 3> counts_{};  // by HandlerEvent::Kind: member, user and query
+  bool any_sender_ = false;                // a gap of unknown size, which no count can include
 };
 
 }  // namespace starling::agent

@@ -86,5 +86,15 @@ TEST_F(BacklogTest, EmptyBacklogRecoversAtOnceFromAnEventThatDoesNotFit) {
   EXPECT_TRUE(backlog.recovers());
 }
 
+TEST(MissedCounts, GapOfUnknownSizeKeepsItsSender) {
+  MissedCounts missed;
+  missed.add({.kind = HandlerEvent::Kind::gap, .name = "*", .missed = 1});
+  missed.add({.kind = HandlerEvent::Kind::gap, .name = "a", .missed = 3});
+  std::string gaps;
+  for (int call = 0; call < 2; ++call)
+    missed.take([&](const HandlerEvent& gap) { gaps += gap.name + std::to_string(gap.missed); });
+  EXPECT_EQ(gaps, "3*1");
+}
+
 }  // namespace
 }  // namespace starling::agent
