@@ -61,7 +61,7 @@ class Node final : member::FleetLink {
   }
   bool elects_on_backbone() override { return topology.options().sequencer; }
 
-  PlacementServer placement_{topology, channels, cells, roster};
+  PlacementServer placement_{topology, channels, cells, roster, roll_calls};
   NameConflicts name_conflicts_{topology, channels};
   TableCheck table_check_{topology, channels, roll_calls};
   RequestServer request_server_{topology, channels, majority, view};

@@ -82,10 +82,11 @@ std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& 
 }
 
 PlacementServer::PlacementServer(Topology& topology, Channels& channels, CellList& cells,
-                                 const Roster& roster)
+                                 const Roster& roster, RollCalls& roll_calls)
     : topology_(topology),
       cells_(cells),
       roster_(roster),
+      roll_calls_(roll_calls),
       context_(channels.context()),
       server_(channels,
               {.kind = ChannelKind::placement,
@@ -119,8 +120,8 @@ std::string PlacementServer::assign(const PlacementRequest& request,
   for (const auto& [name, recent] : recent_) sizes[name] = recent.alive;
   for (const CellInfo& cell : cells) {
     // An unreachable cell counts as empty, so that a zone keeps its names after a power failure.
-    if (cell.bridges.empty()) continue;
     const bool usable = conflict_between(request, cell).empty();
+    if (usable && cell.bridges.empty()) continue;
     sizes[cell.name] = std::max(sizes[cell.name], usable ? cell.summary.alive : UINT64_MAX);
   }
   const Instant now = context_.host.now();
@@ -170,9 +171,19 @@ void PlacementServer::respond(const PlacementRequest& request, const std::vector
                       .seed_cell = topology_.options().cell};
   const auto cell = std::ranges::find(cells, placement.cell, &CellInfo::name);
   if (cell != cells.end()) placement.alive = cell->summary.alive;
+  const std::string conflict = cell != cells.end() ? conflict_between(request, *cell) : "";
+  if (!conflict.empty()) {
+    if (!cell->bridges.empty()) return reply.finish(conflict);
+    // The cell may be replacing its bridges. Only a silent one gives up its name.
+    const auto done = [this, request, conflict, &reply](const std::vector<Endpoint>& present) {
+      present.empty() ? respond(request, {}, reply) : reply.finish(conflict);
+    };
+    RollCall::Options options{.cell = cell->name, .agents = cell->candidates, .done = done};
+    std::erase(options.agents, request.gossip);
+    reply.state = std::make_shared<RollCall>(roll_calls_, std::move(options));
+    return;
+  }
   if (cell != cells.end() && !cell->bridges.empty()) {
-    if (const std::string error = conflict_between(request, *cell); !error.empty())
-      return reply.finish(error);
     placement.members = cell->bridges;
   } else if (request.cell.empty()) {
     placement.members = {request.gossip};  // it asks again with the name

@@ -59,7 +59,8 @@ std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& 
 class PlacementServer {
  public:
   // The arguments must outlive the server.
-  PlacementServer(Topology& topology, Channels& channels, CellList& cells, const Roster& roster);
+  PlacementServer(Topology& topology, Channels& channels, CellList& cells, const Roster& roster,
+                  RollCalls& roll_calls);
 
  private:
   // The recent placements in one cell.
@@ -76,6 +77,7 @@ class PlacementServer {
   Topology& topology_;
   CellList& cells_;
   const Roster& roster_;
+  RollCalls& roll_calls_;
   member::Context& context_;
   std::map<std::string, Recent> recent_;
   CallServer server_;

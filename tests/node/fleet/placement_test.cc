@@ -36,6 +36,17 @@ TEST_F(PlacementTest, ExistingCellAcceptsOnlyItsZone) {
   EXPECT_EQ(place("a b", "z"), "invalid request");
 }
 
+TEST_F(PlacementTest, CellWithoutBridgesKeepsItsZoneWhileAMemberResponds) {
+  std::vector<std::uint8_t> sides(2 * layout.agents());
+  for (std::size_t agent = 10; agent < 20; ++agent) sides[layout.agents() + agent] = 1;
+  cluster.world().links().split(0, std::move(sides));
+  run_for(5s);
+  ASSERT_EQ(cluster.unreachable_cells(0), 1u);
+  EXPECT_TRUE(place("cell-1", "z").contains("use another cell name"));
+  for (std::size_t agent = 10; agent < 20; ++agent) cluster.power_off(agent);
+  EXPECT_EQ(place("cell-1", "z"), "cell-1/1");
+}
+
 TEST_F(PlacementTest, BurstThroughNineSeedsOverfillsNoCell) {
   PlacementRequest request{.zone = "z", .cell_size = 48, .gossip = address_of(5)};
   for (std::size_t seed = 0; seed < 9; ++seed) request.seeds.push_back(address_of(4 * seed));
