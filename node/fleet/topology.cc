@@ -624,6 +624,7 @@ void Topology::start_backbone() {
                  std::move(options), {.resolve_name_conflicts = false, .key_queries = false})
            : std::unexpected(meta.error());
   const member::Logger& log = cell_.context().log;
+  if (!runner && bridge_rank() && !own_bridge_tag()) bridge_tag_changes.notify(bridge_resigned);
   if (!runner)
     return log.refused("backbone")
         .err("fleet: Failed to start the backbone engine, will retry: {}", runner.error());

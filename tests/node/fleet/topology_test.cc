@@ -55,5 +55,17 @@ TEST_F(FleetTest, BridgesThatLoseTheBackboneAreReplacedUntilItReturns) {
   }));
 }
 
+TEST_F(FleetTest, BridgesWhoseEnginesCannotStartAreReplaced) {
+  const auto bridges = in_last_cell(sim::FleetRole::bridge);
+  for (const std::size_t bridge : bridges) cluster.power_off(bridge);
+  for (const std::size_t bridge : bridges) {
+    cluster.start(bridge);
+    cluster.host(bridge).second_node.reset();
+  }
+  run_for(30s);
+  for (const std::size_t bridge : bridges) EXPECT_FALSE(cluster.bridge_rank(bridge));
+  EXPECT_EQ(cluster.unreachable_cells(0), 0u);
+}
+
 }  // namespace
 }  // namespace starling::fleet
