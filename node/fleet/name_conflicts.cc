@@ -7,7 +7,6 @@ namespace starling::fleet {
 NameConflicts::NameConflicts(Topology& topology, Channels& channels)
     : topology_(topology),
       channels_(channels),
-      started_(channels.context().host.now()),
       quit_(channels.context(),
             [this] { channels_.context().host.on_name_lost(topology_.cell().name()); }),
       conflicts_(channels, options_for(ChannelKind::name_conflict)),

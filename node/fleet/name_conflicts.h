@@ -1,8 +1,8 @@
 // NameConflicts: decides between two members of different cells that have one name.
 //
-// A View that finds such a pair calls both. Each asks the other how long it has run, and logs the
-// conflict. The younger one yields. The network's delay counts in favor of the caller, so the two
-// never both yield. Control thread only.
+// A View that finds such a pair calls both. Each asks the other how long ago it joined, and logs
+// the conflict. The younger one yields. The network's delay counts in favor of the caller, so the
+// two never both yield. Control thread only.
 #pragma once
 
 #include "node/fleet/calls.h"
@@ -11,7 +11,7 @@
 namespace starling::fleet {
 
 // The request of both calls. The recipient of a name_conflict sends an empty response if it yields.
-// That of a name_age responds with its uptime, as a u64 of nanoseconds.
+// That of a name_age responds with its Topology::tenure(), as a u64 of nanoseconds.
 struct NameConflict {
   std::string name, rival_cell;
   Endpoint rival;  // the gossip address of the member that is not the recipient
@@ -33,13 +33,12 @@ class NameConflicts {
   NameConflicts(Topology& topology, Channels& channels);
 
  private:
-  Duration age() const { return channels_.context().host.now() - started_; }
+  Duration age() const { return topology_.tenure(); }
   CallServer::Options options_for(ChannelKind kind);
   void ask_rival(const NameConflict& conflict, Reply& reply);
 
   Topology& topology_;
   Channels& channels_;
-  const Instant started_;
   bool quits_ = false;
   member::Timer quit_;
   CallServer conflicts_, ages_;

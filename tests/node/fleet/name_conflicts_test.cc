@@ -76,5 +76,17 @@ TEST_F(NameConflictsTest, MemberThatHasMovedKeepsItsName) {
   EXPECT_TRUE(host(3)->lost.empty());
 }
 
+TEST_F(NameConflictsTest, TimeBeforeTheJoinDoesNotCount) {
+  add(4, "hub");
+  isolate(3);
+  add(3, "west", "web");
+  run_for(1min);
+  add(1, "east", "web");
+  run_for(10s);
+  world.links().heal_all();
+  EXPECT_TRUE(within(1min, [&] { return !host(3)->lost.empty(); }));
+  EXPECT_TRUE(host(1)->lost.empty());
+}
+
 }  // namespace
 }  // namespace starling::fleet
