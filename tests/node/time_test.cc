@@ -437,6 +437,28 @@ TEST(FleetTime, WriteOfAnIsolatedCellKeepsItsTruePlace) {
   cluster.expect_value("later");
 }
 
+TEST(FleetTime, CellWhoseClocksStepInAPartitionLeavesNoTraceAfterwards) {
+  for (const Duration error : {8h, -8h}) {
+    ClockFleet cluster(3, 3);
+    cluster.boot_all();
+    cluster.set(0, "first");
+    cluster.world.links().split(0, {0, 0, 0, 0, 0, 0, 1, 1, 1, 0, 0, 0, 0, 0, 0, 1, 1, 1});
+    cluster.run_for(1min);
+    cluster.set_clocks(2, error);
+    cluster.run_for(15s);
+    cluster.set(6, "second");
+    cluster.set(0, "earlier", "a");
+    cluster.set(6, "later", "a");
+    cluster.set(6, "earlier", "b");
+    cluster.set(0, "later", "b");
+    cluster.heal();
+    cluster.expect_confirmed(0s);
+    cluster.expect_value("second");
+    cluster.expect_value("later", "a");
+    cluster.expect_value("later", "b");
+  }
+}
+
 TEST(FleetTime, StopOfACellsOnlyMemberReportsAWriteThatOtherCellsMayReject) {
   ClockFleet cluster(2, 1);
   cluster.boot_all();
