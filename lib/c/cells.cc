@@ -80,6 +80,7 @@ class CellMember final : public CellService, member::Service {
   }
   void on_member(const events::Member&) override {}
   bool take(const events::User&) override { return false; }
+  bool drained() const override { return mailbox_.idle(); }
   // Unlike an agent, the node cannot pass a lookup to a directory instead.
   std::string loading() const override {
     if (!cell_.fleet.view.loading()) return {};

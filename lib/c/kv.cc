@@ -8,7 +8,7 @@ using namespace starling::capi;
 namespace {
 
 void report_change(Node* node, const kv::MapEntry& entry) {
-  if (!node->reports_kv) return;
+  if (!node->uses_kv) return;
   node->report({.fields = {.kind = entry.deleted ? STARLING_KV_DELETED : STARLING_KV_SET},
                 .name = std::string(entry.key),
                 .sender = member::writer_text(entry.writer),
@@ -28,7 +28,7 @@ struct Store final : OptionalService {
 
 int call_store(starling_node* node, Body<node::Store&> body) {
   return call_node(node, [&]() -> std::int64_t {
-    if (node->kv) return body(static_cast<Store&>(*node->kv).service);
+    if (node->uses_kv) return body(static_cast<Store&>(*node->kv).service);
     return fail(STARLING_EUNSUPPORTED, "the KV store is off; call starling_config_enable_kv()");
   });
 }

@@ -330,7 +330,7 @@ bool ManagedNode::reader_is_behind() const {
 // The backlog of the peers' events therefore pauses only their logs.
 ManagedNode::Pause ManagedNode::needed_pause() {
   if (!reader_is_behind()) return {};
-  if (pending.replies() == nullptr || kv || ordering) return {.all = true};
+  if (pending.replies() == nullptr || uses_kv || ordering) return {.all = true};
   const std::size_t share = settings().event_queue_bytes / 8;
   return {.all = member().user_events().drained() || pending.own_bytes() >= share,
           .peers = pending.bytes() - pending.own_bytes() >= share};
@@ -349,7 +349,7 @@ Instant ManagedNode::senders_wait_until() {
 }
 
 void ManagedNode::limit_queue() {
-  const bool unpaused = kv || ordering || pending.replies() != nullptr;
+  const bool unpaused = uses_kv || ordering || pending.replies() != nullptr;
   if (pending.bytes() >=
       std::max(settings().event_queue_bytes, unpaused ? unpaused_queue_bytes_min : 0))
     pending.enforce_limit();
@@ -359,7 +359,7 @@ void ManagedNode::limit_queue() {
 void ManagedNode::on_event(const Event& event) {
   limit_queue();
   starling_node::on_event(event);
-  if (needed_pause().all && !kv && !ordering) engine().events().pause_logs(true);
+  if (needed_pause().all && !uses_kv && !ordering) engine().events().pause_logs(true);
 }
 
 // Returns when to call it again. Key changes, votes and member events never wait for the
@@ -372,7 +372,8 @@ Instant ManagedNode::drain_member() {
     resume_at = senders_wait_until();
     // The retained logs can be the application's backlog only if it is their only reader.
     const Pause pause = resume_at != Instant::max() ? needed_pause() : Pause();
-    kv || ordering ? engine().set_consumer_lag(pause.all) : engine().events().pause_logs(pause.all);
+    uses_kv || ordering ? engine().set_consumer_lag(pause.all)
+                        : engine().events().pause_logs(pause.all);
     if (pending.replies() != nullptr) engine().pause_peer_logs(pause.peers);
     step = member().drain(events_per_step);
   }

@@ -191,7 +191,7 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
                                 {[this] { return pending.progress(); }});
   }
   if (!settings_.cell.empty()) cell = config.cells->start(*this);
-  reports_kv = config.kv != nullptr;
+  uses_kv = config.kv != nullptr;
   if (options.services.kv) kv = (cell ? config.cells->kv : config.kv)(*this);
   if (config.ordering != nullptr) ordering = config.ordering(*this);
   return {};

@@ -90,7 +90,7 @@ class Node : public member::Host {
   std::size_t subscriptions = 0;                  // requests that do not end by themselves
   bool has_left = false;                          // starling_leave() has completed
   std::unique_ptr<OptionalService> kv, ordering;  // null unless enabled
-  bool reports_kv = false;  // a possible bridge has the store even if the application does not
+  bool uses_kv = false;  // a possible bridge has the store even if the application does not
   std::unique_ptr<CellService> cell;    // null in a flat cluster
   std::optional<kv::MapFile> saved_kv;  // until the store takes it
 

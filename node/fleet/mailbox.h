@@ -42,6 +42,12 @@ class Mailbox {
   // bounds the messages in transit. Fails with not_found, busy, timeout or failed.
   void send(const std::string& to, Bytes payload, Requests::Done done);
 
+  // Returns true if each message has its result.
+  bool idle() const {
+    return std::ranges::all_of(recipients_,
+                               [](const auto& each) { return each.second.messages.empty(); });
+  }
+
  private:
   struct Recipient {
     std::optional<Endpoint> address;  // empty during the lookup

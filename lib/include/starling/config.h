@@ -26,7 +26,7 @@ STARLING_API int starling_config_set(starling_config* config, const char* key, c
 
 /* Allows the option "cell", which makes the node a member of a fleet (docs/guides/cells.md). A
    statically linked program that does not call this function omits the code. A managed node in a
-   cell may become a bridge, and therefore always has the KV store. A polled node never does: while
+   cell may become a bridge, and therefore always has a KV replica. A polled node never does: while
    its cell has no bridge, it is not ready, and its events fail with STARLING_ENOTREADY. */
 STARLING_API int starling_config_enable_cells(starling_config* config);
 

@@ -180,6 +180,7 @@ TEST_F(LibraryCells, PolledNodeWaitsForABridgeAndThenReachesTheOtherCell) {
     EXPECT_EQ(finish(*from, starling_query(from->node, "q", "", 0, &patient)).count, 3u);
   }
   for (const ReportedEvent& event : bridge.events) EXPECT_NE(event.kind, STARLING_KV_SET);
+  EXPECT_EQ(starling_kv_set(bridge.node, "k", "", 0, 0), STARLING_EUNSUPPORTED);
   EXPECT_EQ(finish(west, starling_keys(west.node, STARLING_KEYS_INSTALL, second_key)).count, 3u);
   EXPECT_EQ(finish(bridge, starling_leave(bridge.node)).result, STARLING_OK);
   EXPECT_TRUE(eventually([&] { return starling_ready(west.node) == STARLING_ENOTREADY; }));
