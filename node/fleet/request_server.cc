@@ -127,8 +127,9 @@ void RequestServer::serve(const LocateRequest& request, const std::shared_ptr<Re
     return reply->finish("the directory lacks members of other cells");
   const auto row =
       (request.in_fleet ? view_.members() : topology_.cell().mirror()).find(request.name);
-  if (row && member::is_live_status(row->status) && speaks_extensions(row->versions))
-    reply->send(encode_fields(row->endpoint));
+  const bool live = row && member::is_live_status(row->status);
+  if (!live && request.in_fleet && view_.stale()) return reply->finish("the directory is stale");
+  if (live && speaks_extensions(row->versions)) reply->send(encode_fields(row->endpoint));
   reply->finish();
 }
 

@@ -308,6 +308,10 @@ void Topology::on_backbone_member(std::string_view name) {
   if (contact && !member::is_live_status(row->status) && find_tag(row->tags, directory_tag))
     lost_directories_[contact->name] = contact->gossip;
   if (find_tag(row->tags, cell_tag) != options_.cell) {
+    // After an outage, the table can arrive before the response to TableCheck.
+    if (other_cells_ == OtherCells::unseen && is_joining() && founds_at_ != Instant{} &&
+        now() >= founds_at_)
+      defer_founding();
     other_cells_ = std::max(other_cells_, OtherCells::listed);
   } else if (contact && row->status == MemberStatus::alive) {
     siblings_[contact->name] = contact->gossip;

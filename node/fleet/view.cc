@@ -274,7 +274,9 @@ View::CellState View::next_state(const Feed& feed) const {
     return context_.host.now() - std::max(since, feed.state_at);
   };
   if (feed.state == left && elapsed({}) >= left_cell_time) return removed;
-  const bool has_left = feed.bridges.empty() && !(feed.forgotten && feed.weight > 0);
+  const bool has_left = feed.bridges.empty() && !feed.forgotten;
+  if (feed.bridges.empty() && !has_left && feed.state == failed && elapsed({}) >= left_cell_time)
+    return removed;
   if (has_left || feed.state == left) return left;
   if (feed.state == silent) return retained;
   const bool releases =

@@ -93,5 +93,18 @@ TEST_F(MailboxTest, IncompleteMessagesFillTheInboxOnlyUntilTheyExpire) {
   EXPECT_EQ(send(recipient), ErrorCode::ok);
 }
 
+TEST_F(MailboxTest, MemberThatOnlyTheDirectoriesHaveLostIsFound) {
+  boxes.erase(35);
+  cluster.power_off(35);
+  run_for(5s);
+  cut([this](std::size_t one, std::size_t other) {
+    return layout.is_directory(one) && other >= 30;
+  });
+  cluster.start(35);
+  open(35, recipient);
+  run_for(30s);
+  EXPECT_EQ(send(recipient), ErrorCode::ok);
+}
+
 }  // namespace
 }  // namespace starling::fleet

@@ -79,7 +79,7 @@ TEST_F(WholeFleetTest, NewDirectoryListsACellWithoutTheBackboneUntilItFails) {
   cut_power(4);
   cut_power(5);
   run_for(30s);
-  EXPECT_NE(status_at(0, 4), MemberStatus::alive);
+  EXPECT_EQ(status_at(0, 4), MemberStatus::failed);
   EXPECT_EQ(fleet_at(0).topology.cells().size(), 2u);
 }
 
