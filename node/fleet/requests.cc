@@ -286,8 +286,11 @@ void Requests::locate_in(const std::vector<CellInfo>& servers, const LocateReque
   const Id id = ++last_id_;
   open_[id] = {.kind = ChannelKind::locate,
                .on_response =
-                   [report](std::string_view, Bytes response) {
-                     if (const auto address = read_message<Endpoint>(response)) report(*address);
+                   [=, this](std::string_view, Bytes response) {
+                     const auto address = read_message<Endpoint>(response);
+                     if (!address) return;
+                     channels_.context().timers.after({}, [this, id] { open_.erase(id); });
+                     report(*address);
                    },
                .on_failure =
                    [error](std::string_view cell, std::string_view reason) {
