@@ -16,6 +16,8 @@ constexpr std::size_t part_rows = 1024;
 constexpr std::size_t pending_bytes_max = 256 * 1024;
 constexpr std::uint64_t line_bytes_usual = 128;
 constexpr std::size_t queued_bytes_max = 16u << 20;
+// Behind this many operations, further lines share one append (group commit).
+constexpr std::size_t queued_operations_max = 8;
 
 bool in_snapshot(MemberStatus status) {
   return status == MemberStatus::alive || status == MemberStatus::leaving;
@@ -197,6 +199,8 @@ void Snapshot::leave() {
 void Snapshot::write_pending(bool sync) {
   write_clock("event-clock: ", event_seen_, event_clock_);
   if (pending_.empty()) return;
+  if (!sync && ask_ && operations_ >= queued_operations_max && pending_.size() < pending_bytes_max)
+    return;
   std::string lines = std::exchange(pending_, {});
   const std::size_t bytes = lines.size();
   // Each operation also counts with its overhead, because a cursor is written by itself.
@@ -220,8 +224,8 @@ void Snapshot::submit(FileOp op, std::string bytes, Storage::Done done) {
   if (operations_++ == 0) progress_at_ = context_.host.now();
   storage_.submit(StateFile::snapshot, op, std::move(bytes),
                   [this, done](const std::string& error) {
-                    --operations_;
                     progress_at_ = context_.host.now();
+                    if (operations_-- == queued_operations_max && ask_) write_pending();
                     done(error);
                   });
 }
@@ -272,8 +276,7 @@ void Snapshot::compact_if_needed() {
 }
 
 // Sends the next batch of members to the compaction. Changes during the compaction are appended to
-// the new file too; pending ones are written first, so that an older change cannot override a
-// member in this batch.
+// the new file too; they keep their order, so the last line of each member is current.
 void Snapshot::send_part() {
   write_pending();
   std::string part;

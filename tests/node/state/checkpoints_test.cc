@@ -433,6 +433,43 @@ TEST(Checkpoints, MembersThatRestartTogetherLearnOfTheDowntimeFromAnother) {
   }
 }
 
+TEST(Checkpoints, CellThatRestartsTogetherLearnsOfTheDowntimeFromAnother) {
+  for (const Duration delay : {100ms, 2'100ms, 3'100ms}) {
+    RestartedConsumer cluster;
+    const auto boot = [&](std::size_t machine) {
+      cluster.start(machine, {.options = {.retry_join = {"n001"}},
+                              .cell = fleet::FleetOptions{.cell = machine < 2 ? "a" : "b"}});
+    };
+    const auto send = [&](const char* name) {
+      cluster.host(0)->member().commands().send(commands::UserEvent{.name = name, .fleet = true},
+                                                {});
+    };
+    for (std::size_t machine = 0; machine < NodeCluster::size; ++machine) boot(machine);
+    cluster.run_for(30s);
+    for (const std::size_t machine : {2, 3, 4, 5, 6, 7}) cluster.exit(machine, Exit::stop);
+    send("a");
+    cluster.exit(0, Exit::stop);
+    boot(0);
+    cluster.run_for(10s);
+    for (const std::size_t machine : {2, 3, 4, 5, 6, 7}) boot(machine);
+    cluster.run_for(delay);
+    send("b");
+    cluster.run_for(30s);
+    EXPECT_EQ(cluster.seen, (EventNames{"a", "b"}));
+  }
+}
+
+TEST(Checkpoints, SlowDiskDoesNotFallFurtherAndFurtherBehind) {
+  RestartedConsumer cluster;
+  ASSERT_TRUE(cluster.start_all());
+  cluster.disk(2).latency = 500ms;
+  for (int i = 0; i < 600; ++i) cluster.send(0, "e");
+  cluster.run_for(10s);
+  cluster.start(2);
+  cluster.run_for(30s);
+  EXPECT_EQ(cluster.seen.size(), 600u);
+}
+
 TEST(Restarts, ExitIsDetectedAfterTheRebootOfAMemberThatIsOlderThanItsObservers) {
   NodeCluster cluster;
   const NodeSetup setup{.options = {.detect = "1s", .retry_join = {"n002"}}};
