@@ -159,11 +159,9 @@ void Topology::end_start_delay() {
 }
 
 void Topology::on_search(member::ClusterSearch search) {
-  if (search < member::ClusterSearch::found) {
-    established_at_.reset();
-  } else if (!established_at_) {
-    established_at_ = now();
-  }
+  using enum member::ClusterSearch;
+  established_ = search >= found;
+  reached_at_ = search >= waiting ? std::min(reached_at_, now()) : Instant::max();
   update_role_.after({});
 }
 
@@ -383,8 +381,7 @@ void Topology::tick() {
     ping_backbone();
     merge_cell();
     if (is_joining()) join_prober(*backbone_);
-    if (!established_at_ && !has_cell_table_ && !cell_.join_monitor().has_table())
-      join_prober(cell_);
+    if (!established_ && !has_cell_table_ && !cell_.join_monitor().has_table()) join_prober(cell_);
   } else if (!lacks_bridge() || !has_cell()) {
     silent_ticks_ = 0;
   } else if (++silent_ticks_ == warning_ticks) {
@@ -537,7 +534,7 @@ bool Topology::has_cell_table() {
   }
   // Of two parts that cannot merge, the larger one is the cell.
   const bool whole =
-      established_at_ && std::ranges::all_of(siblings_, [this](const auto& sibling) {
+      established_ && std::ranges::all_of(siblings_, [this](const auto& sibling) {
         const auto listed = cell_.mirror().find(sibling.first);
         if (listed && listed->status != MemberStatus::failed) return true;
         const member::MemberView row = *backbone_->mirror().find(sibling.first);
@@ -656,7 +653,7 @@ void Topology::start_backbone() {
   });
   backbone_changes.notify(backbone_);
   acked_at_ = whole_at_ = next_request_ = backbone_started_ = now();
-  founds_at_ = std::max(now() + start_delay, established_at_ ? now() : started_ + founding_time);
+  founds_at_ = std::max(now() + start_delay, established_ ? now() : started_ + founding_time);
   request_from_seed();
   repair_backbone();
 }

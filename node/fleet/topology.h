@@ -70,8 +70,10 @@ class Topology final : member::Service {
   void expect_other_cells() { expects_other_cells_ = true; }
   // Follows the node's search for its cell, which is over unless reported otherwise.
   void on_search(member::ClusterSearch search) override;
-  // Returns the time since the end of that search, or zero.
-  Duration tenure() const { return established_at_ ? now() - *established_at_ : Duration{}; }
+  // Returns the time since that search first reached a member, or zero.
+  Duration tenure() const {
+    return reached_at_ == Instant::max() ? Duration{} : now() - reached_at_;
+  }
 
   // The steps of TableCheck, which require is_joining().
   bool is_joining() const { return link_ == Link::joining; }
@@ -224,8 +226,9 @@ class Topology final : member::Service {
   std::set<std::string> joining_;  // the peers of the joins in progress
   Instant join_started_{};         // of the latest join
   bool finishing_ = false, has_cell_table_ = false;
-  std::optional<Instant> established_at_ = started_;  // see on_search()
-  bool merge_failed_ = false;                         // see merge_cell()
+  Instant reached_at_ = started_;  // see tenure()
+  bool established_ = true;        // see on_search()
+  bool merge_failed_ = false;      // see merge_cell()
 };
 
 }  // namespace starling::fleet
