@@ -133,6 +133,19 @@ bool View::is_remote(std::string_view name) const {
   return index && *index < sources_.size() && sources_[*index].feed != nullptr;
 }
 
+std::vector<Endpoint> View::starling_members(std::string_view cell) const {
+  const auto feed = feeds_.find(cell);
+  if (feed == feeds_.end()) return {};
+  std::deque<Endpoint> all;
+  for (const std::uint32_t index : feed->second.rows) {
+    const member::MemberView row = row_at(index);
+    if (row.status != MemberStatus::alive || is_serf_member(row)) continue;
+    const bool lacks = (row.versions.abilities & (ability_lacks_kv | ability_lacks_ordering)) != 0;
+    all.insert(lacks ? all.end() : all.begin(), row.endpoint);
+  }
+  return {all.begin(), all.end()};
+}
+
 member::MemberView View::row_at(std::uint32_t index) const {
   member::MemberView row;
   member::MembersMirror::Walk walk(index);

@@ -39,6 +39,9 @@ class View {
   bool retains(std::uint32_t row) const { return row < sources_.size() && sources_[row].retained; }
   // Returns true if members() has this member's row from another cell.
   bool is_remote(std::string_view name) const;
+  // On a directory, returns the gossip addresses of the live starling members of another cell.
+  // Those with all services, as agents have, come first.
+  std::vector<Endpoint> starling_members(std::string_view cell) const;
   // On a directory, returns the cells that have no live bridge.
   std::vector<std::string> unreachable_cells() const;
 

@@ -25,6 +25,12 @@ fleet::CallServer::Options explain_server(fleet::ChannelKind kind, std::function
   return {.kind = kind, .calls_max = 64, .available = std::move(available), .handler = serve};
 }
 
+fleet::Call::Options directory_call(fleet::Node& node, const std::string& name) {
+  return {.kind = fleet::ChannelKind::explain_lookup,
+          .servers = node.roster.directories(),
+          .request = name};
+}
+
 }  // namespace
 
 ExplainLookup::ExplainLookup(fleet::Node& node, Explain in_cell)
@@ -39,7 +45,13 @@ ExplainLookup::ExplainLookup(fleet::Node& node, Explain in_cell)
                                  [this] { return !node_.majority.yields(); }, in_cell_)) {}
 
 void ExplainLookup::explain(const std::string& name, const Backend::ExplainDone& done) {
-  if (node_.view.is_remote(name)) return ask_cell(name, done);
+  if (node_.view.is_remote(name)) {
+    // Only a directory knows the agents of a cell whose bridges do not explain.
+    return ask_cell(name, [=, this](const ExplainResponse& response, const std::string& error) {
+      if (error.empty() || node_.topology.options().directory) return done(response, error);
+      ask(directory_call(node_, name), error, done);
+    });
+  }
   // A member that has left may have moved to another cell.
   const auto row = node_.topology.cell().mirror().find(name);
   if (directories_.stores_all() || (row && row->status != MemberStatus::left))
@@ -50,10 +62,8 @@ void ExplainLookup::explain(const std::string& name, const Backend::ExplainDone&
       done(local, local_error.empty() ? "" : error);
     });
   };
-  ask({.kind = fleet::ChannelKind::explain_lookup,
-       .servers = node_.roster.directories(),
-       .request = name},
-      "the member is not in this cell, and no directory is available", choose);
+  ask(directory_call(node_, name), "the member is not in this cell, and no directory is available",
+      choose);
 }
 
 void ExplainLookup::ask_cell(const std::string& name, const Backend::ExplainDone& done) {
@@ -68,7 +78,7 @@ void ExplainLookup::ask_cell(const std::string& name, const Backend::ExplainDone
     if (found == cells->end()) return done({}, failure);
     // Bridges that are library members do not explain.
     auto servers = found->bridges;
-    if (row.status == MemberStatus::alive) servers.push_back(row.endpoint);
+    std::ranges::copy(node_.view.starling_members(cell), std::back_inserter(servers));
     ask({.kind = fleet::ChannelKind::explain_in_cell, .servers = servers, .request = name}, failure,
         done);
   });
