@@ -311,6 +311,7 @@ void Topology::on_backbone_member(std::string_view name) {
         now() >= founds_at_)
       defer_founding();
     other_cells_ = std::max(other_cells_, OtherCells::listed);
+    reached_at_ = std::min(reached_at_, now());  // the only member of a cell has no other peers
   } else if (contact && row->status == MemberStatus::alive) {
     siblings_[contact->name] = contact->gossip;
   }

@@ -88,5 +88,15 @@ TEST_F(NameConflictsTest, TimeBeforeTheJoinDoesNotCount) {
   EXPECT_TRUE(host(1)->lost.empty());
 }
 
+TEST_F(NameConflictsTest, RestartedOnlyMemberOfACellKeepsItsName) {
+  for (int run = 0; run < 2; ++run) {
+    add(1, "north", "web");
+    run_for(20s);
+  }
+  add(3, "west", "web");
+  EXPECT_TRUE(within(30s, [&] { return !host(3)->lost.empty(); }));
+  EXPECT_TRUE(host(1)->lost.empty());
+}
+
 }  // namespace
 }  // namespace starling::fleet
