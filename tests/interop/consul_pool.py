@@ -1,4 +1,5 @@
 """A starling agent in the gossip pool of real Consul, configured as in docs/guides/consul.md, and pools that refuse the agent."""
+import datetime
 import itertools
 import json
 import re
@@ -62,17 +63,20 @@ class Pool:
         return agent
 
     def seconds_to_critical(self, client):
-        """Kills the client, and returns the time until the catalog reports its serfHealth check as critical."""
+        """Kills the client, and returns the time until the leader marks its serfHealth check as critical."""
         path = f"/v1/health/node/{client.name}"
         (health,) = self.api(path)
         expect_equal(health["Status"], "passing", f"{client.name} before it is killed")
         self.nodes.remove(client)
-        start = time.monotonic()
+        start = time.time()
         client.kill()
         while self.api(path)[0]["Status"] != "critical":
-            expect(time.monotonic() - start < 60, f"{client.name} is not critical after 60 s")
+            expect(time.time() - start < 60, f"{client.name} is not critical after 60 s")
             time.sleep(0.03)
-        return time.monotonic() - start
+        # On a busy machine, each request above takes hundreds of milliseconds.
+        logs = "".join(server.log() for server in self.servers)
+        marked = min(re.findall(rf"(\S+) \[INFO\].* marking health critical: member={client.name}\b", logs))
+        return datetime.datetime.strptime(marked, "%Y-%m-%dT%H:%M:%S.%f%z").timestamp() - start
 
     def ever_failed(self):
         """Returns the members that any Consul node has marked as failed, however briefly."""
