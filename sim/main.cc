@@ -36,7 +36,7 @@ double seconds_of(Duration time) {
 }
 
 Features features_of(const CommandLine& line, std::uint64_t seed) {
-  return line.features.value_or(sample_features(seed, line.known_defects));
+  return line.features.value_or(sample_features(seed));
 }
 
 RunResult run_one(const CommandLine& line, std::uint64_t seed, const TraceSink& sink = {}) {

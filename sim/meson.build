@@ -54,7 +54,6 @@ scenario_sources = files(
   'scenarios/operators/campaign.cc',
   'scenarios/operators/event_clients.cc',
   'scenarios/operators/features.cc',
-  'scenarios/operators/known_defects.cc',
   'scenarios/operators/member_clients.cc',
   'scenarios/operators/operator.cc',
   'scenarios/operators/query_clients.cc',

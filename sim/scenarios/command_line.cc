@@ -28,7 +28,6 @@ bool* campaign_flag(std::string_view name, CommandLine& line) {
   if (name == "--demand-all") return &line.demand_all;
   if (name == "--keep-going") return &line.keep_going;
   if (name == "--operators") return &line.operators;
-  if (name == "--known-defects") return &line.known_defects;
   if (name == "--everything") return &line.run.everything;
   if (name == "--order") return &line.run.order;
   if (name == "--broadcast") return &line.run.broadcast;
@@ -98,7 +97,6 @@ std::string_view usage() {
          "Options of --operators:\n"
          "  --features A,B   Use exactly these features (default: set by the seed). They are\n"
          "                   listed in sim/scenarios/operators/features.h.\n"
-         "  --known-defects  Also draw the combinations that have known defects.\n"
          "\n"
          "Options of --matrix (a LIST is separated by commas):\n"
          "  --scenarios LIST     Prefixes of scenario names (default: all scenarios).\n"

@@ -26,7 +26,6 @@ struct CommandLine {
   bool freshness = true;             // for replay; false selects Serf's envelope
   bool keep_going = false;           // continues a campaign after a failing seed
   bool operators = false;            // selects the operator campaign
-  bool known_defects = false;        // see sample_features()
   std::optional<Features> features;  // of every seed of the operator campaign
   std::string seed_options;          // the arguments that a seed depends on, each after a space
   RunOptions run;

@@ -104,7 +104,7 @@ std::string Features::text() const {
   return names;
 }
 
-Features sample_features(std::uint64_t seed, bool with_known_defects) {
+Features sample_features(std::uint64_t seed) {
   Random random = Random(seed).fork("features");
   Features features;
   for (std::size_t i = 0; i < feature_count; ++i) {
@@ -114,13 +114,6 @@ Features sample_features(std::uint64_t seed, bool with_known_defects) {
   features = features - Features{features.has(Feature::cells) ? Feature::serf_peers
                                                               : Feature::backbone_blocked};
   if (features.has(Feature::serf_peers)) features = features - Features{Feature::policy};
-  for (const KnownDefect& defect : known_defects()) {
-    if (with_known_defects || !defect.can_occur(features)) continue;
-    // Cells and data directories are part of so many defects that few seeds would keep them.
-    const Features optional = defect.all_of - Features{Feature::cells, Feature::data_dir};
-    const bool keeps_all = random.below(optional.list().size() + 1) == 0;
-    features = features - (keeps_all ? defect.one_of : Features{optional.pick(random)});
-  }
   return features;
 }
 

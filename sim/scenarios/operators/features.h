@@ -1,10 +1,10 @@
-// The features from which a seed of the operator campaign is composed, and the combinations that
-// are known to violate a guarantee. Value types and pure functions.
+// The features from which a seed of the operator campaign is composed. Value types and pure
+// functions.
 #pragma once
 
 #include <optional>
-#include <span>
 #include <string>
+#include <vector>
 
 #include "sim/world/random.h"
 #include "sim/world/violation.h"
@@ -100,24 +100,7 @@ class Features {
   std::uint64_t bits_ = 0;
 };
 
-// An entry of docs/known-issues.md. The checkers know nothing of it.
-struct KnownDefect {
-  std::string_view name;
-  Rule rule;
-  // It can occur in a seed that has all features of the first set, and one of the second.
-  Features all_of, one_of;
-  // Its scenario has both sets and these features, and fails with this seed or soon after it.
-  Features helpers = {};
-  std::uint64_t seed = 1;
-
-  bool can_occur(Features features) const {
-    return (all_of - features).empty() && !(one_of & features).empty();
-  }
-};
-std::span<const KnownDefect> known_defects();
-
-// Enables each feature with its own probability (swarm testing). Unless `with_known_defects`, it
-// then removes random features until no known defect can occur.
-Features sample_features(std::uint64_t seed, bool with_known_defects);
+// Enables each feature with its own probability (swarm testing).
+Features sample_features(std::uint64_t seed);
 
 }  // namespace starling::sim

@@ -6,35 +6,10 @@ namespace starling::sim {
 namespace {
 
 TEST(Operators, SeedRepeatsItsRunWithAndWithoutATrace) {
-  const Features features = sample_features(7, false);
+  const Features features = sample_features(7);
   EXPECT_EQ(run_operators(7, features).hash,
             run_operators(7, features, [](std::string_view) {}).hash);
 }
-
-TEST(Operators, DefaultSeedsAvoidEveryKnownDefect) {
-  for (std::uint64_t seed = 0; seed < 1000; ++seed) {
-    for (const KnownDefect& defect : known_defects())
-      ASSERT_FALSE(defect.can_occur(sample_features(seed, false))) << defect.name;
-  }
-}
-
-class KnownDefects : public testing::TestWithParam<std::size_t> {};
-
-TEST_P(KnownDefects, ScenarioStillFails) {
-  const KnownDefect& defect = known_defects()[GetParam()];
-  const Features features = defect.all_of | defect.one_of | defect.helpers;
-  for (std::uint64_t seed = defect.seed; seed < defect.seed + 200; ++seed) {
-    const RunResult result = run_operators(seed, features);
-    if (result.ok() || result.kept.front().rule != defect.rule) continue;
-    GTEST_SKIP() << "expected failure " << defect.name << " (" << guarantee_of(defect.rule)
-                 << "): scripts/sim " << seed << " --operators --features " << features.text();
-  }
-  FAIL() << defect.name
-         << " no longer occurs; remove it from known_defects.cc and docs/known-issues.md";
-}
-INSTANTIATE_TEST_SUITE_P(Operators, KnownDefects,
-                         testing::Range<std::size_t>(0, known_defects().size()));
-GTEST_ALLOW_UNINSTANTIATED_PARAMETERIZED_TEST(KnownDefects);
 
 TEST(Operators, FeatureNamesRoundTrip) {
   const Features all = Features::between(Feature::cells, Feature::reverted_vm);
@@ -64,7 +39,7 @@ TEST(Operators, SeedsThatHaveFoundFaultsPass) {
   // A slow repair, a lost refusal, a failing journal at an exit, a power cut after joins, and a
   // reverted VM.
   for (const std::uint64_t seed : {1414u, 2276u, 2288u, 2364u, 2796u})
-    EXPECT_TRUE(run_operators(seed, sample_features(seed, false)).ok()) << seed;
+    EXPECT_TRUE(run_operators(seed, sample_features(seed)).ok()) << seed;
 }
 
 }  // namespace
