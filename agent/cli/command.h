@@ -27,6 +27,7 @@ struct Console {
   std::ostream& out;
   std::ostream& err;
   bool colored = false;  // `out` is a terminal that supports color
+  bool as_serf = false;  // the program's name is `serf`, so it has Serf's defaults
   bool strict = false;   // -strict: errors go to `err`, not to `out` as in Serf
   bool json = false;     // -format=json: an error is printed as {"error": "..."}
 

@@ -14,7 +14,7 @@ struct EventFlags {
   RpcFlags rpc;
   SignFlags signing;
   FormatFlag format;
-  bool coalesce = true;
+  bool coalesce = false;
   std::string gossip, file;
   bool starling_only = false;
   std::string order, topic, id;
@@ -39,9 +39,10 @@ struct EventFlags {
               "Stop rule for gossip (see above). Defaults to the agent's\n"
               "event_gossip."},
              gossip);
-    set.boolean({"coalesce", "true",
+    set.boolean({"coalesce", "",
                  "Allow coalescing: of several events with the same name in\n"
-                 "a short period, handlers may receive only the last."},
+                 "a short period, handlers may receive only the last.\n"
+                 "This is the default if the program is named serf."},
                 coalesce);
     set.text({"file", "path",
               "Read the payload from a file, or from standard input if\nthe path is -. At most 16 "
@@ -138,6 +139,7 @@ void warn_if_option(std::string_view payload, const FlagSet& flags, Console& con
 
 int run_event(std::span<const std::string> arguments, Console& console) {
   EventFlags options;
+  options.coalesce = console.as_serf;
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, event_help(), console);
   if (!positional) return positional.error();

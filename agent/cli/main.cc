@@ -1,3 +1,4 @@
+#include <filesystem>
 #include <iostream>
 
 #include <fcntl.h>
@@ -27,6 +28,7 @@ int main(int argc, char** argv) {
       .out = std::cout,
       .err = std::cerr,
       .colored = starling::agent::cli::supports_color(STDOUT_FILENO),
+      .as_serf = argc > 0 && std::filesystem::path(argv[0]).filename() == "serf",
   };
   const int status = starling::agent::cli::run(arguments, console);
   std::cout.flush();

@@ -200,7 +200,7 @@ def run_demo(agents):
 
     headline("Broadcast an event")
     since = time.monotonic()
-    run_cli(first, "event", "-coalesce=false", "deploy", "v42")
+    run_cli(first, "event", "deploy", "v42")
     events = watch(agents, ("event", "deploy"), since, "received the event", 10)
 
     # The sequencer announces itself with a tag. Wait for that update first, so that it is not mistaken for the one

@@ -8,6 +8,18 @@ TEST(EventCommand, MatchesRecordedSerfOutput) {
   expect_as_recorded("cli:event_nopayload_nocoalesce", event_command());
 }
 
+TEST(EventCommand, CoalescesOnlyOnRequest) {
+  std::string answers;
+  append(answers, ResponseHeader{.error = "", .sequence = 1});
+  append(answers, ResponseHeader{.error = "", .sequence = 2});
+  const auto output = [&](const char* flag) {
+    OneShotServer server(answers, SIZE_MAX);
+    return run_command(event_command(), {"-rpc-addr=" + server.address(), flag, "purge"}).out;
+  };
+  EXPECT_EQ(output("--"), "Event 'purge' dispatched! Coalescing enabled: false\n");
+  EXPECT_EQ(output("-coalesce"), "Event 'purge' dispatched! Coalescing enabled: true\n");
+}
+
 TEST(EventCommand, RejectsWrongArgumentCount) {
   EXPECT_TRUE(run_command(event_command(), {})
                   .out.starts_with("An event name must be specified.\n\nUsage: starling event"));

@@ -102,15 +102,16 @@ struct Outcome {
   std::string sent;
 };
 
-inline Outcome run_command(const Command& command, const std::vector<std::string>& arguments) {
+inline Outcome run_command(const Command& command, const std::vector<std::string>& arguments,
+                           bool as_serf = false) {
   std::ostringstream out;
   std::ostringstream err;
-  Console console{.out = out, .err = err};
+  Console console{.out = out, .err = err, .as_serf = as_serf};
   const int status = command.run(arguments, console);
   return {status, out.str(), err.str(), {}};
 }
 
-// Runs `command` with the recorded arguments against the recorded responses.
+// Runs `command` under the name serf, with the recorded arguments against the recorded responses.
 inline Outcome replay(const nlohmann::json& exchange, const Command& command) {
   OneShotServer server(from_hex(exchange["response_stream_hex"]),
                        from_hex(exchange["request_stream_hex"]).size());
@@ -118,7 +119,7 @@ inline Outcome replay(const nlohmann::json& exchange, const Command& command) {
   for (std::size_t i = 2; i < exchange["command"].size(); ++i) {
     arguments.push_back(exchange["command"][i]);
   }
-  Outcome outcome = run_command(command, arguments);
+  Outcome outcome = run_command(command, arguments, true);
   outcome.sent = server.received();
   return outcome;
 }
