@@ -454,9 +454,7 @@ WorldOptions sample_world(std::uint64_t seed, const RunOptions& options) {
   // Only among starling peers, which accept joins by datagram.
   if (world.serf_share == 0 && Random(seed).fork("streamless kinds").chance(0.2))
     world.streamless = 0.5;
-  // A known defect: after a restart, the saved event clock can drop a gossiped event.
-  world.data_directories =
-      Random(seed).fork("snapshots").chance(0.5) && !has_broadcast(seed, options);
+  world.data_directories = Random(seed).fork("snapshots").chance(0.5);
   // Set a detection time in a third of the runs.
   Random times = Random(seed).fork("detect");
   if (times.chance(0.33)) {

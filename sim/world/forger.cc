@@ -3,6 +3,7 @@
 #include <cstring>
 
 #include "wire/base/check.h"
+#include "wire/log_event.h"
 #include "wire/serf_messages.h"
 
 namespace starling::sim {
@@ -48,6 +49,15 @@ Bytes Forger::claim(std::string_view name, const Endpoint& endpoint) {
   alive.address = endpoint.address.bytes();
   Writer out(message_);
   encode(alive, out);
+  return sealed(out.written());
+}
+
+Bytes Forger::first_event(const LogId& log, std::string_view name) {
+  LogEventPrefix prefix;
+  std::string record(as_text(encode_log_event_prefix({.name = name}, prefix)));
+  record += name;
+  Writer out(message_);
+  encode_log_message(LogData{.log = log, .epoch = 1, .starts = 1, .bytes = as_bytes(record)}, out);
   return sealed(out.written());
 }
 

@@ -11,6 +11,7 @@
 #include "core/api/options.h"
 #include "sim/world/frozen_labels.h"
 #include "wire/envelope.h"
+#include "wire/log_messages.h"
 
 namespace starling::sim {
 
@@ -22,6 +23,8 @@ class Forger {
   // Returns an alive message, with the lowest incarnation, which claims that member `name` has the
   // address `endpoint`.
   Bytes claim(std::string_view name, const Endpoint& endpoint);
+  // Returns the first packet of `log`, with one event `name`, for the root of a cluster's tree.
+  Bytes first_event(const LogId& log, std::string_view name);
   // Returns a message that every node must reject without changing its tables. The argument selects
   // which one.
   Bytes invalid_message(std::uint64_t choice);

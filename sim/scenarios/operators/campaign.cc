@@ -125,6 +125,9 @@ class OperatorRun {
         [this](NodeId node, Random& random) { events_.send(node, random.below(200'000)); });
     add(Feature::event_stream, 3min,
         [this](NodeId node, Random&) { send_events(world_.process(node), 1'200, 1'000, 3333us); });
+    // The tables then reach back from half a minute to several minutes.
+    add(Feature::many_senders, random_.fork("jobs").across(1s, 10s),
+        [this](NodeId node, Random& random) { events_.send_as_job(node, random.chance(0.7)); });
     add(Feature::policy, 2min, [this](NodeId node, Random&) { events_.send_unsigned(node); });
     add(Feature::queries, 20s, [this](NodeId node, Random&) { queries_.send(node); });
     add(Feature::queries, 30s, [this](NodeId node, Random&) { queries_.list_keys(node); });

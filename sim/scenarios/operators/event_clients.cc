@@ -1,6 +1,7 @@
 #include "sim/scenarios/operators/event_clients.h"
 
 #include "sim/scenarios/read_number.h"
+#include "sim/world/forger.h"
 
 namespace starling::sim {
 namespace {
@@ -60,6 +61,17 @@ void EventClients::send_unsigned(NodeId node) {
   world_.command(node, commands::UserEvent{.name = unsigned_event});
 }
 
+void EventClients::send_as_job(NodeId node, bool fleet) {
+  if (is_serf_peer(world_.options(), node)) return;
+  const std::string name = std::string(workload_event_prefix) + std::to_string(jobs_.size());
+  const LogId log{*jobs_.insert(to_number(hash_name(name))).first,
+                  fleet && site_.has(Feature::cells) ? LogId::fleet_bit : 0};
+  EngineOptions options = world_.engine_options(node);
+  options.label = world_.host(node)->engine().options().label;
+  world_.network().send_immediately(world_.now(), node_id(Site::machines_max - 1), node,
+                                    Forger(options).first_event(log, name));
+}
+
 std::string EventClients::describe(std::size_t number) const {
   const Sent& sent = sent_[number];
   return member::format_text("event {} of {} bytes from {} at {} ms", number, sent.bytes,
@@ -100,6 +112,12 @@ void EventClients::on_event(NodeId node, const Event& event) {
 
 void EventClients::on_gap(NodeId node, const events::Gap& gap) {
   Consumer& stream = streams_[node];
+  if (jobs_.contains(gap.sender)) return;
+  if (gap.sender == events::Gap::any_sender && site_.has(Feature::many_senders)) {
+    stream.covered = world_.now();
+    if (handlers_.contains(node)) handlers_[node].covered = world_.now();
+    return;
+  }
   stream.gaps[gap.sender] += gap.count;
   stream.progress[gap.sender] = world_.now();
   if (handlers_.contains(node)) handlers_[node].gaps[gap.sender] += gap.count;
@@ -108,9 +126,10 @@ void EventClients::on_gap(NodeId node, const events::Gap& gap) {
   for (std::size_t number = 0; number < sent_.size(); ++number)
     missing +=
         sender_id(sent_[number].sender.node) == gap.sender && !stream.received.contains(number);
-  // Ordered and unsigned events share the sender's log.
-  if (stream.gaps[gap.sender] > missing && !site_.has(Feature::order) &&
-      !site_.has(Feature::policy))
+  // Ordered and unsigned events share the sender's log. For a forgotten log, the count is an upper
+  // bound.
+  if (stream.gaps[gap.sender] > missing &&
+      (site_.features & Features{Feature::order, Feature::policy, Feature::many_senders}).empty())
     world_.violate(Rule::gap_miscounted, node, std::string(gap.name));
 }
 
@@ -169,7 +188,7 @@ std::optional<Violation> EventClients::missing_at(NodeId node, const Consumer& c
   auto gaps = consumer.gaps;
   for (std::size_t number = 0; number < sent_.size(); ++number) {
     const Sent& sent = sent_[number];
-    if (!sent.acknowledged || sent.lost || sent.at <= consumer.since ||
+    if (!sent.acknowledged || sent.lost || sent.at <= std::max(consumer.since, consumer.covered) ||
         consumer.received.contains(number))
       continue;
     if (gaps[sender_id(sent.sender.node)]-- == 0)

@@ -15,6 +15,9 @@ class EventClients final : private Client {
   void send(NodeId node, std::size_t payload_bytes);
   // Passes an unsigned event to the engine, as a compromised member would.
   void send_unsigned(NodeId node);
+  // Passes the only event of a new sender to `node`, as a job would that joins, sends and exits.
+  // Such events only occupy the log tables, and are not checked.
+  void send_as_job(NodeId node, bool fleet);
   // Returns a running consumer that has neither an event nor a gap for it, if there is one.
   std::optional<Violation> missing() const;
 
@@ -36,6 +39,7 @@ class EventClients final : private Client {
     std::map<NodeId, std::size_t> last = {};           // by sender
     std::map<std::uint64_t, std::uint64_t> gaps = {};  // by Gap::sender
     std::map<std::uint64_t, Instant> progress = {};    // the last event or gap, likewise
+    Instant covered = Instant::min();  // the last gap of unknown size, which covers earlier events
   };
   void on_ready(NodeId node);
   void on_exit(NodeId node, Exit how) override;
@@ -50,6 +54,7 @@ class EventClients final : private Client {
 
   Site& site_;
   std::vector<Sent> sent_;
+  std::set<std::uint64_t> jobs_;                  // by Gap::sender
   Instant members_changed_{}, stall_reported_{};  // the latest, at any node
   // A stream ends with its process. A handler continues after a graceful restart.
   std::map<NodeId, Consumer> streams_, handlers_;

@@ -26,6 +26,7 @@ constexpr std::array<FeatureRow, feature_count> feature_rows{{
     {"events", 0.8},
     {"large_events", 0.2},
     {"event_stream", 0.15},
+    {"many_senders", 0.15},
     {"handlers", 0.2},
     {"subscriptions", 0.5},
     {"lookups", 0.6},

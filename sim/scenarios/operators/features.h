@@ -28,6 +28,7 @@ enum class Feature : std::uint8_t {
   events,
   large_events,
   event_stream,   // 300 events of 1 KB per second, for a few seconds
+  many_senders,   // short-lived senders fill the log tables
   handlers,       // consumers of events that continue after a graceful restart
   subscriptions,  // handlers for the members of other cells
   lookups,
