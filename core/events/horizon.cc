@@ -31,12 +31,14 @@ bool announce_gap(LogState& state, Instant now) {
 void Horizon::on_news(Instant now, Instant appended_at) {
   const Duration reach = 2 * (now - appended_at);
   if (reach > head_spread_time) on_outage(now, now - reach);
-  was_cut_off_ |= appended_at < stopped_at_;
+  oldest_news_ = std::min(oldest_news_, appended_at);
 }
 
-void Horizon::on_restart(Instant now, Duration downtime) {
-  stopped_at_ = now - downtime - head_spread_time;
-  on_outage(now, stopped_at_);
+void Horizon::on_restart(Instant now, Instant stopped_at) {
+  const Instant spread_until = stopped_at - head_spread_time;
+  if (spread_until_ && spread_until + age_error_max > *spread_until_) return;
+  spread_until_ = spread_until;
+  on_outage(now, spread_until);
 }
 
 void Horizon::on_outage(Instant now, Instant from) {
@@ -61,7 +63,8 @@ Instant Horizon::report(LogState& state, Instant now) {
   const Instant horizon =
       std::max(state.logs.horizon(), latest > outage_from_ ? latest : peers_earliest_);
   if (horizon > std::min(now - head_spread_time, outage_from_) && horizon > state.joined()) {
-    const bool downtime = !was_cut_off_ && outage_seen_at_ < state.shard.created + head_spread_time;
+    const bool downtime =
+        oldest_news_ >= spread_until_ && outage_seen_at_ < state.shard.created + head_spread_time;
     if (horizon <= outage_from_ || downtime) {
       lost_at_ = std::max(lost_at_, horizon);
     } else if (!announce_gap(state, now)) {

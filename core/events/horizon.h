@@ -16,6 +16,7 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 
 #include "core/api/events.h"
 
@@ -32,8 +33,9 @@ class Horizon {
   void on_news(Instant now, Instant appended_at);
   // Reports the end of a time without heads of some peers, which began at `from`.
   void on_outage(Instant now, Instant from);
-  // Reports that the member resumes after `downtime`.
-  void on_restart(Instant now, Duration downtime);
+  // Reports that the member resumes a run that ended at `stopped_at`, by the confirmed time. Has no
+  // effect unless that is earlier than in the last call.
+  void on_restart(Instant now, Instant stopped_at);
   // Reports a round of comparison. `peer` is the peer's horizon, or Instant::min() if it has none.
   void on_round(Instant now, Instant peer);
   // Returns the latest horizon of the recent peers. Shard 0 publishes it for all shards.
@@ -48,8 +50,9 @@ class Horizon {
   Instant peers_earliest_ = Instant::min();
   Instant outage_from_ = Instant::max();  // as far back as the late news reaches
   Instant outage_seen_at_{};
-  Instant stopped_at_ = Instant::min();  // earlier heads had spread when the last run ended
-  bool was_cut_off_ = false;             // such a head is news, so that run was in an outage
+  // Earlier heads had spread when the last run ended. If one is news, that run was in an outage.
+  std::optional<Instant> spread_until_;
+  Instant oldest_news_ = Instant::max();
   std::uint32_t outage_rounds_left_ = 0;
   Instant lost_at_ = Instant::min(), reported_at_ = Instant::min();
 };

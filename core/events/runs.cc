@@ -33,6 +33,22 @@ Duration join_correction(const ShardState& shard, Instant now) {
   return clock_tolerance + deficit;
 }
 
+// Makes the saved times younger if a fast clock has lengthened the downtime.
+void remove_downtime_excess(LogState& state, Instant now) {
+  const ShardState& shard = state.shard;
+  const Duration excess = shard.options.events.downtime.excess(
+      time_us_at(now, shard.view->clock.lead()), now - shard.created);
+  if (excess <= state.downtime_excess + ClusterClock::following_max) return;
+  const Duration step = excess - std::exchange(state.downtime_excess, excess);
+  for (std::uint32_t index = 0; index < state.logs.size(); ++index) {
+    SenderLog& log = state.logs.at(index);
+    if (log.head_at + step <= shard.created) state.set_head_time(log, log.head_at + step);
+    if (log.mark_at + step <= shard.created) log.mark_at += step;
+    state.comparison.publish(log, log.checksum);
+    state.mark_ready(log);
+  }
+}
+
 // The stores still have the packets that a gap has made the log discard.
 const StoredPacket* written_packet(const LogState& state, const SenderLog& log,
                                    std::uint64_t number) {
@@ -126,7 +142,6 @@ void resume_logs(LogState& state, Instant start) {
     state.horizon.on_news(start, start + head.appended_at.time_since_epoch());
   }
   const EngineOptions& options = state.shard.options;
-  if (options.events.joined_at) state.horizon.on_restart(start, options.events.downtime.length);
   if (options.events.joined_at && options.events.downtime.end_us != 0 &&
       options.environment.wall_us != nullptr)
     state.downtime_deficit.reset();
@@ -142,20 +157,17 @@ void correct_downtime(LogState& state, Instant now) {
     state.downtime_deficit = join_correction(shard, now);
     for (std::uint32_t index = 0; decides && index < state.logs.size(); ++index) {
       SenderLog& log = state.logs.at(index);
-      if (log.head_at < state.since()) state.skip_old(log, log.head, log.head_at);
+      if (log.head_at < state.since()) {
+        state.skip_old(log, log.head, log.head_at);
+      } else if (!log.has_start() && log.delivered < log.head.packet) {
+        state.horizon.on_news(now, log.head_at);  // it may have looked older than the join
+      }
     }
   }
-  const Duration excess = shard.options.events.downtime.excess(
-      time_us_at(now, shard.view->clock.lead()), now - shard.created);
-  if (excess <= state.downtime_excess + ClusterClock::following_max) return;
-  const Duration step = excess - std::exchange(state.downtime_excess, excess);
-  for (std::uint32_t index = 0; index < state.logs.size(); ++index) {
-    SenderLog& log = state.logs.at(index);
-    if (log.head_at + step <= shard.created) state.set_head_time(log, log.head_at + step);
-    if (log.mark_at + step <= shard.created) log.mark_at += step;
-    state.comparison.publish(log, log.checksum);
-    state.mark_ready(log);
-  }
+  remove_downtime_excess(state, now);
+  if (!shard.options.events.joined_at || !state.downtime_deficit) return;
+  state.horizon.on_restart(now, shard.created - shard.options.events.downtime.length -
+                                    *state.downtime_deficit + state.downtime_excess);
 }
 
 bool check_own_log(LogState& state, const LogId& log, std::uint64_t end, const Endpoint& from) {

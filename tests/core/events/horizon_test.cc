@@ -21,9 +21,10 @@ class FullLogTables : public testing::TestWithParam<std::uint32_t> {
       cluster.run(interval);
     }
   }
+  static LogId log_of(std::uint64_t sender) { return {sender * 0x9e37'79b9'7f4a'7c15, 1}; }
   void send_to(int first, int end) {
     std::string record;
-    const LogId log{++senders * 0x9e37'79b9'7f4a'7c15, 1};
+    const LogId log = log_of(++senders);
     for (int node = first; node < end; ++node)
       cluster.receive(node, test::one_event_packet(log, 1, 0, "x", record), 9);
   }
@@ -45,12 +46,26 @@ class FullLogTables : public testing::TestWithParam<std::uint32_t> {
         cluster.delivered(node), events::Gap::any_sender, &test::Delivered::gap_sender));
   }
 
+  static std::uint64_t wall_us(void* error, Instant now) {
+    return static_cast<std::uint64_t>(
+        (std::chrono::years(60) + now.time_since_epoch() + *static_cast<Duration*>(error)) / 1us);
+  }
+  // Restarts the first node, which has joined just before its stop, with a wrong clock.
+  void resume_first(Duration downtime, Duration clock_error) {
+    clock_errors[0] = clock_error;
+    first_events.joined_at = Instant{-(downtime + clock_error)};
+    first_events.downtime = {downtime + clock_error, wall_us(&clock_errors[0], cluster.now())};
+    cluster.start(0);
+  }
+
   std::uint64_t senders = 0;
+  std::array<Duration, 4> clock_errors{};
   EventOptions first_events;
   std::uint32_t first_logs_max = 16, other_logs_max = 16;
   LogCluster cluster{
       {.nodes = 4, .shards = GetParam(), .configure = [this](int node, EngineOptions& options) {
          options.capacity.logs_max = node == 0 ? first_logs_max : other_logs_max;
+         options.environment = {.wall_us = wall_us, .context = &clock_errors[node]};
          if (node == 0) options.events = first_events;
        }}};
 };
@@ -125,6 +140,29 @@ TEST_P(FullLogTables, LongDowntimeIsAGapOnlyForTheRestartedMember) {
   EXPECT_GE(open_gaps(0), 1u);
   EXPECT_LE(open_gaps(0), GetParam());
   EXPECT_EQ(cluster.missed(1), 0u);
+}
+
+TEST_P(FullLogTables, SlowClockDoesNotHideALongDowntime) {
+  cluster.stop(0);
+  turn_over(1, 4s);
+  resume_first(400s, -399s);
+  cluster.run(90s);
+  EXPECT_GE(open_gaps(0), 1u);
+  EXPECT_EQ(cluster.missed(1), 0u);
+}
+
+TEST_P(FullLogTables, FastClockDoesNotMakeAShortDowntimeAGap) {
+  turn_over(0, 4s);
+  for (std::uint64_t sender = 1; sender <= senders; ++sender) {
+    first_events.places.push_back(
+        {.log = log_of(sender),
+         .epoch = 1,
+         .position = {1, 1},
+         .appended_at = Instant{-1h - 4s * static_cast<int>(senders + 1 - sender)}});
+  }
+  resume_first(1s, 1h);
+  cluster.run(60s);
+  EXPECT_EQ(open_gaps(0), 0u);
 }
 
 TEST_P(FullLogTables, SmallerTableReceivesAGapForALateEventThatItsPeersStillTake) {
