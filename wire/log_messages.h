@@ -113,7 +113,11 @@ struct LogData {
     if (self.log.is_fleet()) field("origin", self.origin);
     field("bytes", self.bytes, field::Items{});
   }
-  bool valid() const { return std::size_t{first_start} + starts <= bytes.size(); }
+  // The position after the packet must have an encoding too.
+  bool valid() const {
+    return std::size_t{first_start} + starts <= bytes.size() &&
+           ((position.packet + 1) | (position.event + starts)) >> 48 == 0;
+  }
 };
 inline constexpr std::size_t log_data_header_bytes = 65;  // with the type byte, without the origin
 

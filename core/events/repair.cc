@@ -2,6 +2,7 @@
 
 #include "core/base/backoff.h"
 #include "core/events/cells.h"
+#include "core/events/heads.h"
 #include "core/events/relay.h"
 #include "core/state/cookie.h"
 #include "core/state/send.h"
@@ -181,6 +182,8 @@ Instant repair_log(LogState& state, Instant now, SenderLog& log) {
   }
   repair.stuck_since = std::min(repair.stuck_since, now);
   if (now < repair.due) return repair.due;
+  // A skip may have moved the hole beyond the responses, which would prevent giving up.
+  if (repair.gone_until <= log.complete) reset_attempts(repair);
   // Packets before the hole are delivered first, because giving up discards them.
   const auto resume = log.delivered == log.complete ? give_up_until(state, now, log) : std::nullopt;
   if (resume && *resume > log.complete) {
@@ -282,6 +285,10 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
     if (++repair.gone_responses <= repair_round_attempts) repair.due = now;
   } else if (status.own && status.head.packet == log.received_end) {
     log.head = status.head;  // another peer has claimed packets that do not exist
+  } else if (status.own && status.head.packet < log.received_end) {
+    // No comparison shows an expired head to its sender, which then starts a new run.
+    state.send(repair.asked,
+               LogNotice{head_of(log, now), cookie_for(state.shard, repair.asked.address)});
   } else if (repair.asked_sender && !status.own && !repair.progressed) {
     repair.sender_lacks = true;  // the sender has restarted
   }

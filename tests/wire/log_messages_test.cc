@@ -27,7 +27,7 @@ Decoded<LogMessage> decode_log_bytes(Bytes message) {
 std::vector<LogMessage> sample_log_messages() {
   return {LogData{sample_log,
                   1,
-                  {u48_max, 2},
+                  {u48_max - 1, 2},
                   0,
                   0,
                   3,
@@ -90,6 +90,16 @@ TEST(LogMessages, DataWithStartsOutsideItsBytesIsRejected) {
   EXPECT_FALSE(valid(2, 3));
   EXPECT_FALSE(valid(0, 5));
   EXPECT_TRUE(valid(0, 3)) << "an auxiliary event starts";
+}
+
+TEST(LogMessages, PacketWhoseEndHasNoEncodingIsInvalid) {
+  constexpr std::uint64_t last = (std::uint64_t{1} << 48) - 1;
+  const auto valid = [](LogPosition position) {
+    return LogData{.position = position, .starts = 1, .bytes = as_bytes("1")}.valid();
+  };
+  EXPECT_TRUE(valid({last - 1, last - 1}));
+  EXPECT_FALSE(valid({last, 0}));
+  EXPECT_FALSE(valid({0, last}));
 }
 
 TEST(LogMessages, InvalidKindBitmapOrSurplusIsRejected) {

@@ -168,6 +168,27 @@ TEST(Repair, HeadBeyondThatOfTheSenderIsNotSkippedTo) {
   EXPECT_TRUE(cluster.run_until_delivered(11, 10ms));
 }
 
+TEST(Repair, ExpiredPacketBeyondTheHeadOfTheSenderEndsItsRun) {
+  LogCluster cluster;
+  LogId log;
+  int requests = 0;
+  cluster.on_log_message = [&](int, int, const LogMessage& message) {
+    if (const auto* const data = std::get_if<LogData>(&message)) log = data->log;
+    requests += std::holds_alternative<LogRequest>(message);
+    return true;
+  };
+  cluster.burst(0, 1);
+  cluster.run(1s);
+  std::string record;
+  LogData forged = test::one_event_packet(log, 0, 1'000'000, "x", record);
+  forged.age_ms = UINT32_MAX - 1;
+  cluster.receive(1, forged, 99);
+  cluster.run(30s);
+  requests = 0;
+  cluster.run(10s);
+  EXPECT_EQ(requests, 0);
+}
+
 TEST(Repair, RestartedSenderThatKnowsLessOfItsEarlierRunDoesNotHideAGap) {
   LogCluster cluster({.nodes = 2});
   LogId log;
