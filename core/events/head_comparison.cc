@@ -1,5 +1,6 @@
 #include "core/events/head_comparison.h"
 
+#include "core/base/keystream.h"
 #include "core/events/heads.h"
 #include "core/events/messages.h"
 
@@ -18,6 +19,14 @@ auto load_shared(const auto& field) {
 }
 
 using OriginWords = std::array<std::uint64_t, LogOrigin::bytes_max / 8 + 1>;
+
+// A pull cannot page through many entries with one key, so no peer may be able to choose the keys.
+std::uint64_t comparison_key(const LogId& log) {
+  const KeystreamBlock block =
+      keystream_block({}, {static_cast<std::uint32_t>(log.sender),
+                           static_cast<std::uint32_t>(log.sender >> 32), log.run, 0});
+  return Reader(block).u64();
+}
 
 Instant time_of_head(const PublishedHead& head) {
   return Instant(Duration(load_shared(head.appended_at)));
@@ -47,8 +56,12 @@ void HeadComparison::publish(const SenderLog& log, std::uint64_t term) {
     write_fields(log.origin, out);
     for (std::size_t i = 0; i < origin.size(); ++i) store_shared(head.origin[i], origin[i]);
   }
-  store_shared(head.sender, log.id.sender);
-  store_shared(head.run, log.id.run);
+  if (load_shared(head.key) == 0 || load_shared(head.sender) != log.id.sender ||
+      load_shared(head.run) != log.id.run) {
+    store_shared(head.key, comparison_key(log.id));
+    store_shared(head.sender, log.id.sender);
+    store_shared(head.run, log.id.run);
+  }
   store_shared(head.epoch, log.epoch);
   store_shared(head.packet, log.head.packet);
   store_shared(head.event, log.head.event);
@@ -91,8 +104,7 @@ void HeadComparison::scan(Scan& scan) const {
   for (std::uint64_t shard = 0; shard < shard_.shards; ++shard) {
     std::uint64_t handle = shard << 32;
     for (const PublishedHead& head : heads_of(shard)) {
-      const Entry entry{load_shared(head.sender) ^ load_shared(head.run), load_shared(head.term),
-                        handle++};
+      const Entry entry{load_shared(head.key), load_shared(head.term), handle++};
       if (entry.term != 0 && scan.range.contains(entry.key) &&
           (!scan.fleet || (load_shared(head.run) & LogId::fleet_bit) != 0))
         scan.add(entry, rank_of(time_of_head(head)));

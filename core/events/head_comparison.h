@@ -14,7 +14,7 @@ struct LogState;
 // A copy of one head for other shards. `term` guards the rest, as in a sequence lock.
 struct PublishedHead {
   std::atomic<std::uint64_t> term;  // 0 during a change, and for a log without a head
-  std::atomic<std::uint64_t> sender, run, epoch, packet, event;
+  std::atomic<std::uint64_t> key, sender, run, epoch, packet, event;
   std::atomic<Instant::rep> appended_at;
   std::array<std::atomic<std::uint64_t>, LogOrigin::bytes_max / 8 + 1> origin;
 };

@@ -82,5 +82,13 @@ TEST(Heads, EachDifferingHeadIsSentOnce) {
   EXPECT_EQ(heads_pulled(cluster, 20s), 0u);
 }
 
+TEST(Heads, ComparisonOfSimilarIdsEnds) {
+  LogCluster cluster({.nodes = 2});
+  for (std::uint32_t i = 1; i <= 200; ++i)
+    cluster.receive(0, LogNotice{{{i, i}, 1, {1, 1}, 3'600'000}}, 9);
+  EXPECT_EQ(heads_pulled(cluster, 5s), 200u);
+  EXPECT_EQ(heads_pulled(cluster, 20s), 0u);
+}
+
 }  // namespace
 }  // namespace starling
