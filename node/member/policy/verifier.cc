@@ -1,5 +1,7 @@
 #include "node/member/policy/verifier.h"
 
+#include <utility>
+
 namespace starling::member {
 namespace {
 
@@ -65,8 +67,10 @@ Verifier::Result Verifier::check(std::uint64_t now_us, const CommandParts& comma
     return std::unexpected(*denial);
   // A time from the future would deny all commands.
   if (earlier_.events_from_us > now_us + skew_us_max) earlier_.events_from_us.reset();
-  if (earlier_.forgotten_us > now_us + skew_us_max) earlier_.forgotten_us = 0;
+  if (earlier_.forgotten_us > now_us + skew_us_max)
+    earlier_.ahead_us = next_ahead_us(earlier_.ahead_us, std::exchange(earlier_.forgotten_us, 0));
   if (issued_us < start_of(command.kind) || issued_us <= earlier_.forgotten_us ||
+      (issued_us <= earlier_.ahead_us && earlier_.ahead_us <= now_us) ||
       earlier_.recent.contains({issued_us, id}))
     return std::unexpected(Denial::issued_before_start);
   SeenIds& seen = seen_[result->signer->key.public_key()];

@@ -38,6 +38,9 @@ struct CommandHistory {
   // The issue times and ids of the last commands. They stay valid when the clock is set back.
   std::set<std::pair<std::uint64_t, std::uint64_t>> recent = {};
   std::uint64_t forgotten_us = 0;  // the highest issue time of the others
+  // Its value when that was in the future. The clock may have been slow then, so it applies once
+  // its time has come.
+  std::uint64_t ahead_us = 0;
   // After a graceful exit: Verifier::unused_from_us(). Events, but no other commands, are accepted
   // from that time on, although it precedes the start.
   std::optional<std::uint64_t> events_from_us = {};
@@ -75,6 +78,12 @@ class Verifier {
     return std::max(start_of(CommandKind::event), admitted_us_ + 1);
   }
 
+  // Returns CommandHistory::ahead_us after a further time from the future. Commands are admitted in
+  // any order within their lifetime, but a much higher time stems from another wrong clock.
+  static std::uint64_t next_ahead_us(std::uint64_t ahead_us, std::uint64_t future_us) {
+    return ahead_us > future_us + lifetime_us_max + skew_us_max ? future_us
+                                                                : std::max(ahead_us, future_us);
+  }
   // Checks the lifetime, the expiry, and that the issue time is at most `skew_us` ahead.
   static std::optional<Denial> check_times(std::uint64_t now_us, const CommandValidity& validity,
                                            std::uint64_t skew_us);

@@ -56,6 +56,27 @@ TEST_F(SignedRestarts, ClocksThatAreSetBackDenyOnlyTheEarlierCommands) {
   }
 }
 
+TEST_F(SignedRestarts, ManyCommandsUnderASlowClockReopenNoReplay) {
+  const auto restart_all = [this](Duration error) {
+    run_for(1s);
+    for (const sim::NodeId node : world.running_nodes()) {
+      exit(index_of(node), Exit::stop);
+      world.clock_error(node) = error;
+    }
+    ASSERT_TRUE(start_all());
+    run_for(5s);
+  };
+  const std::string event = sign(CommandKind::event);
+  ASSERT_TRUE(admits(CommandKind::event, event));
+  ASSERT_TRUE(admits(CommandKind::event, sign(CommandKind::event, -1s)));
+  restart_all(-8h);
+  for (std::uint64_t i = 0; i < saved_commands_max + 8; ++i)
+    ASSERT_TRUE(admits(CommandKind::event, sign(CommandKind::event)));
+  restart_all({});
+  EXPECT_FALSE(admits(CommandKind::event, event));
+  EXPECT_TRUE(admits(CommandKind::event, sign(CommandKind::event)));
+}
+
 TEST_F(SignedRestarts, EventOfTheDowntimeRunsOnceDespiteAFullDiskAndACrash) {
   exit(2, Exit::stop);
   const std::string event = sign(CommandKind::event);
