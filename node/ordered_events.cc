@@ -21,14 +21,17 @@ order::OrderOptions order_options(const Options& shared, const EngineOptions& en
 
 // "run:ID" has the number of a SavedOrder::Run, and its time while it is in the frontier.
 // "group:HIGH" has a GroupId and its position. "order:" shows that the earlier run had ordering.
-// "topic:HASH" is one of SavedOrder::local_topics.
+// "topic:HASH" is one of SavedOrder::local_topics. "order-final:" shows that the run has delivered
+// nothing after its last checkpoint.
 constexpr const char *order_topic_prefix = "topic:", *order_run_prefix = "run:",
-                     *order_group_prefix = "group:", *order_key = "order:";
+                     *order_group_prefix = "group:", *order_key = "order:",
+                     *order_final_key = "order-final:";
 
 std::optional<order::SavedOrder> saved_order(const Checkpoints& checkpoints) {
   if (checkpoints.saved(order_key).empty()) return std::nullopt;
   order::SavedOrder saved{.joined_at = checkpoints.resumed()->joined_at,
-                          .saved_at = checkpoints.resumed()->saved_at};
+                          .saved_at = checkpoints.resumed()->saved_at,
+                          .trails = checkpoints.saved(order_final_key).empty()};
   for (const auto& [key, values] : checkpoints.saved(order_run_prefix)) {
     const auto id = number_from<std::uint64_t>(key);
     if (!id || values.empty()) continue;
@@ -64,6 +67,7 @@ OrderedEvents::OrderedEvents(Node& node, const EngineOptions& engine, Sequencer 
                 .advertise = std::bind_front(&OrderedEvents::advertise, this),
                 .admit = std::bind_front(&Node::admit, &node)}) {
   if (node.checkpoints() == nullptr) return;
+  if (node.snapshot() != nullptr) node.snapshot()->set_cursors({{order_final_key, ""}});
   order::Ordering& ordering = service_.ordering();
   const auto progress = [&ordering] {
     return Checkpoints::Progress{ordering.accepted(), ordering.passed()};
@@ -73,6 +77,7 @@ OrderedEvents::OrderedEvents(Node& node, const EngineOptions& engine, Sequencer 
   ending_delivery_ = node.ending_delivery.add([this] {
     service_.ordering().release_held();
     service_.poll();
+    has_ended_ = true;
   });
 }
 
@@ -92,6 +97,8 @@ void OrderedEvents::save(Cursors& changes) {
   for (const order::TopicHash topic : state.local_topics)
     changes[order_topic_prefix + std::to_string(std::to_underlying(topic))] = "1";
   changes[order_key] = "1";
+  // A host without a snapshot may restore one state several times.
+  if (has_ended_ && node_.snapshot() != nullptr) changes[order_final_key] = "1";
 }
 
 void OrderedEvents::advertise(std::string_view topics, std::uint64_t since) {

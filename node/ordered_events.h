@@ -36,6 +36,7 @@ class OrderedEvents {
   const std::optional<Ed25519Key> key_;
   member::OrderService service_;
   member::CallbackHandle ending_delivery_;
+  bool has_ended_ = false;  // see Node::end_delivery()
 };
 
 }  // namespace starling::node

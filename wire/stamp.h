@@ -49,7 +49,7 @@ inline constexpr std::size_t token_bytes_max = 64;
 // An event of another sender that must be delivered first.
 struct Dependency {
   std::uint64_t run = 0;
-  std::uint64_t number = 0;
+  std::uint64_t number = 0;  // 0: the sender has lost track of some causes
   std::uint64_t age_ms = 0;  // time since the dependent event's sender delivered it
   friend bool operator==(const Dependency&, const Dependency&) = default;
 

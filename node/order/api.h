@@ -197,6 +197,7 @@ struct SavedOrder {
   // When the earlier run joined, unless it was always alone, and when it saved this state.
   std::optional<Instant> joined_at = {};
   Instant saved_at{};
+  bool trails = false;  // that run may have delivered further events
 };
 
 enum class SequencerState : std::uint8_t {

@@ -15,6 +15,8 @@ constexpr auto clock_error_us = static_cast<std::uint64_t>(clock_tolerance.count
 // A dependency's age omits the time in transit. One that seems to follow the join by less than this
 // may precede it, so it is awaited only this long, and its absence is no gap.
 constexpr Duration join_margin = milliseconds(2'000);
+// Stands in the frontier for the events that were delivered between a checkpoint and a crash.
+constexpr std::uint64_t unknown_causes = 0;
 constexpr std::uint64_t dependency_age_max_ms = std::uint64_t{1} << 40;
 // Shorter than the hold of time order events, which must not overtake their sender's gap.
 constexpr Duration topics_timeout = milliseconds(1'000), topics_retry_interval = milliseconds(250);
@@ -39,6 +41,7 @@ HoldbackQueue::HoldbackQueue(OrderState& state, LocalLog& log)
     if (run.in_frontier) frontier_[run.id] = {run.number, *run.in_frontier};
     saved_.insert(run.id);
   }
+  if (state.options.resumed->trails) frontier_[unknown_causes] = {0, state.now.at};
 }
 
 std::uint64_t HoldbackQueue::passed() const {
@@ -220,6 +223,10 @@ bool HoldbackQueue::is_lost(const Dependency& dependency, const Run& run,
 Instant HoldbackQueue::wait_for_dependencies(Held& held) {
   for (; held.satisfied < held.dependencies.size(); ++held.satisfied) {
     const Dependency& dependency = held.dependencies[held.satisfied];
+    if (dependency.number == 0) {
+      raise_timestamp(after_missing_, held);
+      continue;
+    }
     const Instant sent_before =
         held.received_at - milliseconds(std::min(dependency.age_ms, dependency_age_max_ms));
     Run& run = run_for(dependency.run);
@@ -246,6 +253,12 @@ Instant HoldbackQueue::wait_for_dependencies(Held& held) {
     const Instant until =
         held.received_at + (may_precede_join ? join_margin : state_.options.gap_time);
     if (state_.now.at < until && !is_full()) return until;
+    // That queue's wait ends too. The timestamps prevent a cycle.
+    const auto precedes = [&](const auto& queue) {
+      return holds_it(queue) &&
+             queue.second.front().event->delivery.timestamp < held.event->delivery.timestamp;
+    };
+    if (std::ranges::any_of(queues_, precedes)) return Instant::max();
     // The dependency may be among the postponed events.
     if ((postponed_ || resumes_) && !released_) return state_.now.at;
     run.skipped = dependency.number;
@@ -288,7 +301,8 @@ void HoldbackQueue::deliver(const Held& held) {
   if (held.number != 0 && state_.host.reaches_all_members(held.event->delivery.sender)) {
     for (const Dependency& covered : held.dependencies) {
       const auto known = frontier_.find(covered.run);
-      if (known == frontier_.end() || known->second.first > covered.number) continue;
+      if (known == frontier_.end() || covered.number == 0 || known->second.first > covered.number)
+        continue;
       frontier_.erase(known);
       note_change(covered.run);
     }

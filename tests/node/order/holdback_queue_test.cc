@@ -69,6 +69,40 @@ TEST_F(Holdback, NewMemberWaitsForACauseThatItHolds) {
   EXPECT_EQ(c.got.names, (Texts{"cause", "effect"}));
 }
 
+TEST_F(Holdback, EndOfAWaitKeepsTheOrderOfTheHeldEvents) {
+  Node& d = add();
+  run(3s);
+  for (const bool stops : {false, true}) {
+    c.holds = {a.number, b.number, d.number};
+    for (const auto& [node, name] :
+         {std::pair(&a, "first"), std::pair(&d, "cause"), std::pair(&b, "effect")}) {
+      node->publish({.order = Order::causal, .name = name});
+      run(10ms);
+    }
+    c.got = {};
+    c.holds = {a.number};
+    run(10ms);
+    if (stops) c.ordering->release_held();
+    c.request_poll();
+    run(stops ? 10ms : 31'000ms);
+    EXPECT_EQ(c.got.names, (Texts{"gap", "cause", "effect"}));
+  }
+}
+
+TEST_F(Holdback, CauseThatACrashedSenderHasForgottenIsLate) {
+  for (const bool trails : {true, false}) {
+    c.holds = {a.number};
+    a.publish({.name = "cause"});
+    run(10ms);
+    add(nullptr, {.resumed = SavedOrder{.trails = trails}}).publish({.order = Order::causal});
+    run(10ms);
+    c.holds = {};
+    run(10ms);
+    ASSERT_EQ(c.got.names.back(), "cause");
+    EXPECT_EQ(c.got.all.back().late, trails);
+  }
+}
+
 TEST_F(Holdback, TimeOrderSortsWithinTheDelayAndMarksLaterArrivals) {
   c.holds = {a.number};
   b.holds = {a.number};
