@@ -171,6 +171,7 @@ std::vector<std::string> handler_environment(const HandlerEvent& event, const Ha
     variables.push_back("STARLING_ORDER=" + event.position->order);
     variables.push_back("STARLING_SENDER=" + event.position->sender);
     variables.push_back("STARLING_ID=" + event.position->id);
+    if (event.position->late) variables.push_back("STARLING_LATE=1");
     if (event.position->tentative_id != 0) {
       const std::string id = std::to_string(event.position->tentative_id);
       variables.push_back("STARLING_TENTATIVE_ID=" + id);

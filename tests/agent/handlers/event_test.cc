@@ -68,6 +68,14 @@ TEST(HandlerEvent, EnvironmentHasTentativeIdOnlyIfSet) {
             1);
 }
 
+TEST(HandlerEvent, EnvironmentMarksOnlyALateEvent) {
+  for (const bool late : {false, true}) {
+    HandlerEvent event{.kind = HandlerEvent::Kind::user};
+    event.position.emplace().late = late;
+    EXPECT_EQ(std::ranges::count(handler_environment(event, {"me", {}}), "STARLING_LATE=1"), late);
+  }
+}
+
 TEST(HandlerEvent, EnvironmentHasNameAndTimeOfUserEventsAndQueries) {
   HandlerEvent event;
   event.kind = HandlerEvent::Kind::user;
