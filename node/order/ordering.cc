@@ -74,6 +74,7 @@ class Ordering::Impl {
 
   void count_peer(const events::Member& member);
   std::expected<ReceivedBatch, std::string_view> verify_batch(const BatchStamp& stamp, Bytes bytes);
+  bool make_space_for(GroupId id);
   void on_batch(const events::User& event);
   void on_stamped(const events::User& event);
   void dispatch(const ReplyTo& from, Bytes message);
@@ -153,6 +154,29 @@ std::expected<ReceivedBatch, std::string_view> Ordering::Impl::verify_batch(cons
   return ReceivedBatch{std::move(copy), *batch};
 }
 
+// A list that a sequencer advertises replaces one that none does. It takes the one that was heard
+// last, because forged lists are newer than those that consumers may still resume.
+bool Ordering::Impl::make_space_for(GroupId id) {
+  const std::map<GroupId, TopicList> advertised = state.directory.groups(state.now.at);
+  if (!advertised.contains(id)) return false;
+  const auto chosen = std::ranges::max_element(state.groups, {}, [&](const auto& each) {
+    return std::pair(!advertised.contains(each.first), each.second.heard_at);
+  });
+  const auto& [victim, group] = *chosen;
+  if (advertised.contains(victim)) return false;
+  state.host.log(Host::Severity::warning, "order-groups",
+                 "Too many topic lists, forgetting one without a sequencer: topics=" +
+                     in_quotes(list_text(group.topics)) + "; consumers receive a gap");
+  log.append(std::make_shared<LocalEvent>(Delivery{.kind = Delivery::Kind::gap,
+                                                   .order = Order::total,
+                                                   .group = victim,
+                                                   .position = group.head,
+                                                   .after = group.first}));
+  subscribers.forget(victim);
+  state.groups.erase(chosen);
+  return true;
+}
+
 // A rejected batch is not lost: the next valid one shows the hole, and the member fetches it.
 void Ordering::Impl::on_batch(const events::User& event) {
   const Decoded<BatchStamp> stamp = read_message<BatchStamp>(event.stamp);
@@ -169,7 +193,7 @@ void Ordering::Impl::on_batch(const events::User& event) {
   if (!state.groups.contains(id)) {
     // A repeated batch may be old. The leader's own follows at once.
     if (stamp->repeated) return;
-    if (state.groups.size() >= OrderState::groups_max) {
+    if (state.groups.size() >= OrderState::groups_max && !make_space_for(id)) {
       if (batch->count > 0) log.append(gap_for(id, *batch));
       return reject("too many topic lists");
     }

@@ -166,6 +166,16 @@ bool Subscribers::skip_unknown_groups(std::string_view topic) {
   return skipped;
 }
 
+void Subscribers::forget(GroupId group) {
+  for (const auto& [number, subscriber] : all_) {
+    auto place = subscriber->places_.extract(group);
+    if (place && subscriber->delivery_.group == group) subscriber->forgotten_ = std::move(place);
+    subscriber->groups_seen_ = 0;
+  }
+  std::erase_if(unverified_, [group](const Unverified& each) { return each.group == group; });
+  clients_.erase(group);
+}
+
 void Subscribers::on_commit(std::string_view name, const Cursor& cursor) {
   const auto local = cursor.find(GroupId::local);
   if (local == cursor.end() || local->second.epoch != local_epoch()) return;

@@ -26,6 +26,8 @@ class Subscribers {
   // See Ordering::skip.
   bool skip(GroupId group);
   bool skip_unknown_groups(std::string_view topic);
+  // Ends all reading of a group. Call before it is removed from OrderState::groups.
+  void forget(GroupId group);
   // Records how far a named consumer has read the local log.
   void on_commit(std::string_view name, const Cursor& cursor);
   void add_status(OrderStatus& status) const;
@@ -124,6 +126,7 @@ class Subscriber final : public Consumer {
   const Now created_ = state_.now;
 
   std::map<GroupId, Place> places_;
+  std::map<GroupId, Place>::node_type forgotten_;  // holds the data of the last delivery
   std::size_t groups_seen_ = 0;
   Cursor unknown_;  // the starting positions in groups whose leader the member has not heard
   bool skips_unknown_ = false;

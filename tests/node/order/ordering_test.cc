@@ -55,6 +55,34 @@ TEST_F(OrderedMembers, EventOutsideTheTopicsOfItsSequencerIsRejected) {
   EXPECT_TRUE(a.logged.contains("outside the sequencer's topics"));
 }
 
+TEST_F(OrderedMembers, ForgedTopicListsDoNotBlockALaterSequencer) {
+  Node &a = add(), &forger = add(&(separate = {}), {.sequencer_topics = "x"});
+  run(1s);
+  a.holds = {forger.number};
+  run(1s);
+  const Broadcast heartbeat = a.inbox[forger.number].back();
+  for (int list = 0; list < 300; ++list) {
+    const std::string topics = "t" + std::to_string(list);
+    BatchStamp stamp = read_message<BatchStamp>(as_bytes(heartbeat.stamp)).value();
+    stamp.topics = topics;
+    const Token token =
+        TokenKeys().make(TokenKeys::Purpose::broadcast, stamp, as_bytes(heartbeat.payload));
+    stamp.token = token.view();
+    a.inbox[forger.number].push_back({heartbeat.name, heartbeat.payload, encode_fields(stamp)});
+  }
+  a.holds = {};
+  run(1s);
+  ASSERT_TRUE(a.logged.contains("too many topic lists"));
+  TestReader& reader = a.subscribe({.oldest = true});
+  add_sequencer();
+  run(2s);
+  const auto outcome = a.total("event", "real");
+  run(1s);
+  EXPECT_TRUE(outcome->ok()) << outcome->text;
+  EXPECT_EQ(a.got.names, (Texts{"gap", "event"}));
+  EXPECT_EQ(reader.names, a.got.names);
+}
+
 TEST_F(OrderedMembers, MemberWithPublicKeysAcceptsOnlySignedBatches) {
   const SigningKey key = SigningKey::generate();
   const auto trusted = Ed25519Key::from_public(key.open);
