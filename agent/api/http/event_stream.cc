@@ -49,6 +49,7 @@ void StreamOutput::send(std::string_view event, std::string_view data) {
 
 void StreamOutput::send_event(const HandlerEvent& event) {
   if (overflowed_) return;
+  if (limit_) backlog_.set_limit(limit_());
   if (backlog_.admits(event.payload.size())) return append_event(event);
   ++backlogs_.missed_by_clients;
   missed_.add(event);
@@ -113,17 +114,14 @@ class EventStreams::Stream : public HttpBody {
   Stream(std::shared_ptr<std::map<const void*, StreamOutput*>> open, BacklogPool& backlogs)
       : out(backlogs), open_(std::move(open)) {
     open_->emplace(this, &out);
-    share_memory();
+    out.limit_ = [this] {
+      std::size_t others = 0;
+      for (const auto& [key, each] : *open_) others += key == this ? 0 : each->buffered();
+      return std::max(event_bytes_max / open_->size(),
+                      event_bytes_max - std::min(others, event_bytes_max));
+    };
   }
-  ~Stream() override {
-    open_->erase(this);
-    share_memory();
-  }
-  // Readers may need no token, so together they get much less than the pool.
-  void share_memory() {
-    for (const auto& [key, each] : *open_)
-      each->backlog_.set_limit(event_bytes_max / open_->size());
-  }
+  ~Stream() override { open_->erase(this); }
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 

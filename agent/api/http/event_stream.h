@@ -63,6 +63,7 @@ class StreamOutput {
   MissedCounts missed_;
   bool overflowed_ = false;
   std::function<void()> wake_;
+  std::function<std::size_t()> limit_;  // if set, returns the current limit of the backlog
 };
 
 // One client's subscription to one topic. It exists for the duration of the connection.
@@ -82,7 +83,9 @@ class EventStreams {
   // The browser's reconnect delay in milliseconds. It gives a restarting agent time to come up.
   static constexpr std::string_view preamble = "retry: 2000\n\n";
 
-  static constexpr std::size_t event_bytes_max = 16U << 20;  // in equal shares
+  // For all streams, because readers may need no token. A stream may use what the others leave,
+  // and at least an equal share.
+  static constexpr std::size_t event_bytes_max = 16U << 20;
 
   EventStreams(EventLoop& loop, BacklogPool& backlogs) : loop_(loop), backlogs_(backlogs) {}
   ~EventStreams() { loop_.cancel(comment_timer_); }

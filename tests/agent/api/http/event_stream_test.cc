@@ -61,6 +61,15 @@ TEST(EventStreams, UnreadStreamsStayWithinThePoolAndTheLargestMakesSpace) {
   EXPECT_FALSE(clients.back().ended);
 }
 
+TEST(EventStreams, IdleStreamsLeaveTheirShareToABusyOne) {
+  EventStreamFixture f;
+  std::vector<RecordedResponse> clients;
+  for (int i = 0; i < 8; ++i) clients.push_back(call_route(f.routes, "/s?topics=three"));
+  const HandlerEvent event{.kind = HandlerEvent::Kind::user, .payload = std::string(100'000, 'x')};
+  for (int events = 0; events < 80; ++events) f.out->send_event(event);
+  EXPECT_EQ(f.backlogs.missed_by_clients, 0U);
+}
+
 TEST(EventStreams, SendInitialStateThenChanges) {
   EventStreamFixture f;
   RecordedResponse stream = call_route(f.routes, "/s?topics=three");
