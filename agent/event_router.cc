@@ -126,7 +126,9 @@ void EventRouter::start_checkpoints() {
   using enum node::Checkpoints::Stage;
   node::Checkpoints& checkpoints = *parts_.node.checkpoints();
   checkpoints.watch(ordered_consumers, {[this] { return ordered_handlers_.progress(); }});
-  checkpoints.watch(coalescing, {[this] { return pipeline_.progress(); }});
+  member_checkpoint_.emplace(checkpoints, *parts_.node.snapshot());
+  checkpoints.watch(coalescing, {[this] { return pipeline_.progress(); },
+                                 std::bind_front(&EventRouter::save_members, this)});
   checkpoints.watch(consumers, {[this] { return handlers_.progress(); }});
   const node::Cursors& earlier = parts_.node.snapshot()->recovered().cursors;
   if (const auto line = earlier.find(running_handler_key); line != earlier.end()) {
@@ -143,6 +145,24 @@ void EventRouter::start_checkpoints() {
   }
   handlers_.skip_interrupted({interrupted_.begin(), interrupted_.end()});
   record_running(true);
+}
+
+void EventRouter::note_liveness(const events::Member& event, MemberStatus before) {
+  const bool live = is_live_status(event.status);
+  // Hosted members leave with the agent, and return with it.
+  if (!live && parts_.node.is_leaving()) return;
+  if (member_checkpoint_ && live != is_live_status(before) && event.name != parts_.config.node_name)
+    member_checkpoint_->on_member(event.name, live);
+}
+
+void EventRouter::save_members(node::Cursors& changes) {
+  if (parts_.node.status().not_ready.empty() && member_checkpoint_->take_gap() &&
+      has_member_handlers_) {
+    parts_.log.info("agent: Members have changed during the restart; running the gap handlers");
+    handlers_.submit(
+        {.kind = HandlerEvent::Kind::gap, .missed = 1, .missed_kind = HandlerEvent::Kind::member});
+  }
+  if (!pipeline_.holds_members()) member_checkpoint_->save(changes);
 }
 
 // After a graceful exit only sequenced events are repeated, so the other ids are needed only after
@@ -211,6 +231,8 @@ void EventRouter::set_handlers(const std::vector<std::string>& handlers) {
   std::vector<EventScript> scripts = scripts_of(handlers);
   has_user_handlers_ =
       std::ranges::any_of(scripts, &EventFilter::selects_user_events, &EventScript::filter);
+  has_member_handlers_ =
+      std::ranges::any_of(scripts, &EventFilter::selects_member_events, &EventScript::filter);
   delayed_.set_scripts(scripts);
   ordered_handlers_.set_scripts(scripts);
   handlers_.set_scripts(std::move(scripts));
@@ -236,6 +258,7 @@ void EventRouter::on_event(const Event& event, MemberStatus before, std::string_
   }
   parts_.history.apply(event);
   if (const auto* row = event.as<events::Member>()) {
+    note_liveness(*row, before);
     return on_member(*row, before == MemberStatus::failed);
   }
   std::visit([this, &event](const auto& kind) { take(event.at, kind); }, event.what);
@@ -359,6 +382,10 @@ void EventRouter::on_member(const events::Member& event, bool was_failed) {
 
 void EventRouter::on_remote_member(const events::Member& event, MemberStatus before) {
   if (!event.change) return;
+  if (member_checkpoint_) {
+    member_checkpoint_->on_remote_member(
+        event.name, is_live_status(event.status) && event.change != MemberEventKind::reap);
+  }
   pipeline_.member(*event.change, member_of(event),
                    coalesce_delay(event, before == MemberStatus::failed));
 }

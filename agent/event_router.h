@@ -14,6 +14,7 @@
 #include "agent/config/config.h"
 #include "agent/handlers/delayed_events.h"
 #include "agent/handlers/handlers.h"
+#include "agent/handlers/member_checkpoint.h"
 #include "agent/handlers/ordered_handlers.h"
 #include "agent/handlers/pipeline.h"
 #include "agent/member_services.h"
@@ -112,6 +113,8 @@ class EventRouter {
   // receives the events that leave `pipeline_`
   void publish(const HandlerEvent& event, bool coalesce);
   void start_checkpoints();
+  void note_liveness(const events::Member& event, MemberStatus before);
+  void save_members(node::Cursors& changes);
   void record_running(bool with_ids);
   void on_handler_progress();
   void publish_gap(const HandlerEvent& event);
@@ -121,11 +124,12 @@ class EventRouter {
   const Parts parts_;
   const DetectTime detect_others_;  // the detection time of members without a `detect` tag
   std::vector<std::pair<Listener, ViewListener>> listeners_;
-  bool has_user_handlers_ = false;
+  bool has_user_handlers_ = false, has_member_handlers_ = false;
   EventHandlers handlers_;
   OrderedHandlers ordered_handlers_;
   DelayedEvents delayed_;
   EventPipeline pipeline_;
+  std::optional<MemberCheckpoint> member_checkpoint_;  // with the node's checkpoints
   std::uint64_t restored_runs_ = 0;         // the file is cleared once these have started
   std::vector<std::uint64_t> interrupted_;  // see EventHandlers::skip_interrupted()
   HandlerEvent user_event_;                 // reused, so that a user event needs no allocation

@@ -106,6 +106,7 @@ agent_sources = files(
   'handlers/event.cc',
   'handlers/filter.cc',
   'handlers/handlers.cc',
+  'handlers/member_checkpoint.cc',
   'handlers/ordered_handlers.cc',
   'handlers/pipeline.cc',
   'host/backbone.cc',

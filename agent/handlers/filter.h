@@ -26,6 +26,7 @@ struct EventFilter {
 
   bool valid() const;  // whether a handler may use this filter
   bool selects_user_events() const { return kind == "*" || kind == "user"; }
+  bool selects_member_events() const { return kind == "*" || kind.starts_with("member-"); }
   // Whether an order::Consumer serves this filter.
   bool needs_consumer() const { return kind == "ordered" || kind == "optimistic"; }
   bool matches_key(std::string_view key) const { return kind == "kv" && key.starts_with(name); }

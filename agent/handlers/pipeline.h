@@ -38,6 +38,7 @@ class EventPipeline {
   void user(const HandlerEvent& event, std::uint64_t sender = 0);
   // Delivers all pending events now.
   void flush();
+  bool holds_members() const { return members_.due().has_value(); }
   // Counts the user events that were taken for coalescing, and those of them that are settled.
   node::Checkpoints::Progress progress() const { return progress_; }
 

@@ -3,6 +3,7 @@ import collections
 import os
 import signal
 import threading
+import time
 
 from harness import check, expect, expect_equal, new_key
 from rpc import Rpc
@@ -129,6 +130,36 @@ def start_released(agent):
     (agent.directory / "go").touch()
     agent.stage.wait("the address is free", agent.address_free, 10)
     agent.start()
+
+
+@check(90, cases={"downtime": (True,), "crash": (False,)})
+def departure_that_a_restart_hides_is_a_gap(stage, graceful):
+    """A peer fails while the agent is down, or while its handler hangs before a crash. Other restarts cause no gap."""
+    handlers = [f"user,member-failed={HANGS}", "gap=echo $STARLING_MISSED_TYPE >>$HOME/gaps"]
+    seed = durable_agent(stage, "seed", [])
+    agent, victim = durable_agent(stage, "agent", handlers, [seed]), durable_agent(stage, "victim", [], [seed])
+    stage.expect_all_alive([seed, agent, victim])
+
+    def expect_gaps(wanted):
+        """Waits for three checkpoints of the ready agent, so that a needless gap would have come."""
+        seed.do("event", name := f"marker-{len(lines(agent, 'got'))}")
+        stage.wait("the marker is handled", lambda: (name in lines(agent, "got"), lines(agent, "got")), 20)
+        time.sleep(1.5)
+        stage.wait("the gaps are handled", lambda: (lines(agent, "gaps") == wanted, lines(agent, "gaps")), 10)
+
+    restart(agent)
+    expect_gaps([])
+    if graceful:
+        agent.signal(signal.SIGINT)
+        agent.expect_exit(0, 20)
+    victim.kill()
+    stage.expect_status([seed] if graceful else [seed, agent], "victim", "failed", 20)
+    if not graceful:
+        agent.kill()
+    start_released(agent)
+    expect_gaps(["member"])
+    restart(agent)
+    expect_gaps(["member"])
 
 
 @check(90, cases={"graceful": (True,), "crash": (False,)})
