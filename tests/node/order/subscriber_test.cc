@@ -345,6 +345,11 @@ TEST_F(Subscribing, BatchBeyondTheLimitOfTopicListsIsAGap) {
   append_encoded(heartbeat, batch_header_bytes, [](Writer& out) { put_batch_header({}, out); });
   for (int list = 0; list < 256; ++list) {
     const std::string topics = std::to_string(list);
+    // An advertised list keeps its place.
+    const std::string meta = sequencer_meta(topics, 0);
+    a.ordering->on_member(
+        time, {.status = MemberStatus::failed, .number = 9, .name = topics, .meta = as_bytes(meta)},
+        false);
     BatchStamp stamp{.leader = "other", .topics = topics};
     const Token token = TokenKeys().make(TokenKeys::Purpose::broadcast, stamp, heartbeat);
     stamp.key = token.key;
