@@ -112,8 +112,8 @@ SenderLog* apply_log_head(LogState& state, Instant now, const LogHead& head) {
   SenderLog& log = find_or_add_log(state, now, head.log, head.epoch);
   const bool is_new = state.extend(log, head.head, appended_at);
   if (is_new && appended_at >= since) state.horizon.on_news(now, appended_at);
-  // The age of a resumed log is wrong if the wall clock was.
-  if (head.head == log.head && now - log.head_at >= HeadComparison::lifetime &&
+  // The age of a resumed log is wrong if the wall clock was. No head is older than an earlier one.
+  if (head.head.packet > 0 && now - log.head_at >= HeadComparison::lifetime &&
       now - appended_at < HeadComparison::lifetime / 2) {
     state.set_head_time(log, appended_at);
     state.mark_ready(log);

@@ -82,6 +82,14 @@ TEST(Heads, EachDifferingHeadIsSentOnce) {
   EXPECT_EQ(heads_pulled(cluster, 20s), 0u);
 }
 
+TEST(Heads, ComparisonEndsIfALaterHeadClaimsToHaveExpired) {
+  LogCluster cluster({.nodes = 2});
+  cluster.receive(0, LogNotice{{{7, 1}, 1, {1, 1}, 3'600'000}}, 9);
+  cluster.receive(1, LogNotice{{{7, 1}, 1, {2, 2}, UINT32_MAX - 1}}, 9);
+  heads_pulled(cluster, 5s);
+  EXPECT_EQ(heads_pulled(cluster, 20s), 0u);
+}
+
 TEST(Heads, ComparisonOfSimilarIdsEnds) {
   LogCluster cluster({.nodes = 2});
   for (std::uint32_t i = 1; i <= 200; ++i)
