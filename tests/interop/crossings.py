@@ -90,7 +90,7 @@ def error_output_matches_serf(stage, kind):
         ("query", "-format=z", "load"),
         ("query", "-relay-factor=256", "load"),
         ("query", "_serf_ping_x"),
-        ("event", "big", "x" * 600),
+        ("event", "-coalesce", "big", "x" * 600),
         ("rtt", "missing"),
         ("rtt", "a", "b", "c"),
         ("keys", "-list"),
@@ -150,6 +150,16 @@ def error_output_matches_serf(stage, kind):
     ):
         results = both(agent, *command)
         expect_same(results, f"{command[0]} without an agent", without_product_name)
+
+
+@check(60)
+def event_has_the_default_of_serf_only_under_its_name(stage):
+    """`event` coalesces as Serf's client does if the program is invoked as `serf`."""
+    agent, link = stage.started("starling"), stage.directory / "serf"
+    link.symlink_to(BINARIES["starling"])
+    linked = stage.run([link, "event", f"-rpc-addr={agent.rpc}", "purge"])
+    expect_same({"starling": linked, "serf": agent.cli("event", "purge", by="serf")}, "event under the name serf")
+    expect_equal(agent.do("event", "purge"), "Event 'purge' dispatched! Coalescing enabled: false\n", "event")
 
 
 @check(90, EACH_KIND)
