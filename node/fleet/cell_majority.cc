@@ -4,8 +4,23 @@
 
 namespace starling::fleet {
 
-CellMajority::CellMajority(Topology& topology, RollCalls& calls)
-    : topology_(topology), calls_(calls), check_(topology.cell().context(), [this] { check(); }) {
+namespace {
+
+// The bridges of other cells that one indirect roll call tries.
+constexpr std::size_t witnesses_max = 4;
+
+}  // namespace
+
+CellMajority::CellMajority(Topology& topology, Channels& channels, RollCalls& calls)
+    : topology_(topology),
+      channels_(channels),
+      calls_(calls),
+      server_(channels,
+              {.kind = ChannelKind::indirect_roll_call,
+               .calls_max = 64,
+               .available = [this] { return topology_.connected(); },
+               .handler = [this](Bytes message, const auto& reply) { serve(message, *reply); }}),
+      check_(topology.cell().context(), [this] { check(); }) {
   rows_ = topology.cell().mirror().changes().add([this](const auto& change) {
     const events::Member& row = change.event;
     if (row.change == MemberEventKind::failed &&
@@ -36,10 +51,9 @@ void CellMajority::check() {
   const std::size_t enough = std::min(voters, RollCall::agents_max + 1) / 2;
   const auto done = [this, enough, failed = unconfirmed_,
                      began = cell.context().host.now()](const std::vector<Endpoint>& present) {
-    const bool has_majority = present.size() >= enough;
-    if (has_majority) reached_at_ = began;
-    if (!has_majority) topology_.set_minority(static_cast<std::uint32_t>(present.size() + 1));
-    finish(failed, has_majority ? Verdict::confirms : judge_minority(present));
+    if (present.size() < enough) return judge_minority(failed, present);
+    reached_at_ = began;
+    finish(failed, Verdict::confirms);
   };
   call_ = std::make_unique<RollCall>(calls_, RollCall::Options{.cell = topology_.options().cell,
                                                                .agents = std::move(agents),
@@ -48,15 +62,60 @@ void CellMajority::check() {
                                                                .done = done});
 }
 
-CellMajority::Verdict CellMajority::judge_minority(const std::vector<Endpoint>& present) const {
-  if (!topology_.leads_minorities(present)) return Verdict::yields;
-  const bool expired =
-      retains() && topology_.cell().context().host.now() >= retains_since_ + minority_time;
-  return topology_.has_lost_backbone() && !expired ? Verdict::retains : Verdict::confirms;
+void CellMajority::judge_minority(const Names& failed, std::vector<Endpoint> present) {
+  topology_.set_minority(static_cast<std::uint32_t>(present.size() + 1));
+  if (!topology_.leads_minorities(present)) return finish(failed, Verdict::yields);
+  if (!topology_.has_lost_backbone()) return finish(failed, Verdict::confirms);
+  const FleetOptions& own = topology_.options();
+  member::Host& host = channels_.context().host;
+  std::vector<Endpoint> witnesses;
+  // Each attempt begins at another row.
+  const auto start =
+      static_cast<std::uint64_t>(host.now().time_since_epoch() / Call::attempt_interval);
+  topology_.backbone()->mirror().any_of(
+      {.statuses = {MemberStatus::alive, MemberStatus::failed}, .start = start},
+      [&](const member::MemberView& row) {
+        const auto contact = contact_of(row);
+        if (contact && contact->cell != own.cell) witnesses.push_back(contact->gossip);
+        return witnesses.size() == witnesses_max;
+      });
+  present.push_back(own.advertise);
+  const auto end = [this, failed, &host](std::string_view error) {
+    const bool expired = retains() && host.now() >= retains_since_ + minority_time;
+    finish(failed, error.empty() ? Verdict::yields
+                   : expired     ? Verdict::confirms
+                                 : Verdict::retains);
+  };
+  indirect_ = std::make_unique<Call>(
+      channels_, Call::Options{.kind = ChannelKind::indirect_roll_call,
+                               .servers = std::move(witnesses),
+                               .request = encode_fields(IndirectRollCall{own.cell, present}),
+                               .accept_timeout = (witnesses_max + 1) * Call::attempt_interval,
+                               .response_timeout = 2 * RollCall::rounds * RollCall::fast_interval,
+                               .on_end = end});
+}
+
+void CellMajority::serve(Bytes message, Reply& reply) {
+  const auto request = read_message<IndirectRollCall>(message);
+  if (!request || topology_.backbone() == nullptr) return reply.finish("invalid request");
+  RollCall::Options options{.cell = request->cell,
+                            .done = [&reply](const std::vector<Endpoint>& present) {
+                              reply.finish(present.empty() ? "no bridge has responded" : "");
+                            }};
+  topology_.backbone()->mirror().any_of(
+      {.statuses = {MemberStatus::alive}}, [&](const member::MemberView& row) {
+        const auto contact = contact_of(row);
+        if (contact && contact->cell == request->cell &&
+            std::ranges::count(request->except, contact->gossip) == 0)
+          options.agents.push_back(contact->gossip);
+        return options.agents.size() == RollCall::agents_max;
+      });
+  reply.state = std::make_shared<RollCall>(calls_, std::move(options));
 }
 
 void CellMajority::finish(const Names& failed, Verdict verdict) {
   call_ = nullptr;
+  indirect_ = nullptr;
   if (verdict == Verdict::retains && unconfirmed_.empty()) verdict = Verdict::confirms;
   const bool changed = std::exchange(verdict_, verdict) != verdict;
   if (verdict == Verdict::confirms) topology_.set_minority(std::nullopt);

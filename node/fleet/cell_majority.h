@@ -2,22 +2,36 @@
 // view.
 //
 // A failure in the cell is unconfirmed until a roll call shows that this agent reaches most of the
-// cell, or more of it than any other side that has a member on the backbone. Without the backbone
-// the other sides are unknown, so the failed members are retained. Control thread only.
+// cell, or more of it than any other side that has a member on the backbone. Without the backbone,
+// a bridge of another cell calls the other sides' bridges instead. If none responds, those sides
+// are unknown, so the failed members are retained. Control thread only.
 #pragma once
 
+#include "node/fleet/calls.h"
 #include "node/fleet/roll_call.h"
 
 namespace starling::fleet {
+
+// Asks a member of the backbone to call the live bridges of a cell. The call succeeds if one acks.
+struct IndirectRollCall {
+  std::string cell;
+  std::vector<Endpoint> except;  // the gossip addresses of the caller's side
+
+  static constexpr const char* label = "indirect_roll_call";
+  static void fields(auto& self, auto&& field) {
+    field("cell", self.cell);
+    field("except", self.except);
+  }
+};
 
 class CellMajority {
  public:
   // As in a flat cluster, members are retained for this long while only a minority responds.
   static constexpr Duration minority_time = std::chrono::minutes(15);
 
-  // Both arguments must outlive this object. Create it before the readers of is_unconfirmed()
+  // The arguments must outlive this object. Create it before the readers of is_unconfirmed()
   // subscribe to the cell's mirror.
-  CellMajority(Topology& topology, RollCalls& calls);
+  CellMajority(Topology& topology, Channels& channels, RollCalls& calls);
 
   // Returns true while this agent must leave feeds and requests to another side of its cell.
   bool yields() const { return verdict_ == Verdict::yields; }
@@ -35,16 +49,20 @@ class CellMajority {
  private:
   using Names = std::set<std::string, std::less<>>;
   enum class Verdict : std::uint8_t { confirms, retains, yields };
-  Verdict judge_minority(const std::vector<Endpoint>& present) const;
+  void judge_minority(const Names& failed, std::vector<Endpoint> present);
+  void serve(Bytes message, Reply& reply);
   void finish(const Names& failed, Verdict verdict);
 
   Topology& topology_;
+  Channels& channels_;
   RollCalls& calls_;
   Names unconfirmed_;
   Verdict verdict_ = Verdict::confirms;
   Instant retains_since_{};
   Instant reached_at_ = Instant::min();
-  std::unique_ptr<RollCall> call_;
+  std::unique_ptr<RollCall> call_;  // set until the verdict
+  std::unique_ptr<Call> indirect_;
+  CallServer server_;
   member::Timer check_;
   member::CallbackHandle rows_;
 };

@@ -37,6 +37,7 @@ enum class ChannelKind : std::uint32_t {
   cell_failure = 18,
   locate = 19,
   backbone_state = 21,
+  indirect_roll_call = 22,
 };
 
 class Channels;

@@ -26,7 +26,7 @@ class Node final : member::FleetLink {
   Channels channels;
   RollCalls roll_calls{topology};
   Roster roster{topology, channels, roll_calls};
-  CellMajority majority{topology, roll_calls};
+  CellMajority majority{topology, channels, roll_calls};
   View view{topology, channels, roster, roll_calls, majority};
   Events events{topology};
   CellList cells{topology, channels};

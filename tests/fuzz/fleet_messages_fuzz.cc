@@ -1,4 +1,5 @@
 // Fuzzes the decoders of the messages between cells.
+#include "node/fleet/cell_majority.h"
 #include "node/fleet/feed_server.h"
 #include "node/fleet/mailbox.h"
 #include "node/fleet/name_conflicts.h"
@@ -13,7 +14,8 @@ namespace {
 void check_fleet_messages(Bytes input) {
   check_round_trips<CellInfo, PlacementRequest, Placement, NameConflict, CellQuery, CellQueryResult,
                     CellKeyRequest, CellKeyResult, CellForceLeave, LocateRequest, MessagePart,
-                    Contacts, RollCallPing, RollCallAck, FeedRow, BackboneState>(input);
+                    Contacts, RollCallPing, RollCallAck, FeedRow, BackboneState, IndirectRollCall>(
+      input);
   if (const auto row = read_message<FeedRow>(input)) {
     if (row->status != MemberStatus::none) member::decode_tags(row->tags);
     has_subscribed_tag(row->tags, row->name);

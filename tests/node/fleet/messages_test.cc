@@ -1,5 +1,6 @@
 #include "node/fleet/messages.h"
 
+#include "node/fleet/cell_majority.h"
 #include "node/fleet/mailbox.h"
 #include "node/fleet/name_conflicts.h"
 #include "node/fleet/placement.h"
@@ -37,12 +38,12 @@ TEST(FleetMessages, TruncatedRowIsAnError) {
 }
 
 TEST(FleetMessages, MatchesItsSpecification) {
-  EXPECT_EQ(
-      (test::missing_field_table<Contacts, Contact, RollCallPing, RollCallAck, FeedRow, CellInfo,
-                                 CellSummary, PlacementRequest, Placement, NameConflict,
-                                 BackboneState, CellQuery, CellQueryResult, CellKeyRequest,
-                                 CellKeyResult, CellForceLeave, LocateRequest, MessagePart>()),
-      "");
+  EXPECT_EQ((test::missing_field_table<Contacts, Contact, RollCallPing, RollCallAck, FeedRow,
+                                       CellInfo, CellSummary, PlacementRequest, Placement,
+                                       NameConflict, BackboneState, CellQuery, CellQueryResult,
+                                       CellKeyRequest, CellKeyResult, CellForceLeave, LocateRequest,
+                                       IndirectRollCall, MessagePart>()),
+            "");
 }
 
 }  // namespace

@@ -124,16 +124,33 @@ TEST_F(WholeFleetTest, NewDirectoryInTheMinorityOfItsCellIsNotReady) {
   EXPECT_TRUE(all_ready());
 }
 
-TEST_F(WholeFleetTest, DirectoryWithoutItsCellAndTheBackboneExportsRetainedRows) {
+TEST_F(WholeFleetTest, DirectoryWithoutItsCellAndTheBackboneFailsNoLiveMember) {
   ASSERT_TRUE(form("Aaaabb"));
+  View& view = fleet_at(4).view;
+  const auto changes = view.remote_changes.add([](const events::Member& row, MemberStatus) {
+    EXPECT_TRUE(row.name == "n000" || row.status == MemberStatus::alive) << row.name;
+  });
   block([](std::size_t one, std::size_t) { return one == size; });
   run_for(90s);
   block([](std::size_t one, std::size_t other) { return one == 0 && other > 0 && other < 4; });
+  run_for(90s);
+  EXPECT_TRUE(fleet_at(0).majority.yields());
+  EXPECT_TRUE(view.stale());
+  world.links().heal_all();
+  EXPECT_TRUE(within(2min, [&] { return !view.stale() && view.members().living() == 6; }));
+}
+
+TEST_F(WholeFleetTest, DirectoryWithoutTheBackboneExportsItsDeadCellAsRetained) {
+  ASSERT_TRUE(form("Aaaabb"));
+  block([](std::size_t one, std::size_t) { return one == size; });
+  run_for(90s);
+  for (const std::size_t machine : {1, 2, 3}) cut_power(machine);
   run_for(90s);
   View& view = fleet_at(4).view;
   for (const char* name : {"n001", "n002", "n003"})
     EXPECT_TRUE(view.retains(view.members().row_of(name).value())) << name;
   world.links().heal_all();
+  for (const std::size_t machine : {1, 2, 3}) boot(machine);
   EXPECT_TRUE(within(2min, [&] { return !view.stale() && view.members().living() == 6; }));
 }
 
