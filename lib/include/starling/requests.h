@@ -98,7 +98,8 @@ typedef struct {
 
 /* Sends a query. `options` may be NULL. STARLING_QUERY_ACK and STARLING_QUERY_RESPONSE events
    follow. Completes at the timeout, or once all members have responded, with the responses in
-   `count`. Fails with STARLING_ETOOLARGE above "query_size_limit", and STARLING_EINVAL for a
+   `count`. With `tags` and without `members`, the responders are unknown, so it waits for the
+   timeout. Fails with STARLING_ETOOLARGE above "query_size_limit", and STARLING_EINVAL for a
    reserved name. In a fleet, it ends with STARLING_EFAILED if the results of a cell are missing. */
 STARLING_API starling_request starling_query(starling_node* node, const char* name,
                                              const void* payload, size_t bytes,

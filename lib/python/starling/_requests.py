@@ -211,6 +211,7 @@ class Requests(Reads):
 
         `members` and `tags`, whose values are regular expressions, select the receivers. The default timeout grows with
         the cluster. `relay_factor` members, at most 255, relay a copy of each response.
+        With `tags` and without `members`, the responders are unknown, so it waits for the timeout.
         With an empty list of `members`, it sends no query and returns an empty result.
         """
         if not 0 <= relay_factor <= 255:

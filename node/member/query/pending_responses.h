@@ -3,7 +3,7 @@
 // Serf always runs a query until its timeout. starling ends it earlier, once every member that was
 // alive when the query was sent has responded, failed or left. Members that join later are not
 // awaited. Only the members themselves can evaluate a tag filter, so a query with such a filter
-// always runs until its timeout.
+// runs until its timeout, unless it also names its members and all of them respond.
 //
 // The QueryManager owns one instance per open query; control thread only. Memory: one hash per
 // response, and per member that joined, failed or left during the query.

@@ -12,7 +12,6 @@ namespace starling::member {
 namespace {
 
 constexpr int query_protocol_min = 4;
-constexpr std::string_view ping_query = "_serf_ping";
 // Hard limit on query size, regardless of configuration. Larger queries never enter the command
 // ring.
 constexpr std::size_t parts_bytes_max = 32'768;
@@ -55,8 +54,7 @@ void sign_query(const CommandSigner& signer, QueryParams& params) {
 
 std::string validate_query_name(const QueryParams& params) {
   if (!params.name.starts_with(internal_query_prefix)) return "";
-  const bool is_ping = params.name == std::string(internal_query_prefix) + "ping";
-  if (is_ping && params.payload.empty()) return "";
+  if (params.name == ping_query && params.payload.empty()) return "";
   return "Queries cannot contain the '" + std::string(internal_query_prefix) + "' prefix";
 }
 
@@ -166,7 +164,7 @@ void QueryManager::offer_to_silent_members(QueryTicket ticket) {
 PendingResponses QueryManager::awaited_by(const QueryParams& params) const {
   PendingResponses awaited;
   // Only the members themselves know their current tags, so wait for the timeout.
-  if (!params.tags.empty()) return awaited;
+  if (!params.tags.empty() && params.nodes.empty()) return awaited;
   for (const std::string& name : params.nodes) {
     const std::optional<MemberView> member = members_.find(name);
     // The member may be alive without this node knowing it, so wait for the timeout.

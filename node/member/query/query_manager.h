@@ -34,6 +34,7 @@
 namespace starling::member {
 
 inline constexpr std::string_view internal_query_prefix = "_serf_";
+inline constexpr std::string_view ping_query = "_serf_ping";  // members only ack it
 
 // Parameters of an outgoing query.
 struct QueryParams {

@@ -115,6 +115,20 @@ TEST(QueryManager, QueryWithUnknownRespondersRunsUntilTimeout) {
   EXPECT_GE(f.now() - start, 300ms);
 }
 
+// A signed query to named members always has a tag filter.
+TEST(QueryManager, QueryWithATagFilterEndsOnceItsNamedMembersHaveReplied) {
+  QueryManagerFixture f;
+  const Instant start = f.now();
+  const auto ping = f.ask({.name = "_serf_ping",
+                           .nodes = {"own"},
+                           .tags = {{"role", ""}},
+                           .timeout = 1s,
+                           .want_acks = true});
+  ASSERT_TRUE(f.run_until([&] { return ping->done; }));
+  EXPECT_EQ(ping->acks.size(), 1u);
+  EXPECT_LT(f.now() - start, 1s);
+}
+
 TEST(QueryManager, MemberThatFailsDuringQueryIsNotAwaited) {
   QueryManagerFixture f;
   f.set_status("silent", MemberStatus::alive);
