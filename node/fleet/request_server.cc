@@ -143,6 +143,7 @@ void RequestServer::serve(CellQuery query, const std::shared_ptr<Reply>& reply) 
   };
   if (!params.nodes.empty() && std::ranges::none_of(params.nodes, is_here)) return reply->finish();
   params.timeout = Duration(query.timeout_ns);
+  params.end_delay = std::chrono::milliseconds(query.end_delay_ms);
   const auto state = std::make_shared<QueryForwarder>(
       topology_, *reply, std::min(query.ack_bytes_max, result_bytes_max),
       std::min(query.response_bytes_max, result_bytes_max));

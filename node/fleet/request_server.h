@@ -12,6 +12,7 @@ struct CellQuery {
   member::QueryParams params;
   std::int64_t timeout_ns = 0;
   std::uint32_t ack_bytes_max = 0, response_bytes_max = 0;  // the bridge only counts the rest
+  std::uint16_t end_delay_ms = 0;
 
   static constexpr const char* label = "cell_query";
   static void fields(auto& self, auto&& field) {
@@ -24,6 +25,7 @@ struct CellQuery {
     field("timeout_ns", self.timeout_ns);
     field("ack_bytes_max", self.ack_bytes_max);
     field("response_bytes_max", self.response_bytes_max);
+    field("end_delay_ms", self.end_delay_ms);
   }
 };
 // An ack without a sender has the number of unnamed acks as its payload, a u32.

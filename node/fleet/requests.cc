@@ -131,6 +131,7 @@ member::QueryTicket Requests::send_query(const member::QueryParams& params,
   const Id id = ++last_id_;
   const std::size_t ack_bytes_max = callbacks.named_ack_bytes_max;
   if (!callbacks.on_incomplete) callbacks.on_incomplete = [](std::string_view, std::string_view) {};
+  if (!params.nodes.empty()) await_named_members(id, params, callbacks);
   open_[id] = {ChannelKind::query, std::bind_front(report_query_result, callbacks),
                callbacks.on_incomplete, callbacks.on_done};
   callbacks.on_done = [this, id] { finish_step(id); };
@@ -143,6 +144,44 @@ member::QueryTicket Requests::send_query(const member::QueryParams& params,
       });
   if (open_.contains(id)) open_.at(id).local_query = local;
   return id;
+}
+
+// Each cell waits until the timeout for a name that it does not list, so only the sender can tell
+// that all named members have replied.
+void Requests::await_named_members(Id id, const member::QueryParams& params,
+                                   member::QueryCallbacks& callbacks) {
+  using member::PendingResponses;
+  const auto awaited = std::make_shared<PendingResponses>();
+  for (const std::string& name : params.nodes) awaited->targets.insert(to_number(hash_name(name)));
+  const PendingResponses::Kind all(awaited->targets.size());
+  if (params.want_acks) awaited->acks = all;
+  if (params.name != member::ping_query) awaited->responses = all;
+  const auto record = [this, id, awaited, delay = params.end_delay](
+                          PendingResponses::Kind PendingResponses::*kind, std::string_view from) {
+    if (!awaited->targets.contains(to_number(hash_name(from)))) return;
+    ((*awaited).*kind).answered(hash_name(from));
+    if (!awaited->complete()) return;
+    *awaited = {};
+    channels_.context().timers.after(delay, [this, id] { end_query(id); });
+  };
+  callbacks.on_ack = [record, report = callbacks.on_ack](std::string_view from) {
+    record(&PendingResponses::acks, from);
+    if (report) report(from);
+  };
+  callbacks.on_response = [record, report = callbacks.on_response](std::string_view from,
+                                                                   std::string_view payload) {
+    record(&PendingResponses::responses, from);
+    if (report) report(from, payload);
+  };
+}
+
+// The other cells end their queries when the calls close.
+void Requests::end_query(Id id) {
+  if (!open_.contains(id)) return;
+  const std::function<void()> on_done = std::move(open_.at(id).on_done);
+  topology_.cell().commands().send(commands::EndQuery{open_.at(id).local_query}, {});
+  forget(id);
+  if (on_done) on_done();
 }
 
 void Requests::query_other_cells(Id id, const member::QueryParams& params,
@@ -162,8 +201,9 @@ void Requests::query_other_cells(Id id, const member::QueryParams& params,
       const auto share = [&](std::size_t bytes) {
         return static_cast<std::uint32_t>(bytes / std::max<std::size_t>(cells->size(), 1));
       };
-      const CellQuery query{params, params.timeout.count(), share(ack_bytes_max),
-                            share(response_bytes_max)};
+      const CellQuery query{
+          params, params.timeout.count(), share(ack_bytes_max), share(response_bytes_max),
+          static_cast<std::uint16_t>(params.end_delay / std::chrono::milliseconds(1))};
       call_other_cells(id, *cells, encode_fields(query));
     } else {
       open_.at(id).on_failure("*", cells.error());

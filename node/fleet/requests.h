@@ -60,6 +60,9 @@ class Requests {
   void omit_from_key_request(Id id, const std::string& cell, bool partial);
   void call_other_cells(Id id, const std::vector<CellInfo>& cells, const std::string& request);
   void finish_step(Id id);
+  void await_named_members(Id id, const member::QueryParams& params,
+                           member::QueryCallbacks& callbacks);
+  void end_query(Id id);
   void locate_in(const std::vector<CellInfo>& servers, const LocateRequest& request, Located done);
   void query_other_cells(Id id, const member::QueryParams& params, std::size_t ack_bytes_max);
   void request_remote_keys(const CellKeyRequest& request, const std::vector<CellInfo>& cells,

@@ -6,9 +6,11 @@ namespace starling::fleet {
 namespace {
 
 struct RequestsTest : FleetTest {
-  member::QueryTicket ping() {
+  member::QueryTicket ping(member::QueryParams params = {}) {
+    params.name = "_serf_ping";
+    params.want_acks = true;
     return cluster.fleet_node(5).requests.send_query(
-        {.name = "_serf_ping", .want_acks = true},
+        params,
         {.on_ack = [this](std::string_view) { ++acks; },
          .on_done = [this] { done = true; },
          .on_incomplete = [this](std::string_view cell, std::string_view) { incomplete += cell; }},
@@ -26,6 +28,39 @@ TEST_F(RequestsTest, QueryReachesACellWhoseBridgesHaveJustFailed) {
   EXPECT_TRUE(within(10s, [&] { return done; }));
   EXPECT_EQ(acks, 38);
   EXPECT_EQ(incomplete, "");
+}
+
+TEST_F(RequestsTest, QueryEndsOnceItsNamedMembersOfAnyCellHaveReplied) {
+  for (const std::vector<std::size_t>& agents :
+       {std::vector<std::size_t>{7}, {17}, {17, 27}, {7, 17, 18, 37}}) {
+    member::QueryParams params{.timeout = 30s};
+    for (const std::size_t agent : agents) params.nodes.push_back(layout.name_of(agent));
+    ping(params);
+    ASSERT_TRUE(within(1s, [&] { return std::exchange(done, false); })) << agents.back();
+    EXPECT_EQ(std::exchange(acks, 0), std::ssize(agents));
+    run_for(100ms);
+    for (std::size_t agent = 0; agent < layout.agents(); ++agent)
+      EXPECT_EQ(cluster.host(agent).member().queries().open(), 0u) << agent;
+  }
+  EXPECT_EQ(incomplete, "");
+}
+
+TEST_F(RequestsTest, QueryForAnUnknownNameRunsUntilItsTimeout) {
+  ping({.nodes = {layout.name_of(17), "unknown"}, .timeout = 3s});
+  EXPECT_FALSE(within(2900ms, [&] { return done; }));
+  EXPECT_TRUE(within(1s, [&] { return done; }));
+  EXPECT_EQ(acks, 1);
+}
+
+TEST_F(RequestsTest, OtherCellsUseTheEndDelayOfTheSender) {
+  for (const Duration delay : {0s, 2s}) {
+    ping({.timeout = 30s, .end_delay = delay});
+    ASSERT_TRUE(within(5s, [&] { return acks == 40; }));
+    EXPECT_EQ(within(100ms, [&] { return done; }), delay == 0s);
+    ASSERT_TRUE(within(3s, [&] { return done; }));
+    acks = 0;
+    done = false;
+  }
 }
 
 TEST_F(RequestsTest, QueryNamesTheCellThatDoesNotRespond) {
