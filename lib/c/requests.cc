@@ -202,6 +202,8 @@ starling_request starling_query(starling_node* node, const char* name, const voi
     return fail_null();
   }
   if (given.reserved != 0) return fail(STARLING_EUNSUPPORTED, "`reserved` is not 0");
+  if (given.members != nullptr && given.member_count == 0)
+    return fail(STARLING_EINVAL, "the list of members is empty; pass NULL to query all members");
   if (given.relay_factor > 255) return fail(STARLING_EINVAL, "relay_factor exceeds 255");
   return request(node, serf, [&](starling_request id) -> int {
     const std::size_t bytes_max = node->settings().engine.serf.query_bytes_max;

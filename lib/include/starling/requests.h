@@ -86,7 +86,7 @@ STARLING_API starling_request starling_send(starling_node* node, const char* to,
 
 typedef struct {
   size_t size;
-  const char* const* members; /* `member_count` names; none selects all members */
+  const char* const* members; /* `member_count` names, at least one; NULL selects all members */
   size_t member_count;
   const char* const* tags; /* 2 * `tag_count` strings: key, regular expression, key and so on */
   size_t tag_count;
@@ -100,7 +100,8 @@ typedef struct {
    follow. Completes at the timeout, or once all members have responded, with the responses in
    `count`. With `tags` and without `members`, the responders are unknown, so it waits for the
    timeout. Fails with STARLING_ETOOLARGE above "query_size_limit", and STARLING_EINVAL for a
-   reserved name. In a fleet, it ends with STARLING_EFAILED if the results of a cell are missing. */
+   reserved name or an empty list of members. In a fleet, it ends with STARLING_EFAILED if the
+   results of a cell are missing. */
 STARLING_API starling_request starling_query(starling_node* node, const char* name,
                                              const void* payload, size_t bytes,
                                              const starling_query_options* options);

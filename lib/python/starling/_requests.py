@@ -221,7 +221,7 @@ class Requests(Reads):
             return QueryResult(set(), {}, 0)
         options = native.QueryOptions(
             sizeof(native.QueryOptions),
-            strings(names),
+            strings(names) if names else None,
             len(names),
             strings(chain(*filters.items())),
             len(filters),

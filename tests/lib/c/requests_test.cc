@@ -105,6 +105,12 @@ TEST_F(Cluster, OversizedAndInvalidRequestsFail) {
   EXPECT_EQ(finish(a, starling_join(a.node, "seeds.example")).sender, "seeds.example");
 }
 
+TEST_F(Cluster, QueryToAnEmptyListOfMembersIsRefused) {
+  const char* const names[] = {"a"};
+  const starling_query_options options{.size = sizeof options, .members = names, .member_count = 0};
+  EXPECT_EQ(starling_query(start("a", 1).node, "q", nullptr, 0, &options), STARLING_EINVAL);
+}
+
 TEST_F(Cluster, QueryToOneMemberEndsWithItsResponse) {
   Program &a = start("a", 1), &b = start("b", 2);
   finish(b, join(b, 1));
