@@ -39,7 +39,8 @@ std::string limit_text(const BenchLimit& limit) {
     return "a sender's rate limit for stop rules" + member +
            "; raise the agent's -event-gossip-rate";
   if (limit.kind == "gossip_queue")
-    return "a sender's broadcast queue, which sends a few datagrams per gossip round" + member;
+    return "a sender's broadcast queue, which sends a few datagrams per gossip round" + member +
+           "; lower gossip_interval or raise gossip_nodes in a -config-file";
   if (limit.kind == "gossip") return "a growing delay in the gossip rounds";
   if (limit.kind == "ordering") return "a backlog between the publishers and ordered delivery";
   if (limit.kind == "receiver") return "a growing backlog at a receiver" + member;
@@ -135,9 +136,11 @@ std::string comparison_notes(const BenchComparison& all) {
     if (series.budget_spent) limits.emplace("budget", limit_text({"budget", ""}));
     if (!series.refusal.empty()) {
       const bool size_limit = !series.load.gossip.empty() && series.refusal.contains("exceeds");
-      notes +=
-          fmt::format("agent refused an event: {} error={}{}\n", series.label(),
-                      go_quote(series.refusal), size_limit ? "; raise user_event_size_limit" : "");
+      notes += fmt::format(
+          "agent refused an event: {} error={}{}\n", series.label(), go_quote(series.refusal),
+          size_limit
+              ? "; raise user_event_size_limit in a -config-file, up to the size of a datagram"
+              : "");
     }
     if (all.searched) {
       notes += fmt::format("highest sustained rate: {} rate={} limit={}\n", series.label(),
