@@ -274,16 +274,27 @@ void Topology::on_member(const events::Member& event) {
   }
   if (bridges_.size() == bridges_per_cell && Rank(false, hash_name(event.name)) > last_rank_)
     return;
+  const auto row = cell_.mirror().find(event.name);
+  if (bridges_.contains(hash_name(event.name)) || (row && rank_of(*row))) rank_bridges();
+  bridge_changes.notify();
+  update_role_.after({});
+}
+
+std::optional<Topology::Rank> Topology::rank_of(const member::MemberView& row) const {
+  if (row.status != MemberStatus::alive || !can_bridge(row)) return std::nullopt;
+  const auto tag = find_tag(row.tags, bridge_tag);
+  if (tag == bridge_never) return std::nullopt;
+  return Rank(tag.has_value(), hash_name(row.name));
+}
+
+void Topology::rank_bridges() {
   std::map<Rank, Endpoint> ranked;
   member::MembersMirror::Walk walk;
   cell_.mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
-    const NameHash hash = hash_name(row.name);
-    const bool outranked =
-        ranked.size() == bridges_per_cell && Rank(false, hash) > ranked.rbegin()->first;
-    if (row.status != MemberStatus::alive || outranked || !can_bridge(row)) return;
-    const auto tag = find_tag(row.tags, bridge_tag);
-    if (tag == bridge_never) return;
-    ranked[{tag.has_value(), hash}] = row.endpoint;
+    if (ranked.size() == bridges_per_cell &&
+        Rank(false, hash_name(row.name)) > ranked.rbegin()->first)
+      return;
+    if (const std::optional<Rank> rank = rank_of(row)) ranked[*rank] = row.endpoint;
     if (ranked.size() > bridges_per_cell) ranked.erase(std::prev(ranked.end()));
   });
   bridges_.clear();
@@ -291,8 +302,6 @@ void Topology::on_member(const events::Member& event) {
     bridges_[rank.second] = gossip;
     last_rank_ = rank;
   }
-  bridge_changes.notify();
-  update_role_.after({});
 }
 
 void Topology::on_backbone_member(std::string_view name) {

@@ -167,6 +167,8 @@ class Topology final : member::Service {
   void on_member(const events::Member& event) override;
   bool take(const events::User&) override { return false; }
   void on_keyring(const Keyring& keyring) override;
+  std::optional<Rank> rank_of(const member::MemberView& row) const;  // nullopt: no candidate
+  void rank_bridges();
   void on_backbone_member(std::string_view name);
   void track_seed(const Endpoint& gossip, MemberStatus status);
   CellSummary summarize();
