@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/swim/versions.h"
+#include "node/fleet/table_check.h"
 #include "node/member/commands/command_error.h"
 
 namespace starling::fleet {
@@ -186,6 +187,7 @@ void RequestServer::serve(const CellForceLeave& request, const std::shared_ptr<R
   if (names.empty()) return reply->finish();
   const auto pending = std::make_shared<std::size_t>(names.size());
   for (const std::string& name : names) {
+    if (request.on_backbone) reap_inherited(cluster.mirror(), name);
     cluster.commands().send(commands::ForceLeave{.name = name, .prune = request.prune},
                             [pending, name, weak = std::weak_ptr(reply)](const events::Done& done) {
                               const std::string error = member::command_error(

@@ -287,7 +287,8 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
     for (const CellInfo& cell : *cells) {
       if (!names_cell) call(id, cell, encode_fields(CellForceLeave{name, prune, false}));
       if (cell.name != topology_.options().cell) continue;
-      // A bridge that has joined after a failure lacks its row, so each one is called.
+      // A bridge that has inherited a row learns of no forced leave by gossip, so each one is
+      // called.
       std::vector<Endpoint> bridges = cell.bridges;
       const Endpoint& self = topology_.options().advertise;
       if (topology_.has_backbone_table() && std::ranges::count(bridges, self) == 0)

@@ -28,6 +28,12 @@ std::set<std::string, std::less<>> cells_with_bridges(const member::MembersMirro
 
 }  // namespace
 
+void reap_inherited(member::MembersMirror& table, std::string_view name) {
+  const auto row = table.find(name);
+  if (row && is_inherited(row->versions))
+    table.apply({.change = MemberEventKind::reap, .versions = row->versions, .name = name});
+}
+
 TableCheck::TableCheck(Topology& topology, Channels& channels, RollCalls& roll_calls)
     : topology_(topology),
       channels_(channels),
@@ -91,7 +97,8 @@ void TableCheck::call() {
 
 void TableCheck::on_end(std::string_view error) {
   call_ = nullptr;
-  if (!error.empty() || responses_.empty() || !topology_.is_joining()) return;
+  if (!error.empty() || responses_.empty()) return;
+  if (!topology_.is_joining()) return call_rolls(std::span(responses_).subspan(1));
   const auto state = read_message<BackboneState>(as_bytes(responses_.front()));
   if (!state) return;
   topology_.defer_founding();
@@ -109,7 +116,10 @@ bool TableCheck::confirm() {
   for (const std::string& response : std::span(responses).subspan(1)) {
     if (const auto row = read_message<FeedRow>(as_bytes(response))) inherit(*row);
   }
-  review_.after({});
+  // Members that inherit from each other must not keep a row forever.
+  expires_ = channels_.context().host.now() +
+             topology_.backbone()->engine().options().serf.reconnect_timeout;
+  review_.after(inherited_review_interval);
   topology_.confirm_table();
   return true;
 }
@@ -146,11 +156,23 @@ void TableCheck::inherit(member::MemberView row) {
 void TableCheck::review() {
   if (inherited_.empty()) return;
   review_.after(inherited_review_interval);
+  channels_.context().host.now() < expires_ ? call() : call_rolls({});
+}
+
+void TableCheck::call_rolls(std::span<const std::string> listed) {
+  std::set<std::string_view> kept;
+  for (const std::string& response : listed) {
+    if (const auto row = read_message<FeedRow>(as_bytes(response))) kept.insert(row->name);
+  }
   const auto served = cells_with_bridges(table(), topology_.cell().name());
   for (auto& [name, roll_call] : inherited_) {
+    roll_call = nullptr;
+    if (kept.contains(name)) continue;
     RollCall::Options options{.interval = RollCall::slow_interval,
                               .done = [this, name](const std::vector<Endpoint>& present) {
-                                if (present.empty()) forget(name);
+                                if (!present.empty()) return;
+                                inherited_.erase(name);
+                                reap_inherited(table(), name);
                               }};
     const member::MemberView row = table().find(name).value_or(member::MemberView{});
     if (const auto contact = contact_of(row); contact && is_inherited(row.versions)) {
@@ -162,13 +184,6 @@ void TableCheck::review() {
     }
     roll_call = std::make_unique<RollCall>(roll_calls_, std::move(options));
   }
-}
-
-void TableCheck::forget(const std::string& name) {
-  inherited_.erase(name);
-  const auto row = table().find(name);
-  if (row && is_inherited(row->versions))
-    table().apply({.change = MemberEventKind::reap, .versions = row->versions, .name = name});
 }
 
 }  // namespace starling::fleet

@@ -3,8 +3,9 @@
 // A push/pull proves little: the peer may be as new, and its failed rows are not merged. The member
 // therefore calls an established one on the gossip port, and waits until it lists that peer and as
 // many live members. It also inherits the failed rows of directories and of cells without a live
-// bridge, which may have lost only the backbone. The engine does not know these rows, so each stays
-// in the mirror only while its agents answer roll calls. Control thread only.
+// bridge, which may have lost only the backbone. The engine does not know these rows, so it neither
+// reaps them nor applies a forced leave. Each stays in the mirror until a peer no longer lists it
+// and its agents ignore a roll call. Control thread only.
 #pragma once
 
 #include "node/fleet/name_conflicts.h"
@@ -31,6 +32,9 @@ inline bool is_inherited(const Versions& versions) {
   return versions.protocol_max == 0;
 }
 
+// Removes the member from the backbone's mirror if its row is inherited.
+void reap_inherited(member::MembersMirror& table, std::string_view name);
+
 class TableCheck {
  public:
   // The arguments must outlive this object.
@@ -46,7 +50,7 @@ class TableCheck {
   void report_rival(const Contact& rival);
   void inherit(member::MemberView row);
   void review();
-  void forget(const std::string& name);
+  void call_rolls(std::span<const std::string> listed);
 
   Topology& topology_;
   Channels& channels_;
@@ -57,6 +61,7 @@ class TableCheck {
   std::optional<BackboneState> state_;  // the first of them, once all have arrived
   std::list<Call> conflicts_;
   std::map<std::string, std::unique_ptr<RollCall>> inherited_;  // by name
+  Instant expires_{};  // from then on, only roll calls keep them
   member::Timer review_;
   member::CallbackHandle roles_, backbone_;
 };

@@ -23,6 +23,7 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
         .cell = FleetOptions{.cell = std::string(1, static_cast<char>(cells[machine] | ' ')),
                              .directory = cells[machine] < 'a'},
         .kv = false};
+    setup.options.reconnect_timeout = reconnect_timeout;
     if (!setup.cell->directory) setup.cell->subscriptions = {"svc.web"};
     for (std::size_t seed = 0; seed < cells.size(); ++seed) {
       if (cells[seed] < 'a') setup.options.retry_join.push_back(sim::name_of(sim::node_id(seed)));
@@ -66,10 +67,11 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
   }
 
   std::string cells;
+  Duration reconnect_timeout = 24h;
   std::uint32_t rules = 0;
 };
 
-TEST_F(WholeFleetTest, NewDirectoryListsACellWithoutTheBackboneUntilItFails) {
+TEST_F(WholeFleetTest, NewDirectoryListsACellWithoutTheBackboneUntilItIsRemoved) {
   ASSERT_TRUE(form("Aabbcc"));
   block([](std::size_t one, std::size_t other) { return one >= size + 4 && other < size + 4; });
   run_for(1min);
@@ -80,7 +82,49 @@ TEST_F(WholeFleetTest, NewDirectoryListsACellWithoutTheBackboneUntilItFails) {
   cut_power(5);
   run_for(30s);
   EXPECT_EQ(status_at(0, 4), MemberStatus::failed);
+  EXPECT_EQ(fleet_at(0).topology.cells().size(), 3u);
+  host(2)->node.force_leave("cell:c", false, [](const Error&) {});
+  run_for(1min);
   EXPECT_EQ(fleet_at(0).topology.cells().size(), 2u);
+}
+
+TEST_F(WholeFleetTest, BridgesThatRestartInTurnInAMinorityStillRefuseToUseAKey) {
+  ASSERT_TRUE(form("AAbbcc"));
+  block([](std::size_t one, std::size_t other) { return one % size < 2 && other % size >= 2; });
+  run_for(3min);
+  for (const std::size_t machine : {0, 1}) {
+    boot(machine);
+    run_for(1min);
+  }
+  const auto is_refused = [this](std::size_t machine) {
+    std::optional<Error> result;
+    host(machine)->node.request_keys(member::KeyChange::use, "MDEyMzQ1Njc4OWFiY2RlZg==",
+                                     [&](const auto&, const Error& error) { result = error; });
+    EXPECT_TRUE(within(1min, [&] { return result.has_value(); }));
+    return result && result->text.contains("no majority");
+  };
+  EXPECT_TRUE(is_refused(0));
+  EXPECT_TRUE(is_refused(1));
+  for (const char* cell : {"cell:b", "cell:c"})
+    host(0)->node.force_leave(cell, false, [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  run_for(30s);
+  EXPECT_FALSE(is_refused(0));
+  EXPECT_FALSE(is_refused(1));
+}
+
+TEST_F(WholeFleetTest, InheritedCellEndsWithTheReconnectTimeout) {
+  reconnect_timeout = 5min;
+  ASSERT_TRUE(form("AAAb"));
+  cut_power(3);
+  for (const std::size_t machine : {0, 1, 2}) {
+    run_for(1min);
+    boot(machine);
+  }
+  run_for(1min);
+  ASSERT_EQ(fleet_at(2).topology.cells().size(), 2U);
+  run_for(5min);
+  for (const std::size_t machine : {0, 1, 2})
+    EXPECT_EQ(fleet_at(machine).topology.cells().size(), 1U) << machine;
 }
 
 TEST_F(WholeFleetTest, RestartedBridgesExportTheirWholeCell) {
@@ -163,7 +207,7 @@ TEST_F(WholeFleetTest, NewCellIsListedAsFastAsANewMember) {
     EXPECT_EQ(fleet_at(machine).topology.cells().size(), 3u);
 }
 
-TEST_F(WholeFleetTest, FailedCellIsRemovedAlthoughOnlyOneBridgeListsIt) {
+TEST_F(WholeFleetTest, FailedCellIsRemovedAlthoughOnlyOneBridgeHasSeenItFail) {
   for (const std::size_t oldest : {0, 1, 2}) {
     for (std::size_t machine = 0; machine < 4; ++machine) cut_power(machine);
     ASSERT_TRUE(form("AAAb"));
@@ -174,7 +218,8 @@ TEST_F(WholeFleetTest, FailedCellIsRemovedAlthoughOnlyOneBridgeListsIt) {
     ASSERT_EQ(fleet_at(oldest).topology.cells().size(), 2U);
     host(oldest)->node.force_leave("cell:b", false, [](const Error&) {});
     run_for(20s);
-    EXPECT_EQ(fleet_at(oldest).topology.cells().size(), 1U) << oldest;
+    for (const std::size_t machine : {0, 1, 2})
+      EXPECT_EQ(fleet_at(machine).topology.cells().size(), 1U) << oldest << machine;
   }
 }
 
