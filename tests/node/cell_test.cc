@@ -237,6 +237,43 @@ TEST(Cell, BridgesWithoutUdpAreReplacedUntilItReturns) {
   }
 }
 
+TEST(Cell, ColdStartAwaitsTheKeysOfAMemberWithoutUdp) {
+  for (const std::size_t holder : {0, 1, 2, 7}) {
+    NodeCluster cluster(holder);
+    const auto boot_all = [&] {
+      for (std::size_t machine = 0; machine < NodeCluster::size; ++machine)
+        cluster.start(machine, in_zone(machine < 2 ? "east" : "west", {"n000"}));
+    };
+    boot_all();
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.run_for(20s);
+    for (std::size_t machine = 0; machine < NodeCluster::size; ++machine) {
+      if (machine != holder) cluster.crash(machine);
+    }
+    ASSERT_TRUE(cluster.host(holder)->store->write({.key = "k"}));
+    cluster.exit(holder, Exit::stop);
+    cluster.world.links().add_rule(
+        1, {.action = [holder](sim::NodeId from, sim::NodeId to, sim::LinkProtocol protocol) {
+          const bool blocked = index_of(from) % NodeCluster::size == holder ||
+                               index_of(to) % NodeCluster::size == holder;
+          return blocked && protocol == sim::LinkProtocol::udp ? sim::LinkAction::drop
+                                                               : sim::LinkAction::pass;
+        }});
+    boot_all();
+    for (int step = 0; step < 400; ++step) {
+      cluster.run_for(100ms);
+      for (std::size_t machine = 0; machine < NodeCluster::size; ++machine) {
+        const NodeHost& host = *cluster.host(machine);
+        ASSERT_TRUE(keys_of(host) == 1 || !host.ready()) << holder << machine;
+      }
+    }
+    cluster.world.links().heal_all();
+    EXPECT_TRUE(cluster.all_ready());
+    for (std::size_t machine = 0; machine < NodeCluster::size; ++machine)
+      EXPECT_EQ(keys_of(*cluster.host(machine)), 1U) << holder << machine;
+  }
+}
+
 TEST(Cell, MembersThatAllDeclineAreNotReadyUntilABridgeStarts) {
   NodeCluster cluster;
   cluster.start(0, in_zone("east", {"n000"}));

@@ -459,6 +459,40 @@ TEST(Checkpoints, CellThatRestartsTogetherLearnsOfTheDowntimeFromAnother) {
   }
 }
 
+TEST(Checkpoints, GroupThatRestartsInAPartitionGetsAnEarlierRunOrAGap) {
+  for (const std::string role : {"flat", "bridge", "member"}) {
+    RestartedConsumer cluster;
+    const auto boot = [&](std::size_t machine) {
+      NodeSetup setup{.options = {.retry_join = {"n001"}}};
+      if (machine == 2 && role == "member") setup.options.tags[fleet::bridge_tag] = "no";
+      if (role != "flat") setup.cell = {.cell = machine < 2 ? "a" : "b"};
+      cluster.start(machine, setup);
+    };
+    const auto send = [&](const char* name) {
+      cluster.host(0)->member().commands().send(
+          commands::UserEvent{.name = name, .fleet = role != "flat"}, {});
+      cluster.run_for(10ms);
+    };
+    for (std::size_t machine = 0; machine < NodeCluster::size; ++machine) boot(machine);
+    cluster.run_for(30s);
+    for (const std::size_t machine : {2, 3, 4, 5, 6, 7}) cluster.exit(machine, Exit::stop);
+    send("a");
+    cluster.exit(0, Exit::stop);
+    boot(0);
+    cluster.run_for(10s);
+    cluster.world.links().split(0, {0, 0, 1, 1, 1, 1, 1, 1, 0, 0, 1, 1, 1, 1, 1, 1});
+    for (const std::size_t machine : {2, 3, 4, 5, 6, 7}) boot(machine);
+    cluster.run_for(10s);
+    cluster.world.links().heal_all();
+    for (int i = 0; i < 1'000; ++i) send("b");
+    cluster.run_for(1min);
+    const bool in_order = cluster.seen.at(0) == "a";
+    EXPECT_TRUE(in_order || role == "member") << role;  // see docs/known-issues.md
+    EXPECT_EQ(std::erase(cluster.seen, "b"), 1'000u) << role;
+    EXPECT_EQ(cluster.seen, EventNames{in_order ? "a" : "gap 1"}) << role;
+  }
+}
+
 TEST(Checkpoints, SlowDiskDoesNotFallFurtherAndFurtherBehind) {
   RestartedConsumer cluster;
   ASSERT_TRUE(cluster.start_all());
