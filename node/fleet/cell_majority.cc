@@ -6,8 +6,9 @@ namespace starling::fleet {
 
 namespace {
 
-// The bridges of other cells that one indirect roll call tries.
-constexpr std::size_t witnesses_max = 4;
+// The bridges of other cells that one indirect roll call tries. Without the backbone, the caller
+// cannot tell which of them have failed.
+constexpr std::size_t witnesses_max = 16;
 
 }  // namespace
 
@@ -36,8 +37,13 @@ CellMajority::CellMajority(Topology& topology, Channels& channels, RollCalls& ca
 void CellMajority::check() {
   if (call_) return;
   member::Member& cell = topology_.cell();
-  const std::vector<Endpoint> siblings = topology_.siblings();
-  std::vector<Endpoint> agents = siblings;
+  // A sample must include them, so that none is taken for a bridge of another side.
+  std::vector<Endpoint> bridges = topology_.siblings();
+  for (const Endpoint& bridge : topology_.bridges()) {
+    if (bridge != topology_.options().advertise && std::ranges::count(bridges, bridge) == 0)
+      bridges.push_back(bridge);
+  }
+  std::vector<Endpoint> agents = bridges;
   std::size_t voters = 1;
   member::MembersMirror::Walk walk;
   cell.mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
@@ -46,7 +52,7 @@ void CellMajority::check() {
         !topology_.can_bridge(row))
       return;
     ++voters;
-    if (std::ranges::count(siblings, row.endpoint) == 0) agents.push_back(row.endpoint);
+    if (std::ranges::count(bridges, row.endpoint) == 0) agents.push_back(row.endpoint);
   });
   const std::size_t enough = std::min(voters, RollCall::agents_max + 1) / 2;
   const auto done = [this, enough, failed = unconfirmed_,
@@ -57,7 +63,7 @@ void CellMajority::check() {
   };
   call_ = std::make_unique<RollCall>(calls_, RollCall::Options{.cell = topology_.options().cell,
                                                                .agents = std::move(agents),
-                                                               .preferred = siblings.size(),
+                                                               .preferred = bridges.size(),
                                                                .enough = enough,
                                                                .done = done});
 }
@@ -69,6 +75,7 @@ void CellMajority::judge_minority(const Names& failed, std::vector<Endpoint> pre
   const FleetOptions& own = topology_.options();
   member::Host& host = channels_.context().host;
   std::vector<Endpoint> witnesses;
+  std::map<std::string, unsigned> per_cell;
   // Each attempt begins at another row.
   const auto start =
       static_cast<std::uint64_t>(host.now().time_since_epoch() / Call::attempt_interval);
@@ -76,7 +83,9 @@ void CellMajority::judge_minority(const Names& failed, std::vector<Endpoint> pre
       {.statuses = {MemberStatus::alive, MemberStatus::failed}, .start = start},
       [&](const member::MemberView& row) {
         const auto contact = contact_of(row);
-        if (contact && contact->cell != own.cell) witnesses.push_back(contact->gossip);
+        if (contact && contact->cell != own.cell &&
+            ++per_cell[contact->cell] <= Topology::bridges_per_cell)
+          witnesses.push_back(contact->gossip);
         return witnesses.size() == witnesses_max;
       });
   present.push_back(own.advertise);
@@ -86,11 +95,13 @@ void CellMajority::judge_minority(const Names& failed, std::vector<Endpoint> pre
                    : expired     ? Verdict::confirms
                                  : Verdict::retains);
   };
+  const Duration attempts = (std::ssize(witnesses) + 4) * Call::attempt_interval;
   indirect_ = std::make_unique<Call>(
       channels_, Call::Options{.kind = ChannelKind::indirect_roll_call,
                                .servers = std::move(witnesses),
                                .request = encode_fields(IndirectRollCall{own.cell, present}),
-                               .accept_timeout = (witnesses_max + 1) * Call::attempt_interval,
+                               .failover = true,
+                               .accept_timeout = attempts,
                                .response_timeout = 2 * RollCall::rounds * RollCall::fast_interval,
                                .on_end = end});
 }
