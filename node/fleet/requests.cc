@@ -99,9 +99,10 @@ void Requests::omit_from_key_request(Id id, const std::string& cell, bool partia
               "fleet: A key request omits a failed cell: cell={}; it needs a current key to return",
               cell);
     } else {
-      open_.at(id).on_failure(cell,
-                              "it has no bridge, but may have live members; wait, or remove it "
-                              "with 'starling force-leave'");
+      open_.at(id).on_failure(
+          cell, member::format_text("it has no bridge, but may have live members; if it will not "
+                                    "return, run 'starling force-leave {}{}'",
+                                    cell_name_prefix, cell));
     }
     finish_step(id);
   };

@@ -12,6 +12,9 @@ constexpr Duration inherited_review_interval = std::chrono::seconds(10);
 // The failed rows of a full backbone.
 constexpr std::size_t inherited_bytes_max = 64u << 20;
 
+// On an inherited row: encode_fields() of its end in microseconds of the cluster time.
+constexpr const char* expiry_tag = "until";
+
 std::string_view cell_in(const member::MemberView& row) {
   return find_tag(row.tags, cell_tag).value_or("");
 }
@@ -98,7 +101,7 @@ void TableCheck::call() {
 void TableCheck::on_end(std::string_view error) {
   call_ = nullptr;
   if (!error.empty() || responses_.empty()) return;
-  if (!topology_.is_joining()) return call_rolls(std::span(responses_).subspan(1));
+  if (!topology_.is_joining()) return call_rolls();
   const auto state = read_message<BackboneState>(as_bytes(responses_.front()));
   if (!state) return;
   topology_.defer_founding();
@@ -116,9 +119,6 @@ bool TableCheck::confirm() {
   for (const std::string& response : std::span(responses).subspan(1)) {
     if (const auto row = read_message<FeedRow>(as_bytes(response))) inherit(*row);
   }
-  // Members that inherit from each other must not keep a row forever.
-  expires_ = channels_.context().host.now() +
-             topology_.backbone()->engine().options().serf.reconnect_timeout;
   review_.after(inherited_review_interval);
   topology_.confirm_table();
   return true;
@@ -138,9 +138,19 @@ void TableCheck::report_rival(const Contact& rival) {
   notify(rival.gossip, {rival.name, own.cell, own.advertise});
 }
 
+// Members that inherit from each other must not keep a row forever.
+std::uint64_t TableCheck::expiry_of(const member::MemberView& row) {
+  const Duration timeout = topology_.backbone()->engine().options().serf.reconnect_timeout;
+  const std::uint64_t latest = channels_.context().time().us +
+                               static_cast<std::uint64_t>(timeout / std::chrono::microseconds(1));
+  const auto inherited =
+      read_message<std::uint64_t>(as_bytes(find_tag(row.tags, expiry_tag).value_or("")));
+  return std::min(latest, inherited.value_or(latest));
+}
+
 void TableCheck::inherit(member::MemberView row) {
   if (row.status != MemberStatus::failed || !contact_of(row) || table().row_of(row.name)) return;
-  member::Tags tags;  // without those of a sequencer
+  member::Tags tags{{expiry_tag, encode_fields(expiry_of(row))}};  // without those of a sequencer
   for (const std::string_view key :
        {zone_tag, {cell_tag}, {gossip_tag}, {directory_tag}, {summary_tag}}) {
     if (const auto value = find_tag(row.tags, key)) tags[std::string(key)] = *value;
@@ -154,14 +164,21 @@ void TableCheck::inherit(member::MemberView row) {
 }
 
 void TableCheck::review() {
+  std::erase_if(inherited_, [this](const auto& entry) {
+    const auto row = table().find(entry.first);
+    if (row && is_inherited(row->versions) && expiry_of(*row) > channels_.context().time().us)
+      return false;
+    reap_inherited(table(), entry.first);
+    return true;
+  });
   if (inherited_.empty()) return;
   review_.after(inherited_review_interval);
-  channels_.context().host.now() < expires_ ? call() : call_rolls({});
+  call();
 }
 
-void TableCheck::call_rolls(std::span<const std::string> listed) {
+void TableCheck::call_rolls() {
   std::set<std::string_view> kept;
-  for (const std::string& response : listed) {
+  for (const std::string& response : std::span(responses_).subspan(1)) {
     if (const auto row = read_message<FeedRow>(as_bytes(response))) kept.insert(row->name);
   }
   const auto served = cells_with_bridges(table(), topology_.cell().name());

@@ -5,7 +5,8 @@
 // many live members. It also inherits the failed rows of directories and of cells without a live
 // bridge, which may have lost only the backbone. The engine does not know these rows, so it neither
 // reaps them nor applies a forced leave. Each stays in the mirror until a peer no longer lists it
-// and its agents ignore a roll call. Control thread only.
+// and its agents ignore a roll call, or until the reconnect timeout has passed since a member first
+// inherited it. Control thread only.
 #pragma once
 
 #include "node/fleet/name_conflicts.h"
@@ -50,7 +51,8 @@ class TableCheck {
   void report_rival(const Contact& rival);
   void inherit(member::MemberView row);
   void review();
-  void call_rolls(std::span<const std::string> listed);
+  void call_rolls();
+  std::uint64_t expiry_of(const member::MemberView& row);
 
   Topology& topology_;
   Channels& channels_;
@@ -61,7 +63,6 @@ class TableCheck {
   std::optional<BackboneState> state_;  // the first of them, once all have arrived
   std::list<Call> conflicts_;
   std::map<std::string, std::unique_ptr<RollCall>> inherited_;  // by name
-  Instant expires_{};  // from then on, only roll calls keep them
   member::Timer review_;
   member::CallbackHandle roles_, backbone_;
 };

@@ -112,7 +112,7 @@ TEST_F(WholeFleetTest, BridgesThatRestartInTurnInAMinorityStillRefuseToUseAKey) 
   EXPECT_FALSE(is_refused(1));
 }
 
-TEST_F(WholeFleetTest, InheritedCellEndsWithTheReconnectTimeout) {
+TEST_F(WholeFleetTest, InheritedCellExpiresAlthoughItsHeirsKeepRestarting) {
   reconnect_timeout = 5min;
   ASSERT_TRUE(form("AAAb"));
   cut_power(3);
@@ -122,7 +122,10 @@ TEST_F(WholeFleetTest, InheritedCellEndsWithTheReconnectTimeout) {
   }
   run_for(1min);
   ASSERT_EQ(fleet_at(2).topology.cells().size(), 2U);
-  run_for(5min);
+  for (const std::size_t machine : {0, 1, 2, 0, 1}) {
+    boot(machine);
+    run_for(1min);
+  }
   for (const std::size_t machine : {0, 1, 2})
     EXPECT_EQ(fleet_at(machine).topology.cells().size(), 1U) << machine;
 }
