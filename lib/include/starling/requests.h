@@ -86,7 +86,8 @@ STARLING_API starling_request starling_send(starling_node* node, const char* to,
 
 typedef struct {
   size_t size;
-  const char* const* members; /* `member_count` names, at least one; NULL selects all members */
+  /* `member_count` names, at least one. NULL, which an empty container may supply, selects all. */
+  const char* const* members;
   size_t member_count;
   const char* const* tags; /* 2 * `tag_count` strings: key, regular expression, key and so on */
   size_t tag_count;
