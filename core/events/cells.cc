@@ -4,23 +4,6 @@
 
 namespace starling {
 
-namespace {
-
-// Returns true if cell logs alone fill the older half of the table. No late head can then show
-// another cell that its outage began before the horizon.
-bool hides_horizon(LogState& state, Instant now) {
-  if (!state.logs.full()) return false;
-  const Instant middle = now - (now - state.logs.horizon()) / 2;
-  for (std::uint32_t index = 0; index < state.logs.size(); ++index) {
-    const SenderLog& log = state.logs.at(index);
-    if (log.id.is_fleet() && log.head_at >= state.logs.horizon() && log.head_at <= middle)
-      return false;
-  }
-  return true;
-}
-
-}  // namespace
-
 CommandResult set_cell_branch(LogState& state, Instant now,
                               const commands::SetCellBranch& command) {
   if (!state.in_fleet() || command.level >= tree_levels || command.digit >= tree_radix)
@@ -35,7 +18,7 @@ CommandResult set_cell_branch(LogState& state, Instant now,
   if (branch.size > 0 && state.cells.size(id) == 0 && command.level != own_bridges_level) {
     state.comparison.probe(now, branch.members[0].at, true);
     compare_heads_soon(state, now);
-    if (hides_horizon(state, now)) state.horizon.on_outage(now, now - log_head_lifetime);
+    if (state.logs.full()) state.horizon.on_cell_returned();
   }
   state.cells.set(0, id, branch);
   if (!state.shard.alone()) state.rows.unsent.set(tree_branches + to_number(id));

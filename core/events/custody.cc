@@ -62,19 +62,30 @@ std::array<std::uint32_t, 2> offer_logs(LogState& state, Instant now) {
 }
 
 void send_log_offers(LogState& state, Instant now) {
-  CustodySearch& custodian = state.custodian;
-  const std::optional<Endpoint> to = choose_custodian(state);
-  const bool fleet_only = to && state.in_fleet() && !state.peer(*to).in_cell;
-  std::uint32_t left = to ? log_offers_max : 0;
-  for (std::uint32_t end = state.logs.size(); end > 0 && left > 0 && may_respond(state.shard);
-       --end) {
-    const SenderLog* const log = &state.logs.at(end - 1);
-    const OwnLog* const own = state.writer(log->id);
-    if (fleet_only && !log->id.is_fleet()) continue;
-    if (own != nullptr ? !lacks_receipt(state, *own) : log->custody == 0) continue;
-    state.send(*to, LogOffer{head_of(*log, now), cookie_for(state.shard, to->address)});
-    if (left-- == log_offers_max) custodian.first_offered = log;
+  CustodySearch::Round& round = state.custodian.round;
+  if (round.logs_left > 0) return;  // a new round would never reach the oldest logs
+  if (const std::optional<Endpoint> to = choose_custodian(state))
+    round = {.to = *to, .logs_left = state.logs.size()};
+  continue_log_offers(state, now);
+}
+
+Instant continue_log_offers(LogState& state, Instant now) {
+  CustodySearch::Round& round = state.custodian.round;
+  if (round.logs_left == 0) return Instant::max();
+  const bool fleet_only = state.in_fleet() && !state.peer(round.to).in_cell;
+  Slice slice(state.shard.walks);
+  while (round.logs_left > 0 && round.offers < log_offers_max && may_respond(state.shard)) {
+    if (!slice.take(row_cost::read)) return now;
+    const SenderLog& log = state.logs.at(--round.logs_left);
+    const OwnLog* const own = state.writer(log.id);
+    if (fleet_only && !log.id.is_fleet()) continue;
+    if (own != nullptr ? !lacks_receipt(state, *own) : log.custody == 0) continue;
+    slice.charge(row_cost::send);
+    state.send(round.to, LogOffer{head_of(log, now), cookie_for(state.shard, round.to.address)});
+    if (round.offers++ == 0) state.custodian.first_offered = &log;
   }
+  round.logs_left = 0;
+  return Instant::max();
 }
 
 void apply_log_offer(LogState& state, Instant now, const Endpoint& from, const LogOffer& offer) {

@@ -17,6 +17,8 @@ namespace starling {
 std::array<std::uint32_t, 2> offer_logs(LogState& state, Instant now);
 // The part of that round that concerns this shard's logs.
 void send_log_offers(LogState& state, Instant now);
+// Continues that part. Call at the end of each poll. Returns when to call it again.
+Instant continue_log_offers(LogState& state, Instant now);
 void apply_log_offer(LogState& state, Instant now, const Endpoint& from, const LogOffer& offer);
 void apply_log_receipt(LogState& state, const Endpoint& from, const LogReceipt& receipt);
 // Call when a log expires or is evicted.

@@ -57,7 +57,21 @@ void Horizon::on_round(Instant now, Instant peer) {
     outage_from_ = Instant::max();
 }
 
+bool Horizon::continue_search(LogState& state, Instant now) {
+  const Instant horizon = state.logs.horizon(), middle = now - (now - horizon) / 2;
+  Slice slice(state.shard.walks);
+  for (std::uint32_t& index = *search_next_; index < state.logs.size(); ++index) {
+    if (!slice.take(row_cost::read)) return false;
+    const SenderLog& log = state.logs.at(index);
+    if (log.id.is_fleet() && log.head_at >= horizon && log.head_at <= middle) break;
+  }
+  if (std::exchange(search_next_, std::nullopt) == state.logs.size())
+    on_outage(now, now - log_head_lifetime);
+  return true;
+}
+
 Instant Horizon::report(LogState& state, Instant now) {
+  if (search_next_ && !continue_search(state, now)) return now;
   // Pairs with the store in HeadComparison::on_probe().
   const Instant latest{Duration(state.shared().peers_horizon.load(std::memory_order_relaxed))};
   const Instant horizon =

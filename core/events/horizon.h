@@ -33,6 +33,10 @@ class Horizon {
   void on_news(Instant now, Instant appended_at);
   // Reports the end of a time without heads of some peers, which began at `from`.
   void on_outage(Instant now, Instant from);
+  // Reports that a cell has joined or returned while the table is full. If cell logs alone fill its
+  // older half, no late head can show that cell an outage that began before the horizon. report()
+  // therefore searches that half for a fleet log, and otherwise assumes such an outage.
+  void on_cell_returned() { search_next_ = search_next_.value_or(0); }
   // Reports that the member resumes a run that ended at `stopped_at`, by the confirmed time. Has no
   // effect unless that is earlier than in the last call.
   void on_restart(Instant now, Instant stopped_at);
@@ -46,7 +50,11 @@ class Horizon {
   Instant report(LogState& state, Instant now);
 
  private:
-  std::array<Instant, 6> peers_;  // the latest first
+  // Returns false if the slice ends before the search does.
+  bool continue_search(LogState& state, Instant now);
+
+  std::optional<std::uint32_t> search_next_;  // the index of a log; see on_cell_returned()
+  std::array<Instant, 6> peers_;              // the latest first
   Instant peers_earliest_ = Instant::min();
   Instant outage_from_ = Instant::max();  // as far back as the late news reaches
   Instant outage_seen_at_{};

@@ -33,20 +33,35 @@ Duration join_correction(const ShardState& shard, Instant now) {
   return clock_tolerance + deficit;
 }
 
-// Makes the saved times younger if a fast clock has lengthened the downtime.
-void remove_downtime_excess(LogState& state, Instant now) {
+// Returns the corrections of the downtime that the cluster time has shown since the last call.
+DowntimeWalk begin_downtime_walk(LogState& state, Instant now) {
   const ShardState& shard = state.shard;
+  // The only member of a cell may have no voter.
+  DowntimeWalk walk{.decides_join = !state.downtime_deficit &&
+                                    (shard.view->clock.has_voted() ||
+                                     (state.surveyed && state.tree.occupied().empty()))};
+  if (walk.decides_join || (state.downtime_deficit && now < shard.created + Downtime::deficit_time))
+    state.downtime_deficit = join_correction(shard, now);
   const Duration excess = shard.options.events.downtime.excess(
       time_us_at(now, shard.view->clock.lead()), now - shard.created);
-  if (excess <= state.downtime_excess + ClusterClock::following_max) return;
-  const Duration step = excess - std::exchange(state.downtime_excess, excess);
-  for (std::uint32_t index = 0; index < state.logs.size(); ++index) {
-    SenderLog& log = state.logs.at(index);
-    if (log.head_at + step <= shard.created) state.set_head_time(log, log.head_at + step);
-    if (log.mark_at + step <= shard.created) log.mark_at += step;
-    state.comparison.publish(log, log.checksum);
-    state.mark_ready(log);
+  if (excess > state.downtime_excess + ClusterClock::following_max)
+    walk.excess = excess - std::exchange(state.downtime_excess, excess);
+  if (walk.decides_join || walk.excess > Duration::zero()) walk.end = state.logs.size();
+  return walk;
+}
+
+void correct_log(LogState& state, Instant now, SenderLog& log, const DowntimeWalk& walk) {
+  if (walk.decides_join && log.head_at < state.since()) {
+    state.skip_old(log, log.head, log.head_at);
+  } else if (walk.decides_join && !log.has_start() && log.delivered < log.head.packet) {
+    state.horizon.on_news(now, log.head_at);  // it may have looked older than the join
   }
+  if (walk.excess == Duration::zero()) return;
+  const Instant created = state.shard.created;
+  if (log.head_at + walk.excess <= created) state.set_head_time(log, log.head_at + walk.excess);
+  if (log.mark_at + walk.excess <= created) log.mark_at += walk.excess;
+  state.comparison.publish(log, log.checksum);
+  state.mark_ready(log);
 }
 
 // The stores still have the packets that a gap has made the log discard.
@@ -147,27 +162,19 @@ void resume_logs(LogState& state, Instant start) {
     state.downtime_deficit.reset();
 }
 
-void correct_downtime(LogState& state, Instant now) {
+bool correct_downtime(LogState& state, Instant now) {
   const ShardState& shard = state.shard;
-  // The only member of a cell may have no voter.
-  const bool decides =
-      !state.downtime_deficit &&
-      (shard.view->clock.has_voted() || (state.surveyed && state.tree.occupied().empty()));
-  if (decides || (state.downtime_deficit && now < shard.created + Downtime::deficit_time)) {
-    state.downtime_deficit = join_correction(shard, now);
-    for (std::uint32_t index = 0; decides && index < state.logs.size(); ++index) {
-      SenderLog& log = state.logs.at(index);
-      if (log.head_at < state.since()) {
-        state.skip_old(log, log.head, log.head_at);
-      } else if (!log.has_start() && log.delivered < log.head.packet) {
-        state.horizon.on_news(now, log.head_at);  // it may have looked older than the join
-      }
-    }
+  DowntimeWalk& walk = state.downtime_walk;
+  if (walk.next == walk.end) walk = begin_downtime_walk(state, now);
+  for (Slice slice(shard.walks); walk.next < walk.end; ++walk.next) {
+    if (!slice.take(row_cost::update)) return false;
+    correct_log(state, now, state.logs.at(walk.next), walk);
   }
-  remove_downtime_excess(state, now);
-  if (!shard.options.events.joined_at || !state.downtime_deficit) return;
-  state.horizon.on_restart(now, shard.created - shard.options.events.downtime.length -
-                                    *state.downtime_deficit + state.downtime_excess);
+  if (shard.options.events.joined_at && state.downtime_deficit) {
+    state.horizon.on_restart(now, shard.created - shard.options.events.downtime.length -
+                                      *state.downtime_deficit + state.downtime_excess);
+  }
+  return true;
 }
 
 bool check_own_log(LogState& state, const LogId& log, std::uint64_t end, const Endpoint& from) {

@@ -18,8 +18,9 @@ namespace starling {
 void resume_logs(LogState& state, Instant start);
 // Makes the resumed logs younger if the cluster time shows that a wrong clock has lengthened the
 // downtime. A peer would otherwise skip their events as older than its join. Also sets
-// LogState::downtime_deficit.
-void correct_downtime(LogState& state, Instant now);
+// LogState::downtime_deficit. Returns false if the slice ends first; no log may be served until a
+// later call returns true.
+bool correct_downtime(LogState& state, Instant now);
 
 // Checks a peer's claim to have the packets of `log` before `end`. Returns true if `log` is this
 // node's current one.

@@ -222,7 +222,7 @@ Instant SenderLogs::serve(Instant now, SenderLog& log) {
 SenderLogs::PollEnd SenderLogs::end_poll(Instant now) {
   if (!enabled()) return {};
   ShardState& shard = state_.shard;
-  correct_downtime(state_, now);
+  if (!correct_downtime(state_, now)) return {.next_due = now};
   PollEnd end{.next_due = replace_reverted_run(state_, now)};
   for (OwnLog& own : state_.own)
     end.next_due = std::min(end.next_due, raise_epoch(state_, own, now));
@@ -249,6 +249,7 @@ SenderLogs::PollEnd SenderLogs::end_poll(Instant now) {
       shard.wheel.arm(state_.timer(log), due);
     }
   }
+  end.next_due = std::min(end.next_due, continue_log_offers(state_, now));
   end.next_due = std::min(end.next_due, continue_finish(now));
   end.next_due = std::min(end.next_due, state_.horizon.report(state_, now));
   if (state_.ready_count > 0) end.next_due = now;

@@ -123,6 +123,18 @@ struct CustodySearch {
   std::uint64_t progress = 0;                // LogReceipt::complete of its last receipt
   std::uint32_t partial_peers = 0;           // receipts from peers that lack the start of a log
   std::uint32_t draws = 0;
+  // The offers of a round are a walk from the newest log to the oldest.
+  struct Round {
+    Endpoint to;
+    std::uint32_t offers = 0, logs_left = 0;
+  } round;
+};
+
+// A walk that applies a correction of the downtime to each log. Used by runs.
+struct DowntimeWalk {
+  bool decides_join = false;  // the time of the join has just become certain
+  Duration excess{};          // by how much the saved times become younger
+  std::uint32_t next = 0, end = 0;
 };
 
 // The component's timers: these, then one for each entry of the LogTable.
@@ -216,6 +228,7 @@ struct LogState {
   // By how much a slow clock has shortened the downtime. Until a vote shows that, the time of the
   // join is uncertain, and no packet is skipped as older.
   std::optional<Duration> downtime_deficit = Duration::zero();
+  DowntimeWalk downtime_walk;
   std::uint32_t runs_version = 1;  // changes when the order among a sender's runs may change
   bool surveyed = false;           // this node has had all heads of one peer; see survey_heads()
 

@@ -185,7 +185,7 @@ void LogCluster::step(int index, Node& node) {
       // The last shard receives the datagrams, so most of them are forwarded.
       const bool receives = &shard == &node.engine->shards().back();
       const PollResult result =
-          shard.poll(now_, receives ? std::span(rx) : std::span<RxPacket>(), tx_);
+          shard.poll(now_, receives ? std::span(rx) : std::span<RxPacket>(), tx_, budget);
       consumed += result.rx_consumed;
       node.due = std::min(node.due, result.shards_to_wake != 0 ? now_ : result.next_due);
       for (const TxPacket& packet : std::span(tx_).first(result.tx_count)) transmit(index, packet);

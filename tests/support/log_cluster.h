@@ -84,6 +84,7 @@ class LogCluster {
   std::function<void(int from, int to, Bytes message)> on_other_message;
   // Limits a node's application to this many events per millisecond.
   std::map<int, std::size_t> events_per_ms;
+  Budget budget;  // of every poll
 
  private:
   struct Datagram {

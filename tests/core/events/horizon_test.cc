@@ -2,6 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include <set>
+
+#include "core/events/messages.h"
 #include "tests/core/events/log_packets.h"
 #include "tests/support/log_cluster.h"
 
@@ -10,6 +13,8 @@ namespace {
 
 using namespace std::chrono_literals;
 using test::LogCluster;
+
+constexpr Budget spent_budget{.clock = [](void*) { return std::uint64_t{0}; }};
 
 // The parameter is the number of shards.
 class FullLogTables : public testing::TestWithParam<std::uint32_t> {
@@ -163,6 +168,76 @@ TEST_P(FullLogTables, FastClockDoesNotMakeAShortDowntimeAGap) {
   resume_first(1s, 1h);
   cluster.run(60s);
   EXPECT_EQ(open_gaps(0), 0u);
+}
+
+TEST_P(FullLogTables, CorrectionOfTheDowntimeReachesEveryLogInSteps) {
+  first_logs_max = other_logs_max = 2'048;
+  for (int node = 1; node < 4; ++node) cluster.start(node);
+  cluster.run(20s);
+  cluster.stop(0);
+  for (std::uint64_t sender = 1; sender <= 1'000; ++sender) {
+    first_events.places.push_back(
+        {.log = log_of(sender), .epoch = 1, .position = {1, 1}, .appended_at = Instant{-1h - 2s}});
+  }
+  cluster.budget = spent_budget;
+  cluster.on_comparison = [](int, int, const auto&) { return false; };
+  resume_first(1s, 1h);
+  cluster.run(10s);
+  std::set<std::uint64_t> young;
+  cluster.on_comparison = [&](int from, int, const ComparisonMessage& message) {
+    const auto* const step = std::get_if<PullStep>(&message.body);
+    const auto* const page = step != nullptr ? std::get_if<PageResponse>(&step->body) : nullptr;
+    if (page == nullptr || from != 0) return true;
+    Packed<ComparedHead>{page->entries}.for_each([&](const ComparedHead& head) {
+      if (head.end.age_ms < 60'000) young.insert(head.end.log.sender);
+    });
+    return true;
+  };
+  cluster.run_until([&] { return young.size() == 1'000; }, 10s);
+  EXPECT_EQ(young.size(), 1'000u);
+}
+
+TEST_P(FullLogTables, OffersReachTheOldestLogInSteps) {
+  resize_first(4'096);
+  cluster.send(0, "own");
+  cluster.run(1s);
+  cut(1);
+  while (senders < 3'000) {
+    send_to(0, 1);
+    cluster.run(1ms);
+  }
+  cluster.budget = spent_budget;
+  int offers = 0;
+  cluster.on_log_message = [&](int, int, const LogMessage& message) {
+    offers += std::holds_alternative<LogOffer>(message);
+    return false;
+  };
+  cluster.command(0, commands::OfferLogs{});
+  cluster.run(100ms);
+  EXPECT_EQ(offers, 1);
+}
+
+TEST(Horizon, ReturningCellCausesAGapUnlessTheOlderHalfHasAFleetLog) {
+  for (const bool has_fleet_log : {false, true}) {
+    EngineOptions options = test::LoneNode::options_named("bridge");
+    options.fleet_label = "fleet";
+    options.capacity.logs_max = 2'048;
+    options.events.joined_at = Instant{-2h};
+    for (std::uint64_t sender = 1; sender <= options.capacity.logs_max; ++sender) {
+      const bool fleet = has_fleet_log && sender == options.capacity.logs_max;
+      options.events.places.push_back({.log = {sender, fleet ? LogId::fleet_bit : 1},
+                                       .epoch = 1,
+                                       .position = {1, 1},
+                                       .appended_at = Instant{-1h}});
+    }
+    test::LoneNode node(options);
+    node.budget = spent_budget;
+    node.advance(1min);
+    ASSERT_EQ(node.stats().counters.log_events_missed, 0u);
+    node.command({1, commands::SetCellBranch{0, 1, {LogCluster::endpoint(1)}}});
+    node.advance(1min);
+    EXPECT_EQ(node.stats().counters.log_events_missed > 0, !has_fleet_log);
+  }
 }
 
 TEST_P(FullLogTables, SmallerTableReceivesAGapForALateEventThatItsPeersStillTake) {
