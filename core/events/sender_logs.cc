@@ -232,6 +232,8 @@ SenderLogs::PollEnd SenderLogs::end_poll(Instant now) {
     compare_heads_soon(state_, now);
   }
   end.next_due = std::min(end.next_due, survey_heads(state_, now));
+  // Before the logs are served, which may use all tx buffers.
+  end.next_due = std::min(end.next_due, continue_log_offers(state_, now));
   Slice slice(shard.walks);
   for (std::uint32_t left = state_.ready_count;
        left > 0 && shard.out.packets_left() >= served_log_packets_min && slice.take(row_cost::send);
@@ -249,7 +251,6 @@ SenderLogs::PollEnd SenderLogs::end_poll(Instant now) {
       shard.wheel.arm(state_.timer(log), due);
     }
   }
-  end.next_due = std::min(end.next_due, continue_log_offers(state_, now));
   end.next_due = std::min(end.next_due, continue_finish(now));
   end.next_due = std::min(end.next_due, state_.horizon.report(state_, now));
   if (state_.ready_count > 0) end.next_due = now;
