@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/swim/detect_time.h"
+#include "node/fleet/view.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::fleet {
@@ -91,8 +92,9 @@ void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string req
 // After a `partial` roll call, only a directory can tell whether the other members have failed.
 void Requests::omit_from_key_request(Id id, const std::string& cell, bool partial) {
   ++open_.at(id).pending;
-  const auto end = [this, id, cell](std::string_view error) {
-    if (error.empty()) {
+  const auto has_feed = std::make_shared<bool>();
+  const auto end = [this, id, cell, has_feed](std::string_view error) {
+    if (!*has_feed && (error.empty() || error == cell_silent)) {
       channels_.context()
           .log.refused("failed cell")
           .warn(
@@ -100,18 +102,20 @@ void Requests::omit_from_key_request(Id id, const std::string& cell, bool partia
               cell);
     } else {
       open_.at(id).on_failure(
-          cell, member::format_text("it has no bridge, but may have live members; if it will not "
-                                    "return, run 'starling force-leave {}{}'",
+          cell, member::format_text("it has no bridge, but may have live members; retry later, or "
+                                    "if it will not return, run 'starling force-leave {}{}'",
                                     cell_name_prefix, cell));
     }
     finish_step(id);
   };
   if (!partial) return end({});
-  open_.at(id).calls.emplace_back(channels_, Call::Options{.kind = ChannelKind::cell_failure,
-                                                           .servers = roster_.directories(),
-                                                           .request = cell,
-                                                           .failover = true,
-                                                           .on_end = end});
+  open_.at(id).calls.emplace_back(
+      channels_, Call::Options{.kind = ChannelKind::cell_failure,
+                               .servers = roster_.directories(),
+                               .request = cell,
+                               .failover = true,
+                               .on_response = [has_feed](Bytes) { *has_feed = true; },
+                               .on_end = end});
 }
 
 void Requests::call_other_cells(Id id, const std::vector<CellInfo>& cells,

@@ -101,14 +101,19 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
     if (complete() && !majority_.yields())
       directory_server_->accept(std::move(channel), subscribers_max);
   });
-  const auto confirm = [this](Bytes cell, const std::shared_ptr<Reply>& reply) {
+  const auto judge = [this](Bytes cell, const std::shared_ptr<Reply>& reply) {
     const auto feed = feeds_.find(as_text(cell));
-    const bool failed =
-        feed != feeds_.end() && feed->second.loaded && feed->second.state == CellState::failed;
-    reply->finish(failed ? "" : "unconfirmed");
+    if (feed == feeds_.end()) return reply->finish("unconfirmed");
+    const bool failed = feed->second.state == CellState::failed;
+    if (feed->second.current) reply->send("live");
+    if (feed->second.current || (failed && feed->second.loaded)) return reply->finish();
+    // No roll call reaches the members of a cell that was never loaded. They get the recovery time
+    // to replace their bridges.
+    const bool waited = context_.host.now() >= feed->second.state_at + recovery_time;
+    reply->finish(failed && waited ? cell_silent : "unconfirmed");
   };
-  failure_server_.emplace(
-      channels, CallServer::Options{.kind = ChannelKind::cell_failure, .handler = confirm});
+  failure_server_.emplace(channels,
+                          CallServer::Options{.kind = ChannelKind::cell_failure, .handler = judge});
   backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
     if (backbone == nullptr) return;
     backbone_rows_ = backbone->mirror().changes().add(

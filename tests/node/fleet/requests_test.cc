@@ -1,5 +1,7 @@
 #include "node/fleet/requests.h"
 
+#include <ranges>
+
 #include "tests/node/fleet/fixture.h"
 
 namespace starling::fleet {
@@ -118,6 +120,59 @@ TEST_F(RequestsTest, NewKeyReachesAllCellsAndTheBackbone) {
   }
   EXPECT_TRUE(cluster.fleet_node(20).topology.backbone()->keys().keyring().primary() ==
               member::decode_key(key).value());
+}
+
+// The last cell has three members more than its bridges and their successors.
+struct LargeCellTest : testing::Test {
+  void SetUp() override {
+    ASSERT_TRUE(cluster.form());
+    run_for(10s);
+    for (std::size_t agent = 42; agent < 56; ++agent)
+      last_cell[hash_name(layout.name_of(agent))] = agent;
+  }
+  void run_for(Duration time) { cluster.world().run_until(cluster.world().now() + time); }
+  void restart_directory(std::size_t agent) {
+    ASSERT_EQ(cluster.role(agent), sim::FleetRole::directory);
+    cluster.power_off(agent);
+    cluster.start(agent);
+  }
+  std::string install_key() {
+    std::optional<std::string> result;
+    cluster.fleet_node(5).requests.request_keys(
+        {"install-key", "MDEyMzQ1Njc4OWFiY2RlZg=="},
+        [&](const member::KeyOutcome&, const std::string& error) { result = error; });
+    cluster.await(1min, 10ms, [&] { return result.has_value(); });
+    return result.value_or("no result");
+  }
+
+  const sim::FleetLayout layout{.cells = 4, .cell_size = 14};
+  sim::FleetCluster cluster{layout, 1};
+  std::map<NameHash, std::size_t> last_cell;  // by rank
+};
+
+TEST_F(LargeCellTest, FailedCellBlocksKeysOnlyBrieflyAfterAllDirectoriesHaveRestarted) {
+  for (const auto& [hash, agent] : last_cell) cluster.power_off(agent);
+  run_for(10s);
+  ASSERT_EQ(install_key(), "");
+  for (const std::size_t directory : {0, 14, 28}) restart_directory(directory);
+  run_for(20s);
+  EXPECT_EQ(install_key(), "1/4 cells reported failure");
+  run_for(View::recovery_time);
+  EXPECT_EQ(install_key(), "");
+}
+
+TEST_F(LargeCellTest, SurvivorsThatOnlyOneDirectoryKnowsBlockKeys) {
+  for (const auto& [hash, agent] : last_cell | std::views::drop(11)) {
+    member::Tags tags = cluster.host(agent).node.tags.get();
+    tags[bridge_tag] = bridge_never;
+    cluster.host(agent).node.tags.set(tags, [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  }
+  run_for(5s);
+  for (const auto& [hash, agent] : last_cell | std::views::take(11)) cluster.power_off(agent);
+  run_for(30s);
+  for (const std::size_t directory : {0, 14}) restart_directory(directory);
+  run_for(View::recovery_time + 30s);
+  EXPECT_EQ(install_key(), "1/4 cells reported failure");
 }
 
 TEST_F(RequestsTest, AcksBeyondTheLimitAreCountedOrReportedPerCell) {
