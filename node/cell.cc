@@ -8,6 +8,13 @@
 
 namespace starling::node {
 
+namespace {
+
+// Only the seeds of the agent's zone ack, and the start waits for the others.
+constexpr Duration seed_roll_call_interval = std::chrono::milliseconds(50);
+
+}  // namespace
+
 std::optional<std::string> cell_options_error(const Options& options) {
   if (!fleet::is_valid_cell_name(options.cell))
     return "-cell must have at most 63 letters, digits, '-', '_' and '.'; not " + options.cell;
@@ -140,12 +147,10 @@ void Cell::collect_seeds(const member::Lookup& first, std::vector<Endpoint> seed
 void Cell::request_cell(const std::shared_ptr<Seeds>& seeds) {
   if (std::exchange(seeds->asked, true)) return;
   std::vector<Endpoint> others = seeds->all;
-  // Seeds that are directories take one cell each, so that no cell's failure affects them all.
   std::ranges::sort(others);
   others.erase(std::ranges::unique(others).begin(), others.end());
-  const auto own = std::ranges::find_if(others, is_own_);
-  if (own != others.end() && fleet.topology.options().directory)
-    return enter_cell(member::format_text("{}-{}", node_.options().zone, own - others.begin() + 1));
+  if (fleet.topology.options().directory && std::ranges::any_of(others, is_own_))
+    return take_free_cell(std::move(others));
   std::erase_if(others, is_own_);
   request_placement(others, [this, seeds](const auto& placement, const auto&) {
     if (placement) return enter_cell(placement->cell);
@@ -153,6 +158,38 @@ void Cell::request_cell(const std::shared_ptr<Seeds>& seeds) {
     resume_joins("no seed has assigned a cell: " + placement.error() +
                  "; if this agent is a seed, also list its own address");
   });
+}
+
+// Seeds that are directories take one cell each, so that no cell's failure affects them all. A roll
+// call of each cell finds the seed that has it. The other seeds take the other cells, in order.
+void Cell::take_free_cell(std::vector<Endpoint> seeds) {
+  struct Unassigned {
+    std::vector<Endpoint> seeds;
+    std::set<std::size_t> cells = {};
+    std::size_t roll_calls = seeds.size();  // still open
+  };
+  const auto left = std::make_shared<Unassigned>(seeds);
+  const auto name_of = [this](std::size_t number) {
+    return member::format_text("{}-{}", node_.options().zone, number);
+  };
+  std::erase_if(seeds, is_own_);
+  for (std::size_t number = 1; number <= left->roll_calls; ++number) {
+    const auto done = [=, this](const std::vector<Endpoint>& present) {
+      const auto has_cell = [&](const Endpoint& seed) { return std::ranges::count(present, seed); };
+      if (std::erase_if(left->seeds, has_cell) == 0) left->cells.insert(number);
+      if (--left->roll_calls > 0) return;
+      seed_roll_calls_.clear();
+      const auto rank = std::ranges::find_if(left->seeds, is_own_) - left->seeds.begin();
+      enter_cell(name_of(*std::next(left->cells.begin(), rank)));
+    };
+    seed_roll_calls_.emplace_back(
+        fleet.roll_calls,
+        fleet::RollCall::Options{.cell = name_of(number),
+                                 .agents = seeds,
+                                 .enough = seeds.size(),  // a seed may have two addresses
+                                 .interval = seed_roll_call_interval,
+                                 .done = done});
+  }
 }
 
 void Cell::enter_cell(const std::string& cell) {

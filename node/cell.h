@@ -63,6 +63,7 @@ class Cell final : private Fleet {
     bool asked = false;
   };
   void request_cell(const std::shared_ptr<Seeds>& seeds);
+  void take_free_cell(std::vector<Endpoint> seeds);  // sorted, and with this agent
   void enter_cell(const std::string& cell);
   void resume_joins(const Error& error);
   void save_contacts();
@@ -73,6 +74,7 @@ class Cell final : private Fleet {
   member::Context& context_ = node_.member().context();
   const IsOwn is_own_;
   std::list<std::unique_ptr<fleet::Call>> placements_;
+  std::list<fleet::RollCall> seed_roll_calls_;
   std::vector<std::pair<member::JoinTarget, member::Lookup>> awaiting_cell_;
   member::CallbackHandle roles_, bridge_tags_;
   member::Timer save_contacts_{context_, [this] { save_contacts(); }};

@@ -59,6 +59,23 @@ TEST(Cell, SeedsThatStartTogetherFormOneFleet) {
   EXPECT_NE(cell_of(*cluster.host(0)), cell_of(*cluster.host(1)));
 }
 
+TEST(Cell, SeedsThatReturnAtNewAddressesTakeNoCellOfAnotherSeed) {
+  NodeCluster cluster;
+  const auto start = [&](const std::vector<std::size_t>& machines, std::vector<std::string> seeds) {
+    for (const std::size_t machine : machines) cluster.start(machine, in_zone("east", seeds, true));
+    EXPECT_TRUE(cluster.all_ready());
+    std::set<std::string> cells;
+    for (const sim::NodeId node : cluster.world.running_nodes())
+      cells.insert(cell_of(*cluster.world.host(node)));
+    EXPECT_EQ(cells, (std::set<std::string>{"east-1", "east-2", "east-3"})) << machines.front();
+  };
+  start({0, 1, 2}, {"n000", "n001", "n002"});
+  cluster.cut_power(0);
+  start({3}, {"n001", "n002", "n003"});
+  for (const std::size_t machine : {1, 3}) cluster.cut_power(machine);
+  start({4, 5}, {"n002", "n004", "n005"});
+}
+
 TEST(Cell, SeedsThatAreNotDirectoriesShareACell) {
   NodeCluster cluster;
   for (std::size_t number = 0; number < 2; ++number)
@@ -272,6 +289,35 @@ TEST(Cell, ColdStartAwaitsTheKeysOfAMemberWithoutUdp) {
     for (std::size_t machine = 0; machine < NodeCluster::size; ++machine)
       EXPECT_EQ(keys_of(*cluster.host(machine)), 1U) << holder << machine;
   }
+}
+
+TEST(Cell, CellWithoutUdpIsNotReadyAndLosesNoKeyInAColdStart) {
+  NodeCluster cluster;
+  const auto boot_all = [&] {
+    for (std::size_t machine = 0; machine < 4; ++machine)
+      cluster.start(machine, in_zone(machine < 2 ? "east" : "west", {"n000"}));
+  };
+  boot_all();
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.run_for(20s);
+  for (const std::size_t machine : {0, 1, 2}) cluster.crash(machine);
+  ASSERT_TRUE(cluster.host(3)->store->write({.key = "k"}));
+  cluster.exit(3, Exit::stop);
+  cluster.world.links().add_rule(
+      1, {.action = [](sim::NodeId from, sim::NodeId to, sim::LinkProtocol protocol) {
+        const bool blocked =
+            index_of(from) % NodeCluster::size >= 2 || index_of(to) % NodeCluster::size >= 2;
+        return blocked && protocol == sim::LinkProtocol::udp ? sim::LinkAction::drop
+                                                             : sim::LinkAction::pass;
+      }});
+  boot_all();
+  EXPECT_FALSE(
+      cluster.within(1min, [&] { return cluster.host(2)->ready() || cluster.host(3)->ready(); }));
+  EXPECT_GT(cluster.host(3)->logged("UDP"), 0U);
+  cluster.world.links().heal_all();
+  EXPECT_TRUE(cluster.all_ready());
+  for (std::size_t machine = 0; machine < 4; ++machine)
+    EXPECT_TRUE(cluster.within(1min, [&] { return keys_of(*cluster.host(machine)) == 1; }));
 }
 
 TEST(Cell, MembersThatAllDeclineAreNotReadyUntilABridgeStarts) {

@@ -56,8 +56,11 @@ void Site::configure(NodeId node, NodeSetup& setup) {
   if (!has(Feature::cells)) return;
   options.zone = member::format_text("z{}", zone_of(node));
   setup.cell = {.cell = std::string(fleet::unassigned_cell), .directory = is_seed(node)};
-  if (is_seed(node) && index_of(node) > 0)
-    setup.cell->cell = options.zone + "-1";  // see same_cell()
+  // same_cell() requires one cell per zone, but each directory with `auto` takes its own.
+  const auto shares_zone = [&](std::size_t seed) { return same_cell(node_id(0), node_id(seed)); };
+  if (is_seed(node) &&
+      (index_of(node) > 0 || std::ranges::any_of(std::views::iota(1uz, seeds), shares_zone)))
+    setup.cell->cell = options.zone + "-1";
   if (!is_seed(node) && index_of(node) % 3 == 1) setup.cell->subscriptions = {"svc.web"};
 }
 
