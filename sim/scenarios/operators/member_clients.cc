@@ -150,6 +150,16 @@ void MemberClients::check_exits(NodeId observer) {
 // An agent that does not store a member forwards the lookup to a directory.
 void MemberClients::look_up(NodeId observer, Rule rule) {
   const NodeHost& host = *world_.host(observer);
+  // A subscriber keeps the failed rows of another cell until a directory serves again.
+  const auto awaits_directory = [&](NodeId subject) {
+    const auto serves = [this](NodeId node) {
+      return site_.is_seed(node) && site_.run(node).ready <= world_.now() - Site::spread_time_max;
+    };
+    const auto row = world_.host(observer)->members().find(name_of(subject));
+    return rule == Rule::instance_missing && row && row->status == MemberStatus::failed &&
+           !site_.same_cell(observer, subject) && !site_.is_seed(observer) &&
+           std::ranges::none_of(world_.running_nodes(), serves);
+  };
   if (!site_.has(Feature::lookups) || !site_.calm(world_.now(), {Feature::backbone_blocked}) ||
       !host.ready())
     return;
@@ -159,7 +169,8 @@ void MemberClients::look_up(NodeId observer, Rule rule) {
     if (!site_.is_established(subject)) continue;
     if (site_.same_cell(observer, subject) ||
         (site_.covers(observer, subject) && host.cell->fleet.view.complete())) {
-      if (!site_.lists_alive(observer, subject)) world_.violate(rule, observer, name_of(subject));
+      if (!site_.lists_alive(observer, subject) && !awaits_directory(subject))
+        world_.violate(rule, observer, name_of(subject));
     } else if (site_.is_seed(subject) && host.cell->fleet.roster.directories().empty()) {
       world_.violate(rule, observer, "it knows no directory");
     }
