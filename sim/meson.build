@@ -44,6 +44,7 @@ scenario_sources = files(
   'scenarios/fleet/layout.cc',
   'scenarios/fleet/meter.cc',
   'scenarios/fleet/options.cc',
+  'scenarios/fleet/senders.cc',
   'scenarios/matrix/cluster.cc',
   'scenarios/matrix/goals.cc',
   'scenarios/matrix/options.cc',

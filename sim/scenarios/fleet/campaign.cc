@@ -8,6 +8,7 @@
 
 #include "node/member/base/go_text.h"
 #include "sim/scenarios/fleet/cluster.h"
+#include "sim/scenarios/fleet/senders.h"
 
 namespace starling::sim {
 
@@ -136,11 +137,17 @@ class FleetRun {
   FleetCosts run() {
     using Scenario = std::pair<std::string_view, void (FleetRun::*)()>;
     static constexpr Scenario scenarios[] = {
-        {"idle", &FleetRun::idle},           {"events", &FleetRun::events},
-        {"failure", &FleetRun::failure},     {"rack", &FleetRun::rack},
-        {"bridges", &FleetRun::bridges},     {"partition", &FleetRun::partition},
-        {"placement", &FleetRun::placement}, {"query", &FleetRun::query},
-        {"kv", &FleetRun::write_keys},       {"churn", &FleetRun::churn},
+        {"idle", &FleetRun::idle},
+        {"events", &FleetRun::events},
+        {"failure", &FleetRun::failure},
+        {"rack", &FleetRun::rack},
+        {"bridges", &FleetRun::bridges},
+        {"partition", &FleetRun::partition},
+        {"placement", &FleetRun::placement},
+        {"query", &FleetRun::query},
+        {"kv", &FleetRun::write_keys},
+        {"churn", &FleetRun::churn},
+        {"senders", &FleetRun::many_senders},
         {"keys", &FleetRun::rotate_key}};  // last, because a restarted agent has the first key
     form();
     for (const auto& [name, scenario] : scenarios) {
@@ -415,6 +422,37 @@ class FleetRun {
     converge("all views agree after", 60'000);
     if (layout_.kv) await_keys(20'000);
     follow_event(with_role(FleetRole::ordinary).front(), 2'000);
+  }
+
+  void many_senders() {
+    report_.print(
+        member::format_text("{} machines that do not run send one event each", options_.senders));
+    const Agents ordinary = with_role(FleetRole::ordinary),
+                 all = select([](std::size_t) { return true; });
+    const auto sent_by = [this](const Agents& agents) {
+      double bytes = 0;
+      for (const std::size_t agent : agents) bytes += real(cluster_.usage(agent).bytes);
+      return bytes / real(agents.size()) / real(options_.senders);
+    };
+    const double ordinary_before = sent_by(ordinary), all_before = sent_by(all);
+    const Instant start = now();
+    const NodeId unused_port = node_id(layout_.agents() + ordinary.front());
+    ManySenders senders(cluster_, unused_port, layout_.flat() ? all : with_role(FleetRole::bridge),
+                        options_.senders);
+    run_for(Duration(1s) * std::int64_t(options_.senders) / int{ManySenders::events_per_second} +
+            1s);
+    const auto accounts = [&](std::size_t agent) { return senders.is_accounted_at(agent); };
+    const auto time =
+        cluster_.await(3min, 100ms, [&] { return std::ranges::all_of(all, accounts); });
+    report_.goal("each agent has each event or a gap after",
+                 in_ms(time ? std::optional(now() - start) : std::nullopt), "ms", 180'000);
+    report_.figure("ordinary agent: sent per event", sent_by(ordinary) - ordinary_before, "B");
+    report_.goal("mean of all agents: sent per event", sent_by(all) - all_before, "B", 700);
+    run_for(1min);  // comparisons must not revive an evicted log
+    report_.figure("missed deliveries", real(all.size() * options_.senders - senders.delivered()),
+                   "");
+    report_.goal("repeated deliveries", real(senders.repeated()), "", 0);
+    follow_event(ordinary.front(), 100);
   }
 
   void rotate_key() {

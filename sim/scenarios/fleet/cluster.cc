@@ -17,18 +17,19 @@ constexpr std::string_view fleet_event_name = "deploy";
 
 // A ring eventually touches all of its pages, and each 2 MiB of address space in use takes a page
 // table. Both are therefore sized to the cluster.
-void fit_capacity(std::size_t members, CapacityOptions& capacity) {
+void fit_capacity(std::size_t members, bool default_logs, CapacityOptions& capacity) {
   capacity.members_max = static_cast<std::uint32_t>(members);
   capacity.heartbeat_targets_max = 64;
   capacity.coordinates_max = 8;
-  capacity.logs_max = 64;
-  capacity.log_store_bytes = 256u << 10;
-  capacity.log_ring_bytes = 16u << 10;
   capacity.event_slab_bytes = 64u << 10;
   capacity.event_ring_bytes = 16u << 10;
   capacity.stream_frame_bytes_max = (64u << 10) + 512 * members;
   capacity.open_queries_max = 8;
   capacity.answerable_queries_max = 16;
+  const CapacityOptions defaults;
+  capacity.logs_max = default_logs ? defaults.logs_max : 64;
+  capacity.log_store_bytes = default_logs ? defaults.log_store_bytes : 256u << 10;
+  capacity.log_ring_bytes = default_logs ? defaults.log_ring_bytes : 16u << 10;
 }
 
 // The first agent of a cell is its own `contact`.
@@ -71,7 +72,8 @@ WorldOptions fleet_world(const FleetLayout& layout, std::uint64_t seed, std::siz
     const std::size_t members = index_of(node) < layout.agents()
                                     ? layout.size_of(layout.cell_of(index_of(node)))
                                     : std::min(layout.agents(), 8 * layout.cells + 64);
-    fit_capacity(std::max(members, cell_members) + 16, engine.capacity);
+    fit_capacity(std::max(members, cell_members) + 16,
+                 layout.default_logs && index_of(node) < layout.agents(), engine.capacity);
   };
   return options;
 }

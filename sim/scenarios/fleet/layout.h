@@ -27,8 +27,9 @@ struct FleetLayout {
   // `reduced_size` agents, which become its bridges.
   std::size_t full_cells_max = SIZE_MAX;
   std::size_t reduced_size = 3;
-  bool compress = true;  // see EngineOptions::compress
-  bool kv = false;       // the agents run the KV store
+  bool compress = true;       // see EngineOptions::compress
+  bool kv = false;            // the agents run the KV store
+  bool default_logs = false;  // the sender logs have an agent's capacity, not the least that works
 
   bool flat() const { return cells == 1; }
   std::size_t full_cells() const { return std::min(cells, full_cells_max); }

@@ -19,8 +19,9 @@ bool read_fleet_scenarios(std::string_view list, FleetRunOptions& options) {
     options.scenarios.emplace("idle");
   }
   options.layout.kv = options.scenarios.contains("kv");
+  options.layout.default_logs = options.scenarios.contains("senders");
   auto known = FleetRunOptions{}.scenarios;
-  known.insert({"boot", "placement", "query", "kv", "churn", "keys"});
+  known.insert({"boot", "placement", "query", "kv", "churn", "keys", "senders"});
   return std::ranges::includes(known, options.scenarios);
 }
 
@@ -35,6 +36,7 @@ bool read_fleet_option(std::string_view name, std::string_view value, FleetRunOp
   if (name == "--loss") return read_number(value, 0, 100, options.loss_percent);
   if (name == "--idle") return read_number(value, 1, 86'400, options.idle_seconds);
   if (name == "--churn") return read_number(value, 1, 86'400, options.churn_seconds);
+  if (name == "--senders") return read_number(value, 1, 1'000'000, options.senders);
   if (name == "--partition") return read_number(value, 30, 3'600, options.partition_seconds);
   return name == "--scenarios" && read_fleet_scenarios(value, options);
 }

@@ -16,6 +16,7 @@ struct FleetRunOptions {
   std::uint64_t first_seed = 1, seeds = 1;
   std::size_t loss_percent = 0;  // of datagrams, once the fleet has formed
   std::size_t idle_seconds = 30, partition_seconds = 120, churn_seconds = 60;
+  std::size_t senders = 50'000;
   // sim/README.md lists further scenarios.
   std::set<std::string, std::less<>> scenarios = {"idle",    "events",    "failure", "rack",
                                                   "bridges", "partition", "growth",  "cross-zone"};

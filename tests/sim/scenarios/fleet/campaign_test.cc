@@ -64,6 +64,13 @@ TEST(FleetCampaign, ComposedFleetServesItsOperators) {
   EXPECT_EQ(verdict.goals, 18u);
 }
 
+TEST(FleetCampaign, MoreSendersThanLogsRepeatNoEvent) {
+  const FleetVerdict verdict = run_silently(
+      {.layout = {.cells = 3, .cell_size = 10}, .senders = 200, .scenarios = {"senders"}});
+  EXPECT_EQ(verdict.missed, std::vector<std::string>{});
+  EXPECT_EQ(verdict.goals, 8u);
+}
+
 TEST(FleetCampaign, ColdBootMeetsEveryGoal) {
   const FleetVerdict verdict =
       run_silently({.layout = {.cells = 6, .cell_size = 10}, .scenarios = {"boot"}});
