@@ -219,11 +219,12 @@ class FleetRun {
     }
   }
 
-  // Only an ordinary agent has a goal.
+  // Only an ordinary agent has a goal, and only with the small log tables for which it was set.
   void report_cost(std::uint8_t role, const std::string& what, double value, const char* unit,
                    unsigned limit) {
     const std::string name = fleet_role_names[role] + (": " + what);
-    if (FleetRole{role} == FleetRole::ordinary) return report_.goal(name, value, unit, limit);
+    if (FleetRole{role} == FleetRole::ordinary && !layout_.default_logs)
+      return report_.goal(name, value, unit, limit);
     report_.figure(name, value, unit);
   }
 
