@@ -21,6 +21,7 @@ void ManySenders::send_next() {
   const EngineOptions& running = cluster_.host(entry).engine().options();
   EngineOptions options = world_.engine_options(node_id(entry));  // with the keys
   options.label = running.label;
+  options.compress = false;  // as for all log packets
   const LogId log{sender, running.fleet_label.empty() ? 1 : LogId::fleet_bit};
   world_.network().send_immediately(world_.now(), source_, node_id(entry),
                                     Forger(options).first_event(log, std::string(64, 'e')));
