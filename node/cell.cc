@@ -282,7 +282,6 @@ void Cell::on_placement(const fleet::Placement& placement, const Endpoint& seed)
 // The bridges of other cells repair the events of a cell's only member.
 member::Handover Cell::finish(member::Handover cell) {
   using enum member::Handover;
-  fleet.topology.freeze_role();
   const member::Member* const engine = fleet.topology.backbone();
   if (engine == nullptr || cell == acked || cell == unacked ||
       (!fleet.topology.knows_other_cells() && !engine->has_unlisted_peers()))

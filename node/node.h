@@ -60,7 +60,7 @@ class Fleet {
   virtual void forget_query(member::QueryTicket ticket) = 0;
   virtual void request_keys(std::optional<member::KeyChange> change, const std::string& argument,
                             member::KeyManager::Done done) = 0;
-  // Ends all changes of role, and returns the fleet's result if Member::finish_events() had `cell`.
+  // Returns the fleet's result if Member::finish_events() had `cell`.
   virtual member::Handover finish(member::Handover cell) = 0;
 };
 

@@ -139,7 +139,7 @@ void Topology::assign_cell(std::string cell) {
   options_.cell = std::move(cell);
   started_ = now();
   if (delayed_until_ != Instant{}) delayed_until_ = started_ + start_delay;
-  if (!declines_) bridges_ = {{hash_name(cell_.name()), options_.advertise}};
+  if (!declines()) bridges_ = {{hash_name(cell_.name()), options_.advertise}};
   update_role_.after({});
 }
 
@@ -160,7 +160,8 @@ void Topology::end_start_delay() {
 
 void Topology::on_search(member::ClusterSearch search) {
   using enum member::ClusterSearch;
-  established_ = search >= found;
+  if (cell_table_ != CellTable::confirmed)
+    cell_table_ = search >= found ? CellTable::found : CellTable::searching;
   reached_at_ = search >= waiting ? std::min(reached_at_, now()) : Instant::max();
   update_role_.after({});
 }
@@ -254,6 +255,10 @@ std::optional<std::string_view> Topology::own_bridge_tag() const {
   return own ? find_tag(own->tags, bridge_tag) : std::nullopt;
 }
 
+bool Topology::declines() const {
+  return !cell_.mirror().row_of(cell_.name()) || own_bridge_tag() == bridge_never;
+}
+
 std::string Topology::loading() const {
   if (!lacks_bridge()) return {};
   return "no member of the cell can be a bridge: cell=" + options_.cell +
@@ -268,10 +273,7 @@ void Topology::track_seed(const Endpoint& gossip, MemberStatus status) {
 
 void Topology::on_member(const events::Member& event) {
   track_seed(event.endpoint, event.status);
-  if (event.name == cell_.name()) {
-    declines_ = own_bridge_tag() == bridge_never;
-    update_role_.after({});
-  }
+  if (event.name == cell_.name()) update_role_.after({});
   if (bridges_.size() == bridges_per_cell && Rank(false, hash_name(event.name)) > last_rank_)
     return;
   const auto row = cell_.mirror().find(event.name);
@@ -316,8 +318,7 @@ void Topology::on_backbone_member(std::string_view name) {
     lost_directories_[contact->name] = contact->gossip;
   if (find_tag(row->tags, cell_tag) != options_.cell) {
     // After an outage, the table can arrive before the response to TableCheck.
-    if (other_cells_ == OtherCells::unseen && is_joining() && founds_at_ != Instant{} &&
-        now() >= founds_at_)
+    if (!has_listed_other_cells() && is_joining() && founds_at_ != Instant{} && now() >= founds_at_)
       defer_founding();
     other_cells_ = std::max(other_cells_, OtherCells::listed);
     reached_at_ = std::min(reached_at_, now());  // the only member of a cell has no other peers
@@ -391,13 +392,14 @@ void Topology::tick() {
     ping_backbone();
     merge_cell();
     if (is_joining()) join_prober(*backbone_);
-    if (!established_ && !has_cell_table_ && !cell_.join_monitor().has_table()) join_prober(cell_);
+    if (cell_table_ == CellTable::searching && !cell_.join_monitor().has_table())
+      join_prober(cell_);
   } else if (!lacks_bridge() || !has_cell()) {
     silent_ticks_ = 0;
   } else if (++silent_ticks_ == warning_ticks) {
     cell_.context().log.warn("fleet: Other cells are unreachable: {}", loading());
   }
-  if (!finishing_) {
+  if (!cell_.has_ended()) {
     ping_cell();
     review_resignation();
   }
@@ -481,7 +483,7 @@ bool Topology::is_on_probation() const {
 
 void Topology::request_from_seed() {
   // After a restart of the fleet, most seeds may still be down.
-  if (other_cells_ == OtherCells::unseen) {
+  if (!has_listed_other_cells()) {
     for (const Endpoint& seed : seeds_) request_contacts(seed);
     return;
   }
@@ -489,7 +491,7 @@ void Topology::request_from_seed() {
 }
 
 void Topology::update_role() {
-  if (!has_cell() || finishing_) return;
+  if (!has_cell() || cell_.has_ended()) return;
   const bool permanent = options_.directory || options_.sequencer;
   if (!permanent && now() < delayed_until_) return update_role_.at(delayed_until_);
   const bool alive = lists_alive(cell_, cell_.name());
@@ -520,9 +522,8 @@ bool Topology::awaits_successor() const {
 void Topology::update_link() {
   if (is_joining()) {
     const bool confirmed = founds_at_ == Instant{};
-    const bool waits = other_cells_ == OtherCells::unseen
-                           ? expects_other_cells_
-                           : other_cells_ == OtherCells::listed && !confirmed && !joining_.empty();
+    const bool waits = other_cells_ == OtherCells::expected ||
+                       (other_cells_ == OtherCells::listed && !confirmed && !joining_.empty());
     if (waits || now() < founds_at_ ||
         backbone_->join_monitor().state() == member::JoinState::loading)
       return;
@@ -533,25 +534,29 @@ void Topology::update_link() {
 bool Topology::has_cell_table() {
   using enum member::JoinState;
   const member::JoinState state = cell_.join_monitor().state();
-  if (has_cell_table_ || state == loading) return has_cell_table_;
+  if (cell_table_ == CellTable::confirmed) return true;
+  if (state == loading) return false;
   if (state == alone) {
     if (!has_backbone_table() || !siblings().empty()) return false;
     // The cell may have yet to replace its failed bridges.
-    return has_cell_table_ =
-               now() >= backbone_started_ + founding_time ||
-               !backbone_->mirror().any_of({.statuses = {MemberStatus::failed}},
-                                           [this](const auto& row) { return can_bridge(row); });
+    if (now() < backbone_started_ + founding_time &&
+        backbone_->mirror().any_of({.statuses = {MemberStatus::failed}},
+                                   [this](const auto& row) { return can_bridge(row); }))
+      return false;
+    cell_table_ = CellTable::confirmed;
+    return true;
   }
   // Of two parts that cannot merge, the larger one is the cell.
   const bool whole =
-      established_ && std::ranges::all_of(siblings_, [this](const auto& sibling) {
+      cell_table_ == CellTable::found &&
+      std::ranges::all_of(siblings_, [this](const auto& sibling) {
         const auto listed = cell_.mirror().find(sibling.first);
         if (listed && listed->status != MemberStatus::failed) return true;
         const member::MemberView row = *backbone_->mirror().find(sibling.first);
-        return (listed || merge_failed_) &&
+        return (listed || merge_has_failed()) &&
                minority_of(row).value_or(summary_of(row).alive) <= cell_.mirror().living();
       });
-  has_cell_table_ = whole && has_backbone_table();
+  if (whole && has_backbone_table()) cell_table_ = CellTable::confirmed;
   return whole;
 }
 
@@ -563,7 +568,7 @@ member::Tags Topology::backbone_tags() {
                     {summary_tag, summary_}};
   if (options_.directory) tags[directory_tag] = "all";
   // A new member of a smaller part has seen no failure, and must not make the largest part yield.
-  if (minority_ || (merge_failed_ && !has_cell_table()))
+  if (minority_ || (merge_has_failed() && !has_cell_table()))
     tags[minority_tag] = encode_fields(minority_.value_or(0));
   for (const auto& [key, value] : member::decode_tags(cell_.mirror().find(cell_.name())->tags)) {
     if (key == detect_tag || key.starts_with(order::sequencer_tag)) tags[key] = value;
@@ -598,16 +603,16 @@ void Topology::merge_cell() {
     whole_at_ = now();
   const auto sibling =
       std::next(siblings_.begin(), rng_.below(static_cast<std::uint32_t>(siblings_.size()) + 1));
-  if (merging_ || is_leaving() || sibling == siblings_.end()) return;
+  const bool busy = merge_ == Merge::dialing || merge_ == Merge::redialing;
+  if (busy || is_leaving() || sibling == siblings_.end()) return;
   const auto row = cell_.mirror().find(sibling->first);
   if (row && row->status != MemberStatus::failed) return;
-  merging_ = true;
+  merge_ = merge_has_failed() ? Merge::redialing : Merge::dialing;
   cell_.commands().send(
       commands::Join{.at = sibling->second, .ignore_old = !row},
       [this, peer = sibling->first, known = row.has_value()](const events::Done& done) {
-        merging_ = false;
-        merge_failed_ = done.result != CommandResult::ok;
-        if (!merge_failed_ || known) return;
+        merge_ = done.result == CommandResult::ok ? Merge::idle : Merge::failed;
+        if (!merge_has_failed() || known) return;
         cell_.context()
             .log.refused("cell merge")
             .warn(
@@ -663,7 +668,8 @@ void Topology::start_backbone() {
   });
   backbone_changes.notify(backbone_);
   acked_at_ = whole_at_ = next_request_ = backbone_started_ = now();
-  founds_at_ = std::max(now() + start_delay, established_ ? now() : started_ + founding_time);
+  founds_at_ = std::max(now() + start_delay,
+                        cell_table_ == CellTable::searching ? started_ + founding_time : now());
   request_from_seed();
   repair_backbone();
 }
@@ -678,7 +684,7 @@ void Topology::stop_backbone() {
   lost_directories_.clear();
   joining_.clear();
   link_ = Link::off;
-  other_cells_ = OtherCells::unseen;
+  other_cells_ = std::min(other_cells_, OtherCells::expected);
   runner_.reset();
 }
 
@@ -722,13 +728,13 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
   const bool has_other_cells = std::ranges::any_of(
       contacts, [this](const Contact& contact) { return contact.cell != options_.cell; });
   // A new agent trusts its seed more than the bridges of its cell, which may be new as well.
-  const bool keeps_earlier = backbone_ != nullptr || (expects_other_cells_ && !contacts_.empty() &&
+  const bool keeps_earlier = backbone_ != nullptr || (knows_other_cells() && !contacts_.empty() &&
                                                       now() < started_ + 2 * start_delay);
-  expects_other_cells_ = has_other_cells || (expects_other_cells_ && keeps_earlier);
+  if (!keeps_earlier) other_cells_ = OtherCells::unseen;
+  if (has_other_cells) expect_other_cells();
   // A bridge keeps its earlier contacts if the sender is a new bridge that has none. It needs the
   // sender's contacts if the sender's backbone port is blocked.
-  if (has_other_cells ? other_cells_ == OtherCells::unseen : !keeps_earlier)
-    contacts_ = std::move(contacts);
+  if (has_other_cells ? !has_listed_other_cells() : !keeps_earlier) contacts_ = std::move(contacts);
   // A bridge that entered the backbone through a new bridge of its cell may lack most of the table.
   const bool outside = first.cell != options_.cell;
   if (backbone_ == nullptr ||

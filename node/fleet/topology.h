@@ -59,15 +59,13 @@ class Topology final : member::Service {
   // Replaces unassigned_cell, in which the agent takes no role. The caller sets the label and tag.
   void assign_cell(std::string cell);
   bool has_cell() const { return options_.cell != unassigned_cell; }
-  // The backbone then runs until this object is destroyed, or does not start.
-  void freeze_role() { finishing_ = true; }
 
   // Adds the gossip address of any agent of the fleet.
   void add_seed(const Endpoint& seed);
   // Lets a bridge start at once, because it founds its cell or has events for other cells.
   void end_start_delay();
   // Records that the fleet has another cell; see connected().
-  void expect_other_cells() { expects_other_cells_ = true; }
+  void expect_other_cells() { other_cells_ = std::max(other_cells_, OtherCells::expected); }
   // Follows the node's search for its cell, which is over unless reported otherwise.
   void on_search(member::ClusterSearch search) override;
   // Returns the time since that search first reached a member, or zero.
@@ -101,7 +99,7 @@ class Topology final : member::Service {
   std::optional<unsigned> bridge_rank() const;
   // Returns true if every live member of the cell declines with bridge_never, or none is listed
   // yet.
-  bool lacks_bridge() const { return bridges_.empty() && declines_; }
+  bool lacks_bridge() const { return bridges_.empty() && declines(); }
   // Explains lacks_bridge(), or returns "".
   std::string loading() const override;
   // Returns the gossip addresses of the cell's bridges, in random order.
@@ -122,9 +120,7 @@ class Topology final : member::Service {
   // no other part, or has found on the backbone that the cell has no other member.
   bool has_cell_table();
   // Returns true if the backbone or a seed has shown another cell.
-  bool knows_other_cells() const {
-    return other_cells_ != OtherCells::unseen || expects_other_cells_;
-  }
+  bool knows_other_cells() const { return other_cells_ != OtherCells::unseen; }
   // Returns true if no bridge of a lower rank is on the backbone.
   bool is_first_bridge() const;
   // Returns true if the backbone has members of this cell that the cell itself does not list.
@@ -148,7 +144,11 @@ class Topology final : member::Service {
   member::CallbackList<> bridge_changes;
 
  private:
-  // The agent's membership in the backbone.
+  // The agent's membership in the backbone. It keeps its last state once the member has ended.
+  //
+  //   off ─► joining ─► serving ◄─► isolated
+  //    ▲        └──────────┴───────────┴─► leaving ─► left ─┐
+  //    └────────────────────────────────────────────────────┘
   enum class Link : std::uint8_t {
     off,
     joining,  // it lacks the table
@@ -157,11 +157,27 @@ class Topology final : member::Service {
     leaving,
     left,  // the engine still runs
   };
-  // What that member knows of other cells.
-  enum class OtherCells : std::uint8_t { unseen, listed, joined };
+  // The agent's evidence of other cells. It only advances while the backbone runs.
+  enum class OtherCells : std::uint8_t {
+    unseen,
+    expected,  // a seed or a contact has named one
+    listed,    // the backbone has had a row of one
+    joined,    // a push/pull with one has succeeded
+  };
+  // The agent's evidence that it lists its whole cell.
+  enum class CellTable : std::uint8_t {
+    searching,  // see on_search()
+    found,      // an established peer has sent it, or the agent needs none
+    confirmed,  // the backbone has shown no other part; final
+  };
+  // The push/pull with another part of the cell; see merge_cell().
+  enum class Merge : std::uint8_t { idle, dialing, failed, redialing };
   using Rank = std::pair<bool, NameHash>;  // whether the member has bridge_tag, and its name
 
   bool is_leaving() const { return link_ >= Link::leaving; }
+  bool has_listed_other_cells() const { return other_cells_ >= OtherCells::listed; }
+  bool merge_has_failed() const { return merge_ >= Merge::failed; }
+  bool declines() const;  // the own row has bridge_never, or is missing
   bool awaits_successor() const;
   Instant now() const { return cell_.context().host.now(); }
   void on_member(const events::Member& event) override;
@@ -219,18 +235,16 @@ class Topology final : member::Service {
   std::optional<std::uint32_t> minority_;
   Link link_ = Link::off;
   OtherCells other_cells_ = OtherCells::unseen;
-  unsigned silent_ticks_ = 0;  // since the last ack on the backbone
-  unsigned cell_ticks_ = 0;    // since the last ack of a successor
-  bool declines_ = true;       // the own row has bridge_never, or is missing
-  bool dialing_ = false;       // see ping_cell()
-  bool expects_other_cells_ = false, has_serf_members_ = false, merging_ = false;
+  CellTable cell_table_ = CellTable::found;
+  Merge merge_ = Merge::idle;
+  unsigned silent_ticks_ = 0;      // since the last ack on the backbone
+  unsigned cell_ticks_ = 0;        // since the last ack of a successor
+  bool dialing_ = false;           // see ping_cell()
+  bool has_serf_members_ = false;  // as of the last summarize()
   Instant needed_at_{};            // when the agent last had a role on the backbone
   std::set<std::string> joining_;  // the peers of the joins in progress
   Instant join_started_{};         // of the latest join
-  bool finishing_ = false, has_cell_table_ = false;
   Instant reached_at_ = started_;  // see tenure()
-  bool established_ = true;        // see on_search()
-  bool merge_failed_ = false;      // see merge_cell()
 };
 
 }  // namespace starling::fleet

@@ -121,6 +121,8 @@ class Member {
   //
   // After a leave, only the custody of a staying peer counts as an ack. Otherwise any ack does.
   void finish_events(std::function<void(Handover)> done);
+  // Returns true once finish_events() has its result.
+  bool has_ended() const { return course_ == Course::ended; }
   // Returns the result for data that no peer has acked. Only starling peers count that do not
   // leave and have none of the abilities in `without`. Scans the mirror.
   Handover without_ack(std::uint8_t without = 0) const;
