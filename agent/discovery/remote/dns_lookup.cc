@@ -58,7 +58,7 @@ void DnsForwarder::answer(DnsAnswers& local, Bytes packet, const DnsAnswers::Req
   const auto question = read_dns_question(packet);
   if (!question || requester.refer_to_stream || !needs_directory(*question, fallback))
     return done(std::move(fallback));
-  if (!has_records(fallback)) fallback = server_failure(*question);
+  fallback = server_failure(*question);
   const DnsLookup lookup{std::string(as_text(packet)), config_.node_name,
                          std::string(as_text(requester.address.bytes())),
                          static_cast<std::uint16_t>(requester.bytes_max), requester.stream};

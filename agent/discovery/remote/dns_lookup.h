@@ -1,7 +1,7 @@
 // DNS answers about other cells, served by a directory and cached for their TTL.
 //
-// Without a directory, a question gets its last answer that had records. Otherwise it gets the
-// records of the agent's own cell, or SERVFAIL, but never NXDOMAIN. Control thread only.
+// Without a directory, a question gets its last answer that had records. Otherwise it gets
+// SERVFAIL, and never NXDOMAIN or the instances of only one cell. Control thread only.
 #pragma once
 
 #include "agent/config/config.h"

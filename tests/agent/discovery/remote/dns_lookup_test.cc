@@ -36,5 +36,19 @@ TEST_F(LookupTest, CachedDnsAnswersOutliveTheDirectoryOnlyIfTheyHaveRecords) {
   EXPECT_GT(cluster.host(5).logged("No directory has answered"), 0U);
 }
 
+TEST_F(LookupTest, ServiceWithoutADirectoryIsNotAnsweredFromTheCell) {
+  set_tags(6, {{"svc.db", "5432"}});
+  run_for(2s);
+  AnswersFrom cell{cluster.host(5).mirror};
+  const auto question = question_of({.name = "db.service.starling"});
+  ASSERT_EQ(cell.answers.answer(question, {}).at(7), std::byte{1});  // one record
+  const Config config;
+  DnsForwarder forwarder(client(), config);
+  std::vector<std::byte> answer;
+  forwarder.answer(cell.answers, question, {}, [&](auto given) { answer = std::move(given); });
+  ASSERT_TRUE(within(5s, [&] { return !answer.empty(); }));
+  EXPECT_EQ(static_cast<DnsOutcome>(answer[3] & std::byte{0xf}), DnsOutcome::server_failure);
+}
+
 }  // namespace
 }  // namespace starling::agent
