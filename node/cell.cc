@@ -76,7 +76,8 @@ Cell::Cell(Node& node, const EngineOptions& engine, const fleet::FleetOptions& o
   node_.tags.fix(std::string(zone_tag));
   if (node_.snapshot() == nullptr) return;
   for (const std::string& address : member::split(node_.snapshot()->recovered().contacts, ' ')) {
-    if (const auto contact = member::numeric_endpoint(address)) fleet.topology.add_seed(*contact);
+    if (const auto contact = member::numeric_endpoint(address))
+      fleet.topology.add_seeds({*contact});
   }
   expects_fleet_ = !node_.snapshot()->recovered().contacts.empty();
   save_contacts_.after({});
@@ -231,7 +232,7 @@ void Cell::redirect(member::JoinTarget target, const member::Lookup& lookup) {
   const member::MembersMirror& cell = node_.member().mirror();
   if (lookup.background && cell.living() > 1 && !fleet.topology.lacks_bridge()) {
     if (!options.serf) {
-      for (const Endpoint& seed : seeds) fleet.topology.add_seed(seed);
+      fleet.topology.add_seeds(seeds, lookup.target);
       return lookup.done(member::JoinTarget{});
     }
     // A Serf member logs an error for each placement request.
@@ -240,25 +241,23 @@ void Cell::redirect(member::JoinTarget target, const member::Lookup& lookup) {
                     [&](const member::MemberView& row) { std::erase(seeds, row.endpoint); });
     if (seeds.empty()) return lookup.done(target);
   }
-  request_placement(seeds, [this, &options, seeds, target, is_seed, done = lookup.done](
+  request_placement(seeds, [this, &options, seeds, target, is_seed, lookup](
                                const auto& placement, const auto& seed) mutable {
     // A silent seed may start later. An agent that a seed has refused must stay out.
-    if (!options.serf && (placement || !seed)) {
-      for (const Endpoint& each : seeds) fleet.topology.add_seed(each);
-    }
+    if (!options.serf && (placement || !seed)) fleet.topology.add_seeds(seeds, lookup.target);
     if (placement) {
+      if (options.serf) fleet.topology.add_seeds({*seed}, lookup.target);
       on_placement(*placement, *seed);
       target.endpoints = placement->members;
     } else if (seed || !(options.serf || is_seed)) {
-      return done(std::unexpected(placement.error()));
+      return lookup.done(std::unexpected(placement.error()));
     }
-    done(target);
+    lookup.done(target);
   });
 }
 
 void Cell::on_placement(const fleet::Placement& placement, const Endpoint& seed) {
   const fleet::FleetOptions& options = fleet.topology.options();
-  fleet.topology.add_seed(seed);
   if (placement.seed_cell != options.cell) {
     fleet.topology.expect_other_cells();
     expects_fleet_ = true;

@@ -105,6 +105,7 @@ fleet_sources = files(
   'fleet/requests.cc',
   'fleet/roll_call.cc',
   'fleet/roster.cc',
+  'fleet/seeds.cc',
   'fleet/table_check.cc',
   'fleet/topology.cc',
   'fleet/view.cc',

@@ -32,8 +32,9 @@ constexpr std::array repeated_contacts_request{
     static_cast<std::byte>(DirectMessageKind::contacts_request), std::byte{1}};
 // The whole backbone examines about this many random rows per tick, whatever its size.
 constexpr std::uint32_t repairs_per_tick = 16;
-constexpr std::size_t successors_max = 8, candidates_max = 31, random_contacts_max = 6,
-                      seeds_max = 64;
+// It resolves a missing join target about as often as a flat cluster does.
+constexpr std::uint32_t seed_lookups_per_tick = 2;
+constexpr std::size_t successors_max = 8, candidates_max = 31, random_contacts_max = 6;
 // Multiplied by the backbone's size, this limits it to about 17 changed summaries per second.
 constexpr Duration summary_interval_per_member = std::chrono::milliseconds(20);
 
@@ -115,7 +116,10 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
     if (response->contacts.raw.empty())
       return cell_.direct().reply(from, repeated_contacts_request);
     const std::vector<Contact> contacts = response->contacts.to_vector();
-    if (contacts.front().gossip != from.at) lost_seeds_.erase(from.at);  // it runs, as no bridge
+    // A seed that is on a backbone stays lost until this agent lists it there.
+    if (contacts.front().gossip != from.at ||
+        (backbone_ != nullptr && lists_alive(*backbone_, contacts.front().name)))
+      seeds_.set_state(from.at, Seeds::State::present);
     on_contacts(contacts);
   });
   cell_.direct().read({DirectMessageKind::backbone_ping}, [this](const ReplyTo& from, Bytes) {
@@ -143,15 +147,13 @@ void Topology::assign_cell(std::string cell) {
   update_role_.after({});
 }
 
-void Topology::add_seed(const Endpoint& seed) {
-  if (seed == options_.advertise || std::ranges::count(seeds_, seed) > 0) return;
-  if (seeds_.size() == seeds_max) {
-    lost_seeds_.erase(seeds_.front());
-    seeds_.erase(seeds_.begin());
+void Topology::add_seeds(std::vector<Endpoint> seeds, const std::string& target) {
+  std::erase(seeds, options_.advertise);
+  for (const Endpoint& seed : seeds_.assign(target, seeds)) {
+    next_request_ = now();
+    if (options_.sequencer || options_.directory || seeds_.is_missing(target))
+      request_contacts(seed);
   }
-  seeds_.push_back(seed);
-  next_request_ = now();
-  if (options_.sequencer || options_.directory) request_contacts(seed);
 }
 
 void Topology::end_start_delay() {
@@ -170,8 +172,8 @@ std::vector<Endpoint> Topology::known_agents() {
   std::vector<Endpoint> all, others = bridges();
   for (const Contact& contact : current_contacts()) all.push_back(contact.gossip);
   for (const Contact& contact : contacts_) others.push_back(contact.gossip);
-  for (const auto* list : {&seeds_, &requesters_})
-    others.insert(others.end(), list->begin(), list->end());
+  for (const Seeds::Seed& seed : seeds_.all()) others.push_back(seed.gossip);
+  others.insert(others.end(), requesters_.begin(), requesters_.end());
   rng_.shuffle(std::span(others));
   for (const Endpoint& agent : others) {
     if (std::ranges::count(all, agent) == 0) all.push_back(agent);
@@ -265,14 +267,12 @@ std::string Topology::loading() const {
          "; start an agent or a managed node in it";
 }
 
-void Topology::track_seed(const Endpoint& gossip, MemberStatus status) {
-  lost_seeds_.erase(gossip);
-  if (!member::is_live_status(status) && std::ranges::count(seeds_, gossip) > 0)
-    lost_seeds_.insert(gossip);
+void Topology::track_seed(const Endpoint& gossip, MemberStatus status, Seeds::State if_lost) {
+  seeds_.set_state(gossip, member::is_live_status(status) ? Seeds::State::present : if_lost);
 }
 
 void Topology::on_member(const events::Member& event) {
-  track_seed(event.endpoint, event.status);
+  track_seed(event.endpoint, event.status, Seeds::State::lost_in_cell);
   if (event.name == cell_.name()) update_role_.after({});
   if (bridges_.size() == bridges_per_cell && Rank(false, hash_name(event.name)) > last_rank_)
     return;
@@ -313,7 +313,7 @@ void Topology::on_backbone_member(std::string_view name) {
   const auto row = backbone_->mirror().find(name);
   if (!row) return;
   const auto contact = contact_of(*row);
-  if (contact) track_seed(contact->gossip, row->status);
+  if (contact) track_seed(contact->gossip, row->status, Seeds::State::lost_on_backbone);
   if (contact && !member::is_live_status(row->status) && find_tag(row->tags, directory_tag))
     lost_directories_[contact->name] = contact->gossip;
   if (find_tag(row->tags, cell_tag) != options_.cell) {
@@ -404,7 +404,7 @@ void Topology::tick() {
     review_resignation();
   }
   if (now() < next_request_) return;
-  if (backbone_ != nullptr && !seeds_.empty()) return request_from_seed();
+  if (backbone_ != nullptr && !seeds_.all().empty()) return request_from_seed();
   if (!bridges_.empty()) request_contacts(bridges().front());
 }
 
@@ -482,12 +482,13 @@ bool Topology::is_on_probation() const {
 }
 
 void Topology::request_from_seed() {
+  const std::span<const Seeds::Seed> seeds = seeds_.all();
   // After a restart of the fleet, most seeds may still be down.
   if (!has_listed_other_cells()) {
-    for (const Endpoint& seed : seeds_) request_contacts(seed);
+    for (const Seeds::Seed& seed : seeds) request_contacts(seed.gossip);
     return;
   }
-  if (!seeds_.empty()) request_contacts(seeds_[rng_.next() % seeds_.size()]);
+  if (!seeds.empty()) request_contacts(seeds[rng_.next() % seeds.size()].gossip);
 }
 
 void Topology::update_role() {
@@ -699,15 +700,9 @@ void Topology::repair_backbone() {
   if (living <= 1) {
     for (const auto& [hash, bridge] : bridges_) request_contacts(bridge);
   }
-  // Only its own cell notices the loss of a seed that is no bridge.
-  const bool repairs = rng_.below(living + 1) <= repairs_per_tick;
-  for (const Endpoint& seed : lost_seeds_) {
-    const auto is_seed = [&](const member::MemberView& row) { return row.endpoint == seed; };
-    if (repairs ||
-        cell_.mirror().any_of({.statuses = {MemberStatus::failed, MemberStatus::left}}, is_seed))
-      request_contacts(seed);
-  }
-  if (!repairs) return;
+  const std::uint32_t draw = rng_.below(living + 1);
+  seek_lost_seeds(draw);
+  if (draw > repairs_per_tick) return;
   // A directory that restarts without seeds would soon take its own cell for the whole fleet.
   if (!lost_directories_.empty()) {
     const auto count = static_cast<std::uint32_t>(lost_directories_.size());
@@ -716,6 +711,17 @@ void Topology::repair_backbone() {
   const auto row = random_backbone_row();
   if (!row || row->status != MemberStatus::failed) return;
   if (const auto contact = contact_of(*row)) request_contacts(contact->gossip);
+}
+
+// `draw` is uniform up to the backbone's size, and selects the few members that act in this tick.
+void Topology::seek_lost_seeds(std::uint32_t draw) {
+  for (const auto& [gossip, target, state] : seeds_.all()) {
+    if (state == Seeds::State::present) continue;
+    const bool in_cell = state == Seeds::State::lost_in_cell;
+    if (in_cell || draw <= repairs_per_tick) request_contacts(gossip);
+    if ((in_cell || draw <= seed_lookups_per_tick) && seeds_.is_missing(target))
+      cell_.join_loop().report_missing(target);
+  }
 }
 
 void Topology::request_contacts(const Endpoint& to) {

@@ -11,6 +11,7 @@
 
 #include "core/base/rng.h"
 #include "node/fleet/messages.h"
+#include "node/fleet/seeds.h"
 #include "node/member/commands/timer.h"
 #include "node/member/member.h"
 
@@ -60,8 +61,9 @@ class Topology final : member::Service {
   void assign_cell(std::string cell);
   bool has_cell() const { return options_.cell != unassigned_cell; }
 
-  // Adds the gossip address of any agent of the fleet.
-  void add_seed(const Endpoint& seed);
+  // Adds the gossip addresses of any agents of the fleet. If they are those of a join target, the
+  // member resolves it again while all of them are lost.
+  void add_seeds(std::vector<Endpoint> seeds, const std::string& target = {});
   // Lets a bridge start at once, because it founds its cell or has events for other cells.
   void end_start_delay();
   // Records that the fleet has another cell; see connected().
@@ -186,7 +188,7 @@ class Topology final : member::Service {
   std::optional<Rank> rank_of(const member::MemberView& row) const;  // nullopt: no candidate
   void rank_bridges();
   void on_backbone_member(std::string_view name);
-  void track_seed(const Endpoint& gossip, MemberStatus status);
+  void track_seed(const Endpoint& gossip, MemberStatus status, Seeds::State if_lost);
   CellSummary summarize();
   member::Tags backbone_tags();
   void publish_tags();
@@ -204,6 +206,7 @@ class Topology final : member::Service {
   void start_backbone();
   void stop_backbone();
   void repair_backbone();
+  void seek_lost_seeds(std::uint32_t draw);
   void on_contacts(std::vector<Contact> contacts);
   std::optional<member::MemberView> random_backbone_row();
 
@@ -218,7 +221,7 @@ class Topology final : member::Service {
 
   std::map<NameHash, Endpoint> bridges_;
   Rank last_rank_{};  // among `bridges_`
-  std::vector<Endpoint> seeds_;
+  Seeds seeds_;
   std::vector<Contact> contacts_;  // the latest response; its sender's backbone member is first
   Instant next_request_{};
 
@@ -229,7 +232,6 @@ class Topology final : member::Service {
   Instant backbone_started_{}, next_summary_{}, acked_at_{}, whole_at_{};
   std::map<std::string, Endpoint> siblings_;  // the live backbone members with this cell's name
   std::map<std::string, Endpoint> lost_directories_;  // failed or left
-  std::set<Endpoint> lost_seeds_;                     // likewise, in this cell or on the backbone
   std::vector<Endpoint> requesters_;  // of contacts, the latest ones while is_joining()
   Instant founds_at_{};               // when the agent takes its backbone for the only one
   std::optional<std::uint32_t> minority_;

@@ -156,7 +156,7 @@ class Member {
   KeyManager& keys() { return keys_; }
   NameConflictResolver& conflicts() { return conflicts_; }
   Joiner& joiner() { return joiner_; }
-  const JoinLoop& join_loop() const { return join_loop_; }
+  JoinLoop& join_loop() { return join_loop_; }
   JoinMonitor& join_monitor() { return join_monitor_; }
   DirectDispatcher& direct() { return direct_; }
   PeerStanding& standing() { return standing_; }

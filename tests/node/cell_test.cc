@@ -334,5 +334,22 @@ TEST(Cell, MembersThatAllDeclineAreNotReadyUntilABridgeStarts) {
   EXPECT_EQ(west.mirror.living(), 3U);
 }
 
+TEST(Cell, OnlySeedThatReturnsAtANewAddressIsNotReadyAlone) {
+  for (std::uint64_t seed = 0; seed < 4; ++seed) {
+    NodeCluster cluster(seed);
+    for (std::size_t machine = 0; machine < 5; ++machine)
+      cluster.start(machine, in_zone(machine == 0 ? "east" : "west", {"n000"}, machine == 0));
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.run_for(5min);
+    cluster.exit(0, seed % 2 == 0 ? Exit::leave : Exit::stop);
+    cluster.run_for(20s);
+    cluster.world.restore(sim::node_id(0), {});
+    cluster.world.move(sim::node_id(0));
+    const NodeHost& moved = cluster.start(0, in_zone("east", {"n000"}, true));
+    ASSERT_TRUE(cluster.all_ready());
+    EXPECT_EQ(moved.members().living(), 5U) << seed;
+  }
+}
+
 }  // namespace
 }  // namespace starling::node

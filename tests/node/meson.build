@@ -15,6 +15,7 @@ node_tests = files(
   'fleet/requests_test.cc',
   'fleet/roll_call_test.cc',
   'fleet/roster_test.cc',
+  'fleet/seeds_test.cc',
   'fleet/table_check_test.cc',
   'fleet/topology_test.cc',
   'fleet/view_test.cc',

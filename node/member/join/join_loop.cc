@@ -125,6 +125,15 @@ void JoinLoop::restart(Candidate& candidate) {
   timer_.after({});
 }
 
+void JoinLoop::report_missing(std::string_view target) {
+  const auto seed = std::ranges::find(seeds_, target, &Candidate::name);
+  if (seed == seeds_.end() || seed->first_contact ||
+      context_.host.now() < seed->last + missing_seed_interval(options_.retry_interval) / 2)
+    return;
+  seed->jitter = 0;
+  timer_.after({});
+}
+
 void JoinLoop::back_off(Candidate& candidate) {
   candidate.busy = true;
   candidate.last = context_.host.now();

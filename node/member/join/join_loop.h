@@ -68,6 +68,9 @@ class JoinLoop {
   void stop() { running_ = false; }
   // Call for each member event, with the row's earlier status and address.
   void on_member(const events::Member& event, MemberStatus before, const Endpoint& was_at);
+  // Reports that a seed in another cell has no live member. The loop then checks it from a timer,
+  // unless it has done so within half of missing_seed_interval().
+  void report_missing(std::string_view target);
   // Whether the first attempts have ended, successfully or not.
   bool has_tried() const;
   // Whether another live member has this address. Requires Options::auto_rejoin.

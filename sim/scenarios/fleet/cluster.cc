@@ -161,7 +161,7 @@ bool FleetCluster::form(const TraceSink& progress) {
   if (!await(60s, 100ms, [this] { return cells_converged(); })) return false;
   if (layout_.flat()) return true;
   for (std::size_t agent = 0; agent < agents_.size(); ++agent) {
-    agents_[agent]->topology().add_seed(endpoint_of(node_id(0)));
+    agents_[agent]->topology().add_seeds({endpoint_of(node_id(0))});
   }
   for (int second = 0; second < 60; ++second) {
     if (await(1s, 100ms, [this] { return converged(); })) return true;
@@ -174,7 +174,7 @@ void FleetCluster::start(std::size_t agent) {
   std::size_t contact = layout_.first_of(layout_.cell_of(agent));
   while (!running(contact)) contact = (contact + 1) % agents_.size();
   launch(agent, contact);
-  if (!layout_.flat()) agents_[agent]->topology().add_seed(endpoint_of(node_id(0)));
+  if (!layout_.flat()) agents_[agent]->topology().add_seeds({endpoint_of(node_id(0))});
 }
 
 void FleetCluster::power_off(std::size_t agent) {
