@@ -48,7 +48,8 @@ std::optional<Contact> contact_of(const member::MemberView& row);
 struct CellSummary {
   bool serf = false;  // see FleetOptions::serf
   std::uint64_t alive = 0, failed = 0;
-  // The gossip addresses of the agents that are next in line to become bridges.
+  // The gossip addresses of the agents that are next in line to become bridges. If those are all,
+  // the other bridges follow, so that each row names the whole cell.
   std::vector<Endpoint> successors = {};
 
   static constexpr const char* label = "cell_summary";
@@ -68,6 +69,7 @@ struct CellInfo {
   std::vector<Endpoint> bridges;  // gossip addresses, by rank
   // Without bridges, the agents to ask whether the cell has failed.
   std::vector<Endpoint> candidates = {};
+  bool abandoned = false;  // no member has replaced its bridges within Topology::succession_time
 
   static constexpr const char* label = "cell_info";
   static void fields(auto& self, auto&& field) {
@@ -76,6 +78,7 @@ struct CellInfo {
     field("summary", self.summary);
     field("bridges", self.bridges);
     field("candidates", self.candidates);
+    field("abandoned", self.abandoned);
   }
 };
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "core/swim/detect_time.h"
-#include "node/fleet/view.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::fleet {
@@ -69,13 +68,12 @@ void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string req
                                        cell_name_prefix, cell.name));
   }
   ++fan_out.pending;
-  const auto done = [this, id, name = cell.name,
-                     partial = cell.summary.alive > cell.candidates.size(),
+  const auto done = [this, id, cell,
                      request = std::move(request)](const std::vector<Endpoint>& present) {
     if (!present.empty()) {
-      call(id, {.name = name, .bridges = present}, request);
+      call(id, {.name = cell.name, .bridges = present}, request);
     } else if (open_.at(id).kind == ChannelKind::keys) {
-      omit_from_key_request(id, name, partial);
+      omit_from_key_request(id, cell);
     }
     finish_step(id);
   };
@@ -89,12 +87,14 @@ void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string req
                         .done = done});
 }
 
-// After a `partial` roll call, only a directory can tell whether the other members have failed.
-void Requests::omit_from_key_request(Id id, const std::string& cell, bool partial) {
+// A roll call covers only a part of a large cell. The other members have failed if a directory has
+// seen that, or if none of them has become a bridge and no directory knows of a survivor.
+void Requests::omit_from_key_request(Id id, const CellInfo& info) {
   ++open_.at(id).pending;
-  const auto has_feed = std::make_shared<bool>();
-  const auto end = [this, id, cell, has_feed](std::string_view error) {
-    if (!*has_feed && (error.empty() || error == cell_silent)) {
+  const auto has_survivor = std::make_shared<bool>();
+  const auto end = [this, id, cell = info.name, abandoned = info.abandoned,
+                    has_survivor](std::string_view error) {
+    if (!*has_survivor && (error.empty() || abandoned)) {
       channels_.context()
           .log.refused("failed cell")
           .warn(
@@ -108,13 +108,13 @@ void Requests::omit_from_key_request(Id id, const std::string& cell, bool partia
     }
     finish_step(id);
   };
-  if (!partial) return end({});
+  if (info.summary.alive <= info.candidates.size()) return end({});
   open_.at(id).calls.emplace_back(
       channels_, Call::Options{.kind = ChannelKind::cell_failure,
                                .servers = roster_.directories(),
-                               .request = cell,
+                               .request = info.name,
                                .failover = true,
-                               .on_response = [has_feed](Bytes) { *has_feed = true; },
+                               .on_response = [has_survivor](Bytes) { *has_survivor = true; },
                                .on_end = end});
 }
 

@@ -311,7 +311,9 @@ void Topology::on_backbone_member(std::string_view name) {
   lost_directories_.erase(std::string(name));
   for (member::Service* service : cell_.services()) service->on_remote_peers();
   const auto row = backbone_->mirror().find(name);
+  failed_at_.erase(hash_name(name));
   if (!row) return;
+  if (row->status == MemberStatus::failed) failed_at_[hash_name(name)] = now();
   const auto contact = contact_of(*row);
   if (contact) track_seed(contact->gossip, row->status, Seeds::State::lost_on_backbone);
   if (contact && !member::is_live_status(row->status) && find_tag(row->tags, directory_tag))
@@ -345,6 +347,10 @@ CellSummary Topology::summarize() {
     if (successors.size() > successors_max) successors.erase(std::prev(successors.end()));
   });
   for (const auto& [hash, gossip] : successors) summary.successors.push_back(gossip);
+  if (summary.alive > bridges_per_cell + successors_max) return summary;
+  for (const auto& [hash, gossip] : bridges_) {
+    if (gossip != options_.advertise) summary.successors.push_back(gossip);
+  }
   return summary;
 }
 
@@ -366,13 +372,15 @@ std::vector<CellInfo> Topology::cells() {
     if (all.empty() || all.back().name != cell) {
       all.push_back({.name = std::string(cell),
                      .zone = std::string(find_tag(row.tags, zone_tag).value_or("")),
-                     .summary = summary});
+                     .summary = summary,
+                     .abandoned = failed});
     }
     CellInfo& info = all.back();
     const auto contact = contact_of(row);
     if (!contact) continue;
     if (!failed && info.bridges.size() < bridges_per_cell) info.bridges.push_back(contact->gossip);
     if (!info.bridges.empty()) continue;
+    info.abandoned &= now() >= failed_at_[hash] + succession_time;
     // A bridge that failed long ago may have known a much smaller cell.
     info.summary.alive = std::max(info.summary.alive, summary.alive);
     candidates.push_back(contact->gossip);
@@ -434,6 +442,7 @@ void Topology::ping_cell() {
   if (!bridge_rank() && own_bridge_tag() != bridge_resigned) cell_ticks_ = 0;
   if (++cell_ticks_ < cell_ping_ticks) return;
   std::vector<Endpoint> peers = summarize().successors;
+  for (const auto& [hash, bridge] : bridges_) std::erase(peers, bridge);
   if (!bridge_rank()) peers = bridges();
   if (peers.empty()) return void(cell_ticks_ = 0);
   std::ranges::rotate(peers, peers.begin() + cell_ticks_ % std::ssize(peers));
@@ -683,6 +692,7 @@ void Topology::stop_backbone() {
   backbone_ = nullptr;
   siblings_.clear();
   lost_directories_.clear();
+  failed_at_.clear();
   joining_.clear();
   link_ = Link::off;
   other_cells_ = std::min(other_cells_, OtherCells::expected);

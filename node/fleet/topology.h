@@ -48,6 +48,8 @@ class Topology final : member::Service {
   static constexpr Duration start_delay = std::chrono::seconds(2);
   // A former bridge stays on the backbone until its successor has been there for this long.
   static constexpr Duration handover_time = std::chrono::seconds(10);
+  // A survivor detects the failure of its bridges within this time, and replaces them.
+  static constexpr Duration succession_time = std::chrono::seconds(90);
 
   // A member of the backbone that gets no ack for this long leaves its duties to the others.
   static constexpr Duration isolation_time = std::chrono::seconds(4);
@@ -232,6 +234,7 @@ class Topology final : member::Service {
   Instant backbone_started_{}, next_summary_{}, acked_at_{}, whole_at_{};
   std::map<std::string, Endpoint> siblings_;  // the live backbone members with this cell's name
   std::map<std::string, Endpoint> lost_directories_;  // failed or left
+  std::map<NameHash, Instant> failed_at_;             // of the failed rows of the backbone
   std::vector<Endpoint> requesters_;  // of contacts, the latest ones while is_joining()
   Instant founds_at_{};               // when the agent takes its backbone for the only one
   std::optional<std::uint32_t> minority_;

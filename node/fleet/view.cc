@@ -104,13 +104,9 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   const auto judge = [this](Bytes cell, const std::shared_ptr<Reply>& reply) {
     const auto feed = feeds_.find(as_text(cell));
     if (feed == feeds_.end()) return reply->finish("unconfirmed");
-    const bool failed = feed->second.state == CellState::failed;
-    if (feed->second.current) reply->send("live");
-    if (feed->second.current || (failed && feed->second.loaded)) return reply->finish();
-    // No roll call reaches the members of a cell that was never loaded. They get the recovery time
-    // to replace their bridges.
-    const bool waited = context_.host.now() >= feed->second.state_at + recovery_time;
-    reply->finish(failed && waited ? cell_silent : "unconfirmed");
+    const bool failed = feed->second.state >= CellState::failed;
+    if (!failed) reply->send("live");
+    reply->finish(failed && !feed->second.loaded ? "unconfirmed" : "");
   };
   failure_server_.emplace(channels,
                           CallServer::Options{.kind = ChannelKind::cell_failure, .handler = judge});

@@ -15,12 +15,6 @@
 
 namespace starling::fleet {
 
-// A call of ChannelKind::cell_failure names a cell. It has a response if the directory has a feed
-// of that cell, and otherwise succeeds if all members have failed and none is retained. A directory
-// that has never known the members ends it with this error, so that the caller also asks the
-// others.
-inline constexpr std::string_view cell_silent = "silent";
-
 class View {
  public:
   // As in a flat cluster, members are retained for this long after contact with a majority has
@@ -153,7 +147,9 @@ class View {
   std::list<Call> duplicate_checks_;    // since check_duplicates()
   FeedServer cell_server_;
   std::unique_ptr<FeedServer> directory_server_;
-  std::optional<CallServer> failure_server_;  // see cell_silent
+  // A call names a cell. It has a response if some members may be alive, and otherwise succeeds if
+  // the directory has seen all of them fail.
+  std::optional<CallServer> failure_server_;
   member::Timer connect_, apply_, probe_, recheck_;
   member::CallbackHandle cell_rows_, backbone_, backbone_rows_, confirmations_, yielded_;
 };

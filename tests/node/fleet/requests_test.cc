@@ -157,7 +157,16 @@ TEST_F(LargeCellTest, FailedCellBlocksKeysOnlyBrieflyAfterAllDirectoriesHaveRest
   for (const std::size_t directory : {0, 14, 28}) restart_directory(directory);
   run_for(20s);
   EXPECT_EQ(install_key(), "1/4 cells reported failure");
-  run_for(View::recovery_time);
+  run_for(Topology::succession_time);
+  EXPECT_EQ(install_key(), "");
+}
+
+TEST_F(LargeCellTest, FailedCellBlocksKeysOnlyBrieflyWithoutADirectory) {
+  for (const std::size_t directory : {0, 14, 28}) cluster.power_off(directory);
+  for (const auto& [hash, agent] : last_cell) cluster.power_off(agent);
+  run_for(30s);
+  EXPECT_EQ(install_key(), "1/4 cells reported failure");
+  run_for(90s);
   EXPECT_EQ(install_key(), "");
 }
 
@@ -171,7 +180,7 @@ TEST_F(LargeCellTest, SurvivorsThatOnlyOneDirectoryKnowsBlockKeys) {
   for (const auto& [hash, agent] : last_cell | std::views::take(11)) cluster.power_off(agent);
   run_for(30s);
   for (const std::size_t directory : {0, 14}) restart_directory(directory);
-  run_for(View::recovery_time + 30s);
+  run_for(Topology::succession_time + 30s);
   EXPECT_EQ(install_key(), "1/4 cells reported failure");
 }
 
