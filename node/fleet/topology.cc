@@ -397,6 +397,7 @@ void Topology::tick() {
   update_role();
   if (backbone_ != nullptr) {
     repair_backbone();
+    dial_former_bridges();
     ping_backbone();
     merge_cell();
     if (is_joining()) join_prober(*backbone_);
@@ -731,6 +732,18 @@ void Topology::seek_lost_seeds(std::uint32_t draw) {
     if (in_cell || draw <= repairs_per_tick) request_contacts(gossip);
     if ((in_cell || draw <= seed_lookups_per_tick) && seeds_.is_missing(target))
       cell_.join_loop().report_missing(target);
+  }
+}
+
+// Contacts need UDP. A cell without it must still appear on the backbone, so that a cold start
+// waits for its KV entries.
+void Topology::dial_former_bridges() {
+  if (has_listed_other_cells() || is_leaving()) former_bridges_.clear();
+  for (const Endpoint& at : std::exchange(former_bridges_, {})) {
+    backbone_->commands().send(commands::Join{.at = at, .announce = true, .ignore_old = true},
+                               [this, at](const events::Done& done) {
+                                 if (done.result != CommandResult::ok) add_former_bridge(at);
+                               });
   }
 }
 

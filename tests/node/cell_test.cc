@@ -291,7 +291,7 @@ TEST(Cell, ColdStartAwaitsTheKeysOfAMemberWithoutUdp) {
   }
 }
 
-TEST(Cell, CellWithoutUdpIsNotReadyAndLosesNoKeyInAColdStart) {
+TEST(Cell, ColdStartAwaitsTheKeysOfACellWithoutUdp) {
   NodeCluster cluster;
   const auto boot_all = [&] {
     for (std::size_t machine = 0; machine < 4; ++machine)
@@ -311,8 +311,10 @@ TEST(Cell, CellWithoutUdpIsNotReadyAndLosesNoKeyInAColdStart) {
                                                              : sim::LinkAction::pass;
       }});
   boot_all();
-  EXPECT_FALSE(
-      cluster.within(1min, [&] { return cluster.host(2)->ready() || cluster.host(3)->ready(); }));
+  EXPECT_FALSE(cluster.within(1min, [&] {
+    return std::ranges::any_of(std::array{0, 1, 2, 3},
+                               [&](std::size_t machine) { return cluster.host(machine)->ready(); });
+  }));
   EXPECT_GT(cluster.host(3)->logged("UDP"), 0U);
   cluster.world.links().heal_all();
   EXPECT_TRUE(cluster.all_ready());
