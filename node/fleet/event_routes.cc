@@ -50,6 +50,22 @@ void EventRoutes::offer(const member::MemberView& row) {
   update_.after({});
 }
 
+bool EventRoutes::bypass_bridges() {
+  if (topology_.has_listed_other_cells()) return false;
+  member::PeerStanding& standing = topology_.cell().standing();
+  wanted_.clear();
+  for (const Contact& contact : topology_.received_contacts()) {
+    if (contact.cell == topology_.options().cell || standing.leaves(contact.gossip)) continue;
+    standing.ask_remote_peer(contact.gossip);
+    // At the last level, each contact is responsible only for its own cell.
+    const Branch branch(own_bridges_level - 1, wanted_.size() % tree_radix);
+    wanted_[branch] = {{rank_of(contact.name), contact.gossip}};
+  }
+  const bool has_contact = !wanted_.empty();
+  update();
+  return has_contact;
+}
+
 void EventRoutes::update() {
   if (std::exchange(needs_scan_, false) && topology_.backbone() != nullptr) {
     wanted_.clear();

@@ -1,7 +1,8 @@
 // EventRoutes: supplies the cell's engine with the tree of cells (core/events/cells.h).
 //
 // A member of the backbone chooses a few of its live rows for each branch, by a ranking of its own.
-// Any other member names the bridges of its cell. Control thread only.
+// Any other member names the bridges of its cell, or its contacts if the whole cell leaves.
+// Control thread only.
 #pragma once
 
 #include <map>
@@ -14,6 +15,9 @@ class EventRoutes {
  public:
   // `topology` must outlive this object.
   explicit EventRoutes(Topology& topology);
+
+  // See member::FleetLink.
+  bool bypass_bridges();
 
  private:
   using Branch = std::pair<std::uint8_t, std::uint8_t>;               // the level and the digit

@@ -7,7 +7,7 @@
 #include <list>
 #include <set>
 
-#include "node/fleet/event_routes.h"
+#include "node/fleet/topology.h"
 
 namespace starling::fleet {
 
@@ -29,7 +29,6 @@ class Events {
   Topology& topology_;
   member::Context& context_;
   const std::uint64_t self_;  // as in events::User::sender
-  EventRoutes routes_{topology_};
 
   Instant spent_until_{};  // when the rate limit has covered the events of all senders
   Instant next_turn_{};    // from then on, this agent may send one event in any case

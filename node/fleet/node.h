@@ -2,6 +2,7 @@
 // thread only.
 #pragma once
 
+#include "node/fleet/event_routes.h"
 #include "node/fleet/events.h"
 #include "node/fleet/name_conflicts.h"
 #include "node/fleet/placement.h"
@@ -28,6 +29,7 @@ class Node final : member::FleetLink {
   Roster roster{topology, channels, roll_calls};
   CellMajority majority{topology, channels, roll_calls};
   View view{topology, channels, roster, roll_calls, majority};
+  EventRoutes routes{topology};
   Events events{topology};
   CellList cells{topology, channels};
   Requests requests{topology, channels, cells, roll_calls, roster};
@@ -54,6 +56,7 @@ class Node final : member::FleetLink {
     return topology.backbone() != nullptr ? topology.backbone()->without_ack()
                                           : member::Handover::no_peer;
   }
+  bool bypass_bridges() override { return routes.bypass_bridges(); }
   std::optional<Endpoint> random_remote_peer() override {
     if (++peers_chosen_ % 2 == 0 && topology.cell().mirror().living() > 1) return std::nullopt;
     const std::optional<Contact> contact = topology.random_contact();

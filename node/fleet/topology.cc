@@ -274,6 +274,10 @@ void Topology::track_seed(const Endpoint& gossip, MemberStatus status, Seeds::St
 void Topology::on_member(const events::Member& event) {
   track_seed(event.endpoint, event.status, Seeds::State::lost_in_cell);
   if (event.name == cell_.name()) update_role_.after({});
+  // Its last events need current contacts if the bridges leave too.
+  if (event.name == cell_.name() && event.status != MemberStatus::alive && backbone_ == nullptr) {
+    for (const auto& [hash, bridge] : bridges_) request_contacts(bridge);
+  }
   if (bridges_.size() == bridges_per_cell && Rank(false, hash_name(event.name)) > last_rank_)
     return;
   const auto row = cell_.mirror().find(event.name);

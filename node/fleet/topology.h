@@ -127,6 +127,8 @@ class Topology final : member::Service {
   bool has_cell_table();
   // Returns true if the backbone or a seed has shown another cell.
   bool knows_other_cells() const { return other_cells_ != OtherCells::unseen; }
+  // Returns true if the backbone runs, and has shown one.
+  bool has_listed_other_cells() const { return other_cells_ >= OtherCells::listed; }
   // Returns true if no bridge of a lower rank is on the backbone.
   bool is_first_bridge() const;
   // Returns true if the backbone has members of this cell that the cell itself does not list.
@@ -139,6 +141,8 @@ class Topology final : member::Service {
   std::optional<std::vector<Endpoint>> backbone_peers();
   // Returns a few members of the backbone. On an ordinary agent, some may have failed since.
   std::vector<Contact> current_contacts();
+  // Returns those that a peer has named, even if the agent has begun to join the backbone.
+  const std::vector<Contact>& received_contacts() const { return contacts_; }
 
   // Reports a new backbone member before its first poll, and null before its destruction.
   member::CallbackList<member::Member*> backbone_changes;
@@ -181,7 +185,6 @@ class Topology final : member::Service {
   using Rank = std::pair<bool, NameHash>;  // whether the member has bridge_tag, and its name
 
   bool is_leaving() const { return link_ >= Link::leaving; }
-  bool has_listed_other_cells() const { return other_cells_ >= OtherCells::listed; }
   bool merge_has_failed() const { return merge_ >= Merge::failed; }
   bool declines() const;  // the own row has bridge_never, or is missing
   bool awaits_successor() const;

@@ -212,6 +212,9 @@ void Member::keep_offering() {
   context_.commands.send(commands::OfferLogs{}, [this, remote](const events::Done& logs) {
     Handover result = logs.number > 0 ? without_ack() : Handover::acked;
     if (logs.event > 0) result = std::max(result, remote);
+    if (logs.event > 0 && result != Handover::unacked && course_ == Course::leaves &&
+        context_.fleet != nullptr && context_.fleet->bypass_bridges())
+      result = Handover::unacked;
     for (Service* service : services_) result = std::max(result, service->offer());
     if (course_ == Course::ended) return;
     if (!on_custody_ || (result == Handover::unacked && context_.host.now() < custody_until_))

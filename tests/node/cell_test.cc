@@ -353,5 +353,49 @@ TEST(Cell, OnlySeedThatReturnsAtANewAddressIsNotReadyAlone) {
   }
 }
 
+TEST(Cell, OrdinaryMemberOfALeavingCellDeliversOrReportsItsEvent) {
+  for (const Duration outage : {0s, 3s, 60s}) {
+    NodeCluster cluster;
+    for (std::size_t machine = 0; machine < 7; ++machine)
+      cluster.start(machine, in_zone(machine < 3 ? "east" : "west", {"n000"}));
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.run_for(30s);
+    cluster.world.links().split(0, {1, 1, 1, 0, 0, 0, 0, 0, 1, 1, 1, 0, 0, 0, 0, 0});
+    cluster.world.at_instant(cluster.world.now() + outage + 1ms,
+                             [&] { cluster.world.links().heal_all(); });
+    std::size_t delivered = 0;
+    cluster.host(0)->event_hook = [&](const Event& event) {
+      delivered += event.as<events::User>() != nullptr;
+    };
+    std::optional<Error> result;
+    for (std::size_t machine = 3; machine < 7; ++machine) {
+      NodeHost& host = *cluster.host(machine);
+      const bool sends = !host.cell->fleet.topology.bridge_rank();
+      if (sends) host.member().commands().send(commands::UserEvent{.name = "e", .fleet = true}, {});
+      cluster.begin_exit(machine, Exit::leave, [&, sends](const Error& error) {
+        if (sends) result = error;
+      });
+    }
+    cluster.run_for(70s);
+    EXPECT_EQ(result.value().code, outage < 60s ? ErrorCode::ok : ErrorCode::timeout)
+        << outage / 1s;
+    EXPECT_EQ(delivered, outage < 60s ? 1U : 0U) << outage / 1s;
+  }
+}
+
+TEST(Cell, FleetOfSendersLeavesWithoutAnError) {
+  NodeCluster cluster;
+  for (std::size_t machine = 0; machine < NodeCluster::size; ++machine)
+    cluster.start(machine, in_zone(machine < 4 ? "east" : "west", {"n000"}));
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.run_for(30s);
+  for (std::size_t machine = 0; machine < NodeCluster::size; ++machine) {
+    cluster.host(machine)->member().commands().send(commands::UserEvent{.name = "e", .fleet = true},
+                                                    {});
+    cluster.begin_exit(machine, Exit::leave, [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  }
+  EXPECT_TRUE(cluster.within(20s, [&] { return cluster.world.running_nodes().empty(); }));
+}
+
 }  // namespace
 }  // namespace starling::node

@@ -35,6 +35,10 @@ class FleetLink {
   virtual std::optional<std::vector<Endpoint>> remote_peers() = 0;
   // Returns Member::without_ack() of the backbone, or no_peer. Scans the backbone.
   virtual Handover without_remote_ack() = 0;
+  // Called during a leave, while no staying peer can take the member's fleet logs. A member that is
+  // not on the backbone then offers them to its contacts in other cells. Returns true if one of
+  // these may stay.
+  virtual bool bypass_bridges() = 0;
   // Returns a random member of the backbone, or nullopt if the caller should use its own cell.
   virtual std::optional<Endpoint> random_remote_peer() = 0;
   // Returns true if the members of the backbone, and not those of the cell, count in elections.

@@ -31,10 +31,10 @@ PeerStanding::PeerStanding(Context& context, DirectDispatcher& direct, const Mem
 
 void PeerStanding::on_response(const ReplyTo& from, Bytes response) {
   const auto theirs = read_message<Standing>(response);
-  if (!from.proven || from.fleet || !theirs) return;
+  if (!from.proven || !theirs) return;
   leaving_.erase(standing_key(from.at));  // it may have restarted
   if (own_.leaves && theirs->leaves) leaving_.insert(standing_key(from.at));
-  if (!search_) return;
+  if (!search_ || from.fleet) return;
   if (!theirs->established) {
     search_->result.met_new_member = true;
     return;
@@ -65,6 +65,10 @@ void PeerStanding::end_search() {
 void PeerStanding::ask_peers(bool lists_failed) {
   for (std::size_t i = 0; i < std::min(asked_peers_min + leaving_.size(), asked_peers_max); ++i)
     direct_.send_to_random_peer(as_bytes(encode_fields(StandingRequest{lists_failed})));
+}
+
+void PeerStanding::ask_remote_peer(const Endpoint& gossip) {
+  direct_.reply({.at = gossip, .fleet = true}, as_bytes(encode_fields(StandingRequest{})));
 }
 
 bool PeerStanding::leaves(const Endpoint& at) const {

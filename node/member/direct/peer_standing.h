@@ -60,6 +60,8 @@ class PeerStanding {
   // Asks random peers once. A member that has left receives no gossip about later leaves.
   // `lists_failed` is true if it leaves and may be cut off, which a newer peer cannot know.
   void ask_peers(bool lists_failed = false);
+  // Asks an agent of another cell once.
+  void ask_remote_peer(const Endpoint& gossip);
   // Returns true if the peer at `at` has responded, after begin_leave(), that it leaves too.
   bool leaves(const Endpoint& at) const;
 
