@@ -22,6 +22,12 @@ void add_key_result(const CellKeyResult& result, const Keyring& own, member::Key
   }
 }
 
+bool has_bridged_majority(const std::vector<CellInfo>& cells) {
+  std::uint64_t reached = 0, lost = 0;
+  for (const CellInfo& cell : cells) (cell.bridges.empty() ? lost : reached) += cell.summary.alive;
+  return reached > lost;
+}
+
 void report_query_result(const member::QueryCallbacks& callbacks, std::string_view cell,
                          Bytes response) {
   const auto result = read_message<CellQueryResult>(response);
@@ -225,11 +231,8 @@ void Requests::forget(member::QueryTicket ticket) {
 void Requests::request_keys(const CellKeyRequest& request, member::KeyManager::Done done) {
   cells_.fetch([this, request, done](const CellList::Result& cells) {
     if (!cells) return done({}, cells.error());
-    std::uint64_t reached = 0, lost = 0;
-    for (const CellInfo& cell : *cells)
-      (cell.bridges.empty() ? lost : reached) += cell.summary.alive;
     const auto change = member::key_change_from(request.change);
-    if (lost >= reached && change && change != member::KeyChange::install) {
+    if (!has_bridged_majority(*cells) && change && change != member::KeyChange::install) {
       return done({},
                   "no majority of the fleet is reachable, so no key was changed; wait, or "
                   "remove the lost cells with 'starling force-leave'");
@@ -250,7 +253,12 @@ void Requests::request_remote_keys(const CellKeyRequest& request,
                                    const std::string& local_error, member::KeyManager::Done done) {
   const auto total = std::make_shared<member::KeyOutcome>(std::move(local));
   const auto failed_cells = std::make_shared<std::size_t>();
-  const auto add = [this, total](std::string_view, Bytes response) {
+  const auto may_retry = std::make_shared<std::set<std::string>>();
+  for (const CellInfo& cell : cells) {
+    if (!cell.bridges.empty()) may_retry->insert(cell.name);
+  }
+  const auto add = [this, total, may_retry](std::string_view cell, Bytes response) {
+    may_retry->erase(std::string(cell));
     if (const auto result = read_message<CellKeyResult>(response))
       add_key_result(*result, topology_.cell().keys().keyring(), *total);
   };
@@ -265,9 +273,28 @@ void Requests::request_remote_keys(const CellKeyRequest& request,
   };
   if (!local_error.empty()) fail(topology_.options().cell, local_error);
   const Id id = ++last_id_;
-  open_[id] = {ChannelKind::keys, add, fail, finish};
+  const auto on_failure = [=, this](std::string_view cell, std::string_view error) {
+    if (may_retry->erase(std::string(cell)) == 0) return fail(cell, error);
+    call_again(id, std::string(cell), encode_fields(request), std::string(error));
+  };
+  open_[id] = {ChannelKind::keys, add, on_failure, finish};
   call_other_cells(id, cells, encode_fields(request));
   finish_step(id);
+}
+
+// In a large fleet, some bridge fails during most requests. Only an idempotent one may be repeated.
+void Requests::call_again(Id id, const std::string& cell, const std::string& request,
+                          const std::string& error) {
+  ++open_.at(id).pending;
+  cells_.fetch([=, this](const CellList::Result& cells) {
+    if (!cells || !has_bridged_majority(*cells)) {
+      open_.at(id).on_failure(cell, error);
+    } else if (const auto found = std::ranges::find(*cells, cell, &CellInfo::name);
+               found != cells->end()) {
+      call(id, *found, request);
+    }
+    finish_step(id);
+  });
 }
 
 void Requests::force_leave(const std::string& name, bool prune, Done done) {

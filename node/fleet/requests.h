@@ -56,6 +56,8 @@ class Requests {
   using Id = std::uint64_t;
 
   void call(Id id, const CellInfo& cell, std::string request);
+  void call_again(Id id, const std::string& cell, const std::string& request,
+                  const std::string& error);
   void call_without_bridges(Id id, const CellInfo& cell, std::string request);
   void omit_from_key_request(Id id, const CellInfo& info);
   void call_other_cells(Id id, const std::vector<CellInfo>& cells, const std::string& request);

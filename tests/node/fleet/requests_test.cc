@@ -122,6 +122,23 @@ TEST_F(RequestsTest, NewKeyReachesAllCellsAndTheBackbone) {
               member::decode_key(key).value());
 }
 
+TEST_F(RequestsTest, KeyRequestSucceedsAlthoughAMemberAndABridgeFailDuringIt) {
+  cluster.power_off(in_last_cell(sim::FleetRole::ordinary).front());
+  cluster.fleet_node(5).requests.request_keys(
+      {"install-key", "MDEyMzQ1Njc4OWFiY2RlZg=="},
+      [this](const member::KeyOutcome& outcome, const std::string& error) {
+        EXPECT_EQ(error, "");
+        EXPECT_EQ(outcome.num_resp, 37U);
+        done = true;
+      });
+  cluster.power_off(15);
+  run_for(100ms);
+  for (const std::size_t bridge : in_last_cell(sim::FleetRole::bridge)) {
+    if (cluster.bridge_rank(bridge) == 0) cluster.power_off(bridge);
+  }
+  EXPECT_TRUE(within(30s, [&] { return done; }));
+}
+
 // The last cell has three members more than its bridges and their successors.
 struct LargeCellTest : testing::Test {
   void SetUp() override {
