@@ -14,7 +14,7 @@ namespace starling::sim {
 
 namespace {
 
-using namespace std::chrono_literals;
+using namespace std::literals;
 
 constexpr std::array<const char*, fleet_roles> fleet_role_names = {"ordinary agent", "subscriber",
                                                                    "bridge", "directory"};
@@ -58,6 +58,7 @@ class FleetReport {
   }
 };
 
+constexpr Duration reboot_time = 2s;
 constexpr std::size_t fleet_seeds = 9;
 using CellSizes = std::map<std::string, std::size_t>;
 
@@ -137,18 +138,13 @@ class FleetRun {
   FleetCosts run() {
     using Scenario = std::pair<std::string_view, void (FleetRun::*)()>;
     static constexpr Scenario scenarios[] = {
-        {"idle", &FleetRun::idle},
-        {"events", &FleetRun::events},
-        {"failure", &FleetRun::failure},
-        {"rack", &FleetRun::rack},
-        {"bridges", &FleetRun::bridges},
-        {"partition", &FleetRun::partition},
-        {"placement", &FleetRun::placement},
-        {"query", &FleetRun::query},
-        {"kv", &FleetRun::write_keys},
-        {"churn", &FleetRun::churn},
-        {"senders", &FleetRun::many_senders},
-        {"keys", &FleetRun::rotate_key}};  // last, because a restarted agent has the first key
+        {"idle", &FleetRun::idle},           {"events", &FleetRun::events},
+        {"failure", &FleetRun::failure},     {"rack", &FleetRun::rack},
+        {"bridges", &FleetRun::bridges},     {"partition", &FleetRun::partition},
+        {"outage", &FleetRun::outage},       {"churn", &FleetRun::begin_churn},
+        {"placement", &FleetRun::placement}, {"query", &FleetRun::query},
+        {"kv", &FleetRun::write_keys},       {"keys", &FleetRun::rotate_key},
+        {"churn", &FleetRun::end_churn},     {"senders", &FleetRun::many_senders}};
     form();
     for (const auto& [name, scenario] : scenarios) {
       if (converged_ && options_.scenarios.contains(name)) (this->*scenario)();
@@ -180,6 +176,22 @@ class FleetRun {
   }
   Agents in_cell(std::size_t cell) {
     return select([&](std::size_t agent) { return layout_.cell_of(agent) == cell; });
+  }
+
+  Agents not_rebooted() {
+    return select([this](std::size_t agent) { return !rebooted_.contains(agent); });
+  }
+  // Returns an ordinary agent that the churn spares.
+  NodeHost& client() {
+    Agents agents = with_role(FleetRole::ordinary);
+    std::erase_if(agents, [this](std::size_t agent) { return rebooted_.contains(agent); });
+    spared_.insert(agents.front());
+    return cluster_.host(agents.front());
+  }
+  // Returns by how much a count of replies is wrong. Those of rebooted agents are optional.
+  double miscount(std::uint64_t replies) const {
+    const double missing = real(layout_.agents()) - real(replies);
+    return std::max({0.0, -missing, missing - real(rebooted_.size())});
   }
 
   void form() {
@@ -334,12 +346,46 @@ class FleetRun {
     follow_event(with_role(FleetRole::ordinary).front(), 2'000);
   }
 
+  // The second zone has a full cell, and not the seed.
+  void outage() {
+    if (layout_.cells < FleetLayout::zones) return;
+    report_.print("A whole cell loses power");
+    follow_outage(in_cell(1));
+    run_for(2min);  // observers take a second outage within this time for a pause
+    report_.print("Its whole zone loses power");
+    follow_outage(select([this](std::size_t agent) { return layout_.zone_of(agent) == 1; }));
+  }
+
+  void follow_outage(Agents victims) {
+    const Instant start = now();
+    for (const std::size_t victim : victims) cluster_.power_off(victim);
+    Agents directories = with_role(FleetRole::directory), instances = victims;
+    Agents subscribers = select([this](std::size_t agent) { return layout_.is_subscriber(agent); });
+    std::erase_if(instances, [this](std::size_t agent) { return !layout_.has_service(agent); });
+    const auto all_have_dropped_them = [&] {
+      return all_know(directories, victims) && all_know(subscribers, instances);
+    };
+    report_.goal("directories and subscribers list them as failed after",
+                 time_until(start, all_have_dropped_them), "ms", 3'000);
+    std::size_t retained = 0;
+    for (const std::size_t directory : with_role(FleetRole::directory)) {
+      fleet::View& view = cluster_.fleet_node(directory).view;
+      for (const std::size_t victim : victims)
+        retained += view.retains(view.members().row_of(layout_.name_of(victim)).value());
+    }
+    report_.goal("rows that discovery still serves", real(retained), "", 0);
+    std::ranges::sort(victims);
+    restart(victims);
+  }
+
   // Running agents send the requests, and the new machines do not start.
   void placement() {
     if (layout_.flat()) return;
     const std::size_t requests = 3 * layout_.cell_size;
     report_.print(std::to_string(requests) + " new machines ask nine seeds for a cell");
-    const Agents agents = select([](std::size_t) { return true; });
+    Agents agents = not_rebooted();
+    agents.resize(std::max(agents.size() / 2, fleet_seeds + 1));
+    spared_ = {agents.begin(), agents.end()};
     fleet::PlacementRequest request{.zone = layout_.zone_name(0),
                                     .cell_size = static_cast<std::uint32_t>(layout_.cell_size),
                                     .gossip = endpoint_of(node_id(0))};
@@ -363,14 +409,15 @@ class FleetRun {
     report_.goal("all have a cell after", time_until(now(), [&] { return placed == requests; }),
                  "ms", 5'000);
     report_cell_sizes(sizes, layout_, report_);
+    spared_.clear();
   }
 
   void query() {
     report_.print("An agent sends a query");
     std::uint64_t named = 0, counted = 0, incomplete = 0;
     bool done = false;
-    node::Node& client = cluster_.host(with_role(FleetRole::ordinary).front()).node;
-    const member::QueryTicket ticket = client.send_query(
+    node::Node& sender = client().node;
+    const member::QueryTicket ticket = sender.send_query(
         {.name = "_serf_ping", .timeout = 3s, .want_acks = true}, node::Scope::fleet,
         {.on_ack = [&](std::string_view) { ++named; },
          .on_done = [&] { done = true; },
@@ -378,20 +425,18 @@ class FleetRun {
          .on_counted_acks = [&](std::string_view, std::uint64_t acks) { counted += acks; }},
         [](const Error&) {});
     report_.goal("it ends after", time_until(now(), [&] { return done; }), "ms", 5'000);
-    client.forget_query(ticket);
+    sender.forget_query(ticket);
     report_.figure("acks that are counted instead of named", real(counted), "");
-    report_.goal("missing or repeated acks",
-                 std::abs(real(named + counted) - real(layout_.agents())), "", 0);
+    report_.goal("missing or repeated acks", miscount(named + counted), "", 0);
     report_.goal("incomplete cells", real(incomplete), "", 0);
   }
 
   void write_keys() {
     report_.print("Three agents each write a key");
-    Agents agents = select([](std::size_t) { return true; });
-    for (const std::size_t agent : std::span(agents).first(3)) {
-      NodeHost& writer = cluster_.host(agent);
+    for (const char* key : {"a", "b", "c"}) {
+      NodeHost& writer = client();
       cluster_.await(60s, 100ms, [&] { return writer.ready(); });
-      if (const auto entry = writer.store->write({.key = layout_.name_of(agent)}); !entry)
+      if (const auto entry = writer.store->write({.key = key}); !entry)
         report_.print("  " + entry.error().text);
     }
     await_keys(2'000);
@@ -400,26 +445,39 @@ class FleetRun {
   void await_keys(unsigned ms_max) {
     Agents agents = select([](std::size_t) { return true; });
     const auto replicated = [&] {
-      while (!agents.empty() && cluster_.host(agents.back()).store->replica().map().keys() == 3)
+      while (!agents.empty() && (rebooted_.contains(agents.back()) ||
+                                 cluster_.host(agents.back()).store->replica().map().keys() == 3))
         agents.pop_back();
       return agents.empty();
     };
     report_.goal("all agents have all keys after", time_until(now(), replicated), "ms", ms_max);
   }
 
-  void churn() {
-    constexpr Duration downtime = 2s;
-    const Duration length = std::chrono::seconds(options_.churn_seconds);
-    Agents victims = select([](std::size_t) { return true; });
-    victims.resize(std::min(victims.size(), 1 + victims.size() * options_.churn_seconds / 6'000));
-    report_.print(member::format_text("1 % of the machines reboot per minute: {} in {} s",
-                                      victims.size(), options_.churn_seconds));
-    for (const std::size_t victim : victims) {
-      const Instant at = now() + random_.between(Duration(1ms), length - 1ms);
-      cluster_.world().at_instant(at, [this, victim] { cluster_.power_off(victim); });
-      cluster_.world().at_instant(at + downtime, [this, victim] { cluster_.start(victim); });
-    }
-    run_for(length + downtime);
+  void begin_churn() {
+    report_.print("From now on, 1 % of the machines reboot per minute");
+    churn_began_ = now();
+    reboot_next();
+  }
+
+  void reboot_next() {
+    if (!churn_began_) return;
+    const std::size_t victim =
+        select([this](std::size_t agent) { return !spared_.contains(agent); }).front();
+    rebooted_.insert(victim);
+    cluster_.power_off(victim);
+    cluster_.world().at_instant(now() + reboot_time, [this, victim] { cluster_.start(victim); });
+    cluster_.world().at_instant(now() + Duration(100min) / std::int64_t(layout_.agents()),
+                                [this] { reboot_next(); });
+  }
+
+  void end_churn() {
+    cluster_.world().run_until(
+        std::max(now(), *churn_began_ + Duration(std::chrono::seconds(options_.churn_seconds))));
+    report_.print(member::format_text("The churn ends after {} s: {} machines have rebooted",
+                                      (now() - *churn_began_) / 1s, rebooted_.size()));
+    churn_began_.reset();
+    rebooted_.clear();
+    run_for(reboot_time);
     converge("all views agree after", 60'000);
     if (layout_.kv) await_keys(20'000);
     follow_event(with_role(FleetRole::ordinary).front(), 2'000);
@@ -458,23 +516,29 @@ class FleetRun {
 
   void rotate_key() {
     report_.print("An agent rotates the key");
-    NodeHost& client = cluster_.host(with_role(FleetRole::ordinary).front());
-    const std::string former =
-        member::base64_encode(as_text(client.member().keys().keyring().primary().bytes()));
+    node::Node& sender = client().node;
+    Keyring configured = cluster_.world().keyring();
+    const AesKey former = configured.primary(),
+                 next = *AesKey::from(as_bytes("0123456789abcdef"sv));
     using member::KeyChange;
     for (const KeyChange change : {KeyChange::install, KeyChange::use, KeyChange::remove}) {
       const auto complete = std::make_shared<bool>();
-      client.node.request_keys(
-          change, change == KeyChange::remove ? former : member::base64_encode("0123456789abcdef"),
+      const AesKey& key = change == KeyChange::remove ? former : next;
+      CHECK(change == KeyChange::install ? configured.add(key).has_value()
+            : change == KeyChange::use   ? configured.use(key).has_value()
+                                         : configured.remove(key).has_value());
+      cluster_.world().set_keyring(configured);  // for the agents that reboot
+      sender.request_keys(
+          change, member::base64_encode(as_text(key.bytes())),
           [this, complete](const member::KeyOutcome& outcome, const std::string& error) {
-            *complete = error.empty() && std::cmp_equal(outcome.num_resp, layout_.agents());
+            *complete = error.empty() && miscount(outcome.num_resp) == 0;
             if (!*complete)
               report_.print(member::format_text("  {} responses; {}", outcome.num_resp, error));
           });
       report_.goal(member::format_text("all agents confirm {} after", to_text(change)),
                    time_until(now(), [&] { return *complete; }), "ms", 20'000);
     }
-    follow_event(with_role(FleetRole::ordinary).front(), 2'000);
+    if (!churn_began_) follow_event(with_role(FleetRole::ordinary).front(), 2'000);
   }
 
   void check_unreachable(std::size_t zone) {
@@ -520,6 +584,8 @@ class FleetRun {
   FleetCluster cluster_;
   bool converged_ = false;
   FleetCosts costs_;
+  std::optional<Instant> churn_began_;       // while it lasts
+  std::set<std::size_t> rebooted_, spared_;  // by the churn
   // Observers cannot tell an outage below 8 s from a pause, and lengthen that machine's detection
   // time. Its rack therefore does not fail next.
   std::optional<std::size_t> spared_rack_;

@@ -172,8 +172,9 @@ bool FleetCluster::form(const TraceSink& progress) {
 
 void FleetCluster::start(std::size_t agent) {
   std::size_t contact = layout_.first_of(layout_.cell_of(agent));
-  while (!running(contact)) contact = (contact + 1) % agents_.size();
-  launch(agent, contact);
+  const std::size_t end = contact + layout_.size_of(layout_.cell_of(agent));
+  while (contact < end && !running(contact)) ++contact;
+  launch(agent, contact < end ? contact : agent);
   if (!layout_.flat()) agents_[agent]->topology().add_seeds({endpoint_of(node_id(0))});
 }
 

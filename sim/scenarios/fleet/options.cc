@@ -21,7 +21,7 @@ bool read_fleet_scenarios(std::string_view list, FleetRunOptions& options) {
   options.layout.kv = options.scenarios.contains("kv");
   options.layout.default_logs = options.scenarios.contains("senders");
   auto known = FleetRunOptions{}.scenarios;
-  known.insert({"boot", "placement", "query", "kv", "churn", "keys", "senders"});
+  known.insert({"boot", "outage", "placement", "query", "kv", "churn", "keys", "senders"});
   return std::ranges::includes(known, options.scenarios);
 }
 

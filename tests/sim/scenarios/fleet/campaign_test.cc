@@ -61,7 +61,14 @@ TEST(FleetCampaign, ComposedFleetServesItsOperators) {
        .churn_seconds = 5,
        .scenarios = {"placement", "query", "kv", "churn", "keys"}});
   EXPECT_EQ(verdict.missed, std::vector<std::string>{});
-  EXPECT_EQ(verdict.goals, 18u);
+  EXPECT_EQ(verdict.goals, 16u);
+}
+
+TEST(FleetCampaign, LostCellAndLostZoneAreKnownInTime) {
+  const FleetVerdict verdict =
+      run_silently({.layout = {.cells = 6, .cell_size = 12}, .scenarios = {"outage"}});
+  EXPECT_EQ(verdict.missed, std::vector<std::string>{});
+  EXPECT_EQ(verdict.goals, 9u);
 }
 
 TEST(FleetCampaign, MoreSendersThanLogsRepeatNoEvent) {
