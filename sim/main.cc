@@ -79,7 +79,9 @@ int run_campaign(const CommandLine& line) {
   Report total;
   Duration slowest{};
   unsigned long long done = 0, failed = 0;
-  for (std::uint64_t seed = line.first_seed; line.seeds == 0 || done < line.seeds; ++seed, ++done) {
+  for (std::uint64_t seed = line.first_seed; line.seeds == 0 || done < line.seeds; ++seed) {
+    if (line.having && !(*line.having - sample_features(seed)).empty()) continue;
+    ++done;
     const RunResult result = run_one(line, seed);
     total.merge(result.report);
     slowest = std::max(slowest, result.converged_after);

@@ -39,6 +39,7 @@ bool* campaign_flag(std::string_view name, CommandLine& line) {
 bool read_campaign_option(std::string_view name, std::string_view value, CommandLine& line) {
   if (name == "--first") return read_number(value, 0, UINT64_MAX, line.first_seed);
   if (name == "--features") return (line.features = Features::from(value)).has_value();
+  if (name == "--having") return (line.having = Features::from(value)).has_value();
   if (name == "--without") return read_kinds(value, line.run.without);
   if (name == "--seeds" && read_number(value, 0, UINT64_MAX, line.seeds)) {
     line.task = CommandLine::Task::campaign;
@@ -97,6 +98,7 @@ std::string_view usage() {
          "Options of --operators:\n"
          "  --features A,B   Use exactly these features (default: set by the seed). They are\n"
          "                   listed in sim/scenarios/operators/features.h.\n"
+         "  --having A,B     Skip the seeds that lack one of these features.\n"
          "\n"
          "Options of --matrix (a LIST is separated by commas):\n"
          "  --scenarios LIST     Prefixes of scenario names (default: all scenarios).\n"

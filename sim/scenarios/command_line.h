@@ -27,6 +27,7 @@ struct CommandLine {
   bool keep_going = false;           // continues a campaign after a failing seed
   bool operators = false;            // selects the operator campaign
   std::optional<Features> features;  // of every seed of the operator campaign
+  std::optional<Features> having;    // that campaign skips the seeds without them
   std::string seed_options;          // the arguments that a seed depends on, each after a space
   RunOptions run;
   StallOptions stalls;
