@@ -75,13 +75,9 @@ Cell::Cell(Node& node, const EngineOptions& engine, const fleet::FleetOptions& o
   node_.tags.fix(fleet::cell_tag);
   node_.tags.fix(std::string(zone_tag));
   if (node_.snapshot() == nullptr) return;
-  for (const std::string& contact : member::split(node_.snapshot()->recovered().contacts, ' ')) {
-    const std::size_t slash = contact.find('/');
-    if (const auto gossip = member::numeric_endpoint(contact.substr(0, slash)))
-      fleet.topology.add_seeds({*gossip});
-    if (slash == std::string::npos) continue;
-    if (const auto backbone = member::numeric_endpoint(contact.substr(slash + 1)))
-      fleet.topology.add_former_bridge(*backbone);
+  for (const std::string& address : member::split(node_.snapshot()->recovered().contacts, ' ')) {
+    if (const auto contact = member::numeric_endpoint(address))
+      fleet.topology.add_seeds({*contact});
   }
   expects_fleet_ = !node_.snapshot()->recovered().contacts.empty();
   save_contacts_.after({});
@@ -103,8 +99,7 @@ void Cell::save_contacts() {
   for (const fleet::Contact& contact : fleet.topology.current_contacts()) {
     if (contact.cell == fleet.topology.options().cell || addresses.size() > 512) continue;
     cells.insert(contact.cell);
-    addresses += member::format_endpoint(contact.gossip) + "/" +
-                 member::format_endpoint(contact.backbone) + " ";
+    addresses += member::format_endpoint(contact.gossip) + " ";
   }
   if (context_.host.now() >= contacts_saved_at_ + std::chrono::minutes(5)) cells_saved_ = 0;
   if (cells.size() <= cells_saved_) return;

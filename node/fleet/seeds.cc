@@ -6,7 +6,7 @@ namespace starling::fleet {
 
 std::vector<Endpoint> Seeds::assign(const std::string& target,
                                     std::span<const Endpoint> addresses) {
-  const State state = state_of(target);
+  const State state = std::max(State::unheard, state_of(target));
   if (!target.empty() && !addresses.empty()) {
     std::erase_if(seeds_, [&](const Seed& seed) {
       return seed.target == target && seed.state != State::present &&

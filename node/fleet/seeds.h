@@ -16,19 +16,19 @@ class Seeds {
   static constexpr std::size_t size_max = 64;
 
   // A lost seed has failed or left. Only its own cell notices that of a seed that is no bridge.
-  enum class State : std::uint8_t { present, lost_on_backbone, lost_in_cell };
+  enum class State : std::uint8_t { present, unheard, lost_on_backbone, lost_in_cell };
   struct Seed {
     Endpoint gossip;
     std::string target;  // the join target that has resolved to it; may be empty
-    State state = State::present;
+    State state = State::unheard;
   };
 
   // Records the addresses of a join target, or of none if `target` is empty. They replace its lost
-  // ones, and are lost themselves if is_missing() was true. Returns the new addresses.
+  // ones, and begin as unheard, or as lost if the target was. Returns the new addresses.
   std::vector<Endpoint> assign(const std::string& target, std::span<const Endpoint> addresses);
   // Ignores an unknown address. lost_on_backbone does not replace lost_in_cell.
   void set_state(const Endpoint& gossip, State state);
-  // Returns true if the target has addresses, and all of them are lost.
+  // Returns true if the target has addresses, and none of them is present.
   bool is_missing(const std::string& target) const { return state_of(target) != State::present; }
   // The result is valid until assign().
   std::span<const Seed> all() const { return seeds_; }

@@ -32,9 +32,10 @@ constexpr std::array repeated_contacts_request{
     static_cast<std::byte>(DirectMessageKind::contacts_request), std::byte{1}};
 // The whole backbone examines about this many random rows per tick, whatever its size.
 constexpr std::uint32_t repairs_per_tick = 16;
-// It resolves a missing join target about as often as a flat cluster does.
+// It resolves and dials a missing seed about as often as a flat cluster does.
 constexpr std::uint32_t seed_lookups_per_tick = 2;
-constexpr std::size_t successors_max = 8, candidates_max = 31, random_contacts_max = 6;
+constexpr std::size_t successors_max = 8, candidates_max = 31, random_contacts_max = 6,
+                      seed_dials_max = 8;
 // Multiplied by the backbone's size, this limits it to about 17 changed summaries per second.
 constexpr Duration summary_interval_per_member = std::chrono::milliseconds(20);
 
@@ -151,8 +152,7 @@ void Topology::add_seeds(std::vector<Endpoint> seeds, const std::string& target)
   std::erase(seeds, options_.advertise);
   for (const Endpoint& seed : seeds_.assign(target, seeds)) {
     next_request_ = now();
-    if (options_.sequencer || options_.directory || seeds_.is_missing(target))
-      request_contacts(seed);
+    if (options_.sequencer || options_.directory || backbone_ != nullptr) request_contacts(seed);
   }
 }
 
@@ -401,7 +401,6 @@ void Topology::tick() {
   update_role();
   if (backbone_ != nullptr) {
     repair_backbone();
-    dial_former_bridges();
     ping_backbone();
     merge_cell();
     if (is_joining()) join_prober(*backbone_);
@@ -699,6 +698,7 @@ void Topology::stop_backbone() {
   lost_directories_.clear();
   failed_at_.clear();
   joining_.clear();
+  dialed_seeds_.clear();
   link_ = Link::off;
   other_cells_ = std::min(other_cells_, OtherCells::expected);
   runner_.reset();
@@ -717,6 +717,7 @@ void Topology::repair_backbone() {
   }
   const std::uint32_t draw = rng_.below(living + 1);
   seek_lost_seeds(draw);
+  if (draw <= seed_lookups_per_tick && now() > backbone_started_) dial_seed();
   if (draw > repairs_per_tick) return;
   // A directory that restarts without seeds would soon take its own cell for the whole fleet.
   if (!lost_directories_.empty()) {
@@ -731,7 +732,8 @@ void Topology::repair_backbone() {
 // `draw` is uniform up to the backbone's size, and selects the few members that act in this tick.
 void Topology::seek_lost_seeds(std::uint32_t draw) {
   for (const auto& [gossip, target, state] : seeds_.all()) {
-    if (state == Seeds::State::present) continue;
+    if (state == Seeds::State::present || (state == Seeds::State::unheard && target.empty()))
+      continue;
     const bool in_cell = state == Seeds::State::lost_in_cell;
     if (in_cell || draw <= repairs_per_tick) request_contacts(gossip);
     if ((in_cell || draw <= seed_lookups_per_tick) && seeds_.is_missing(target))
@@ -741,14 +743,25 @@ void Topology::seek_lost_seeds(std::uint32_t draw) {
 
 // Contacts need UDP. A cell without it must still appear on the backbone, so that a cold start
 // waits for its KV entries.
-void Topology::dial_former_bridges() {
-  if (has_listed_other_cells() || is_leaving()) former_bridges_.clear();
-  for (const Endpoint& at : std::exchange(former_bridges_, {})) {
-    backbone_->commands().send(commands::Join{.at = at, .announce = true, .ignore_old = true},
-                               [this, at](const events::Done& done) {
-                                 if (done.result != CommandResult::ok) add_former_bridge(at);
-                               });
+void Topology::dial_seed() {
+  std::vector<Endpoint> silent;
+  for (const auto& [gossip, target, state] : seeds_.all()) {
+    if (state != Seeds::State::present && !dialed_seeds_.contains(gossip) &&
+        !(target.empty() && has_listed_other_cells()))
+      silent.push_back(gossip);
   }
+  if (silent.empty() || is_leaving() || dialed_seeds_.size() == seed_dials_max) return;
+  const Endpoint seed = *dialed_seeds_.insert(silent[rng_.next() % silent.size()]).first;
+  const int offset = backbone_->engine().options().advertise.port - options_.advertise.port;
+  const Endpoint at = options_.backbone_of
+                          ? options_.backbone_of(seed)
+                          : Endpoint{seed.address, static_cast<std::uint16_t>(seed.port + offset)};
+  backbone_->commands().send(commands::Join{.at = at, .announce = true, .ignore_old = true},
+                             [this, seed](const events::Done& done) {
+                               dialed_seeds_.erase(seed);
+                               if (done.result == CommandResult::ok)
+                                 seeds_.set_state(seed, Seeds::State::present);
+                             });
 }
 
 void Topology::request_contacts(const Endpoint& to) {

@@ -32,6 +32,9 @@ struct FleetOptions {
   std::uint64_t event_rate = 4'000'000;    // bytes per second of all senders' events; positive
   std::uint32_t rows_max = 1u << 21;       // members of other cells are refused beyond this
   std::uint64_t seed = 0;                  // must differ at each start
+  // Guesses the backbone address of the agent at a gossip address. By default, its ports differ as
+  // those of this agent do.
+  std::function<Endpoint(const Endpoint&)> backbone_of = {};
 };
 
 // The labels of a fleet. They are hashes, so that a packet's size does not depend on the names.
@@ -66,8 +69,6 @@ class Topology final : member::Service {
   // Adds the gossip addresses of any agents of the fleet. If they are those of a join target, the
   // member resolves it again while all of them are lost.
   void add_seeds(std::vector<Endpoint> seeds, const std::string& target = {});
-  // Adds the backbone address of a member of another cell, from an earlier run.
-  void add_former_bridge(const Endpoint& backbone) { former_bridges_.push_back(backbone); }
   // Lets a bridge start at once, because it founds its cell or has events for other cells.
   void end_start_delay();
   // Records that the fleet has another cell; see connected().
@@ -214,7 +215,7 @@ class Topology final : member::Service {
   void stop_backbone();
   void repair_backbone();
   void seek_lost_seeds(std::uint32_t draw);
-  void dial_former_bridges();
+  void dial_seed();
   void on_contacts(std::vector<Contact> contacts);
   std::optional<member::MemberView> random_backbone_row();
 
@@ -232,7 +233,7 @@ class Topology final : member::Service {
   Seeds seeds_;
   std::vector<Contact> contacts_;  // the latest response; its sender's backbone member is first
   Instant next_request_{};
-  std::vector<Endpoint> former_bridges_;  // without those that are being dialed
+  std::set<Endpoint> dialed_seeds_;  // see dial_seed()
 
   std::unique_ptr<member::Runner> runner_;
   member::Member* backbone_ = nullptr;  // that of `runner_`

@@ -53,7 +53,7 @@ class Snapshot {
   // Records the agent's cell, and forgets the recovered members if it has changed. `cell` is empty
   // for a flat cluster and a Serf cell, whose members can join each other.
   void set_cell(const std::string& cell);
-  // Records a few bridges of other cells, as GOSSIP/BACKBONE addresses separated by spaces.
+  // Records the addresses of a few agents in other cells, separated by spaces.
   void set_contacts(const std::string& addresses);
 
   // Starts requesting the engine's numbers and writing, twice per second.

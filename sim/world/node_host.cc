@@ -62,6 +62,13 @@ NodeHost::Start NodeHost::prepare(World& world, NodeId id, NodeSetup setup) {
     role.zone = options.zone;
     role.advertise = engine.advertise;
     role.seed = engine.seed;
+    role.backbone_of = [&world](const Endpoint& gossip) {
+      // The second half of the ports belongs to the backbone.
+      const std::size_t machines = world.links().nodes() / 2;
+      const std::optional<NodeId> machine = world.links().current_node_at(gossip);
+      return machine ? world.links().endpoint(node_id(index_of(*machine) % machines + machines))
+                     : gossip;
+    };
     start.tags[fleet::cell_tag] = role.cell;
     engine.label = fleet::labels_of(role).cell;
     engine.fleet_label = fleet::labels_of(role).fleet;

@@ -16,6 +16,7 @@ TEST(Seeds, TargetIsMissingUntilOneOfItsNewAddressesIsPresent) {
   EXPECT_FALSE(seeds.is_missing("name"));
   seeds.assign("name", std::vector{seed_at(0), seed_at(1)});
   seeds.set_state(seed_at(0), Seeds::State::lost_in_cell);
+  seeds.set_state(seed_at(1), Seeds::State::present);
   EXPECT_FALSE(seeds.is_missing("name"));
   seeds.set_state(seed_at(1), Seeds::State::lost_on_backbone);
   EXPECT_EQ(seeds.assign("name", std::vector{seed_at(1), seed_at(2)}), std::vector{seed_at(2)});
