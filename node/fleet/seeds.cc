@@ -33,6 +33,11 @@ void Seeds::set_state(const Endpoint& gossip, State state) {
   seed->state = state == State::present ? state : std::max(seed->state, state);
 }
 
+void Seeds::forget(const Endpoint& gossip) {
+  std::erase_if(seeds_,
+                [&](const Seed& seed) { return seed.gossip == gossip && seed.target.empty(); });
+}
+
 Seeds::State Seeds::state_of(const std::string& target) const {
   State state = State::present;
   for (const Seed& seed : seeds_) {

@@ -28,6 +28,8 @@ class Seeds {
   std::vector<Endpoint> assign(const std::string& target, std::span<const Endpoint> addresses);
   // Ignores an unknown address. lost_on_backbone does not replace lost_in_cell.
   void set_state(const Endpoint& gossip, State state);
+  // Removes the address, unless it is that of a join target.
+  void forget(const Endpoint& gossip);
   // Returns true if the target has addresses, and none of them is present.
   bool is_missing(const std::string& target) const { return state_of(target) != State::present; }
   // The result is valid until assign().

@@ -320,6 +320,11 @@ void Topology::on_backbone_member(std::string_view name) {
   if (row->status == MemberStatus::failed) failed_at_[hash_name(name)] = now();
   const auto contact = contact_of(*row);
   if (contact) track_seed(contact->gossip, row->status, Seeds::State::lost_on_backbone);
+  // An agent that has left must not be drawn back in when it next runs.
+  if (contact && row->status == MemberStatus::left) {
+    seeds_.forget(contact->gossip);
+    std::erase(contacts_, *contact);
+  }
   if (contact && !member::is_live_status(row->status) && find_tag(row->tags, directory_tag))
     lost_directories_[contact->name] = contact->gossip;
   if (find_tag(row->tags, cell_tag) != options_.cell) {
