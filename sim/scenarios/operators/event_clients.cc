@@ -177,7 +177,7 @@ void EventClients::expect_progress(std::size_t number) {
     return;
   for (auto& [node, stream] : streams_) {
     if (stream.received.contains(number) || stream.progress[sender_id(sender)] >= sent.at ||
-        !site_.same_cell(sender, node) || !site_.lists_alive(sender, node))
+        (site_.same_cell(sender, node) && !site_.lists_alive(sender, node)))
       continue;
     return world_.violate(Rule::stall_unreported, node, describe(number));
   }

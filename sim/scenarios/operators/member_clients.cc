@@ -104,7 +104,8 @@ void MemberClients::on_member(NodeId observer, const events::Member& row) {
   if (row.change != MemberEventKind::failed) return;
   // Without a majority, only the suspicion timeout can fail a member.
   if (world_.now() < site_.minority_since + 3s && site_.minority.contains(observer) &&
-      !site_.minority.contains(subject) && site_.is_established(subject))
+      !site_.minority.contains(subject) && site_.has_majority_of_cell(subject) &&
+      site_.is_established(subject))
     world_.violate(Rule::false_failure, observer, name_of(subject) + ", by a minority");
   if (site_.is_established(subject) && !world_.leaving(observer) &&
       site_.connected(observer, subject))

@@ -172,7 +172,7 @@ void Operator::set_uplinks(bool transfer) {
 
 void Operator::inject(Feature fault, const Nodes& nodes, Duration length) {
   note(member::format_text("{} for {} ms:", Features{fault}.text(), length / 1ms), nodes);
-  if (fault == Feature::partition && site_.settled(world_.now()) && !site_.has(Feature::cells) &&
+  if (fault == Feature::partition && site_.settled(world_.now()) &&
       2 * nodes.size() < world_.running_nodes().size()) {
     site_.minority = {nodes.begin(), nodes.end()};
     site_.minority_since = world_.now();
@@ -324,13 +324,16 @@ void Operator::add_or_remove_node() {
 void Operator::start_without_seeds(Exit how) {
   await_settled();
   const NodeId node = world_.running_nodes().back();
-  if (site_.is_seed(node) || !site_.has(Feature::data_dir) || site_.has(Feature::cells)) return;
+  if (site_.is_seed(node) || !site_.has(Feature::data_dir)) return;
   exit({node}, how);
   site_.unseeded = node;
   start({node}, 3s);
   wait(5s);
   const bool rejoins = how == Exit::stop || site_.has(Feature::rejoin);
-  if (!failed() && site_.lists_alive(node, node_id(0)) != rejoins)
+  const NodeId seed = node_id(0);
+  if (failed()) return;
+  if ((site_.same_cell(node, seed) ? site_.lists_alive(node, seed)
+                                   : site_.lists_alive(seed, node)) != rejoins)
     world_.violate(Rule::state_lost, node, rejoins ? "its peers" : "its leave");
   site_.unseeded.reset();
   restart({node}, Exit::stop, 1s);

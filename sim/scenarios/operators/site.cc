@@ -56,10 +56,11 @@ void Site::configure(NodeId node, NodeSetup& setup) {
   if (!has(Feature::cells)) return;
   options.zone = member::format_text("z{}", zone_of(node));
   setup.cell = {.cell = std::string(fleet::unassigned_cell), .directory = is_seed(node)};
-  // same_cell() requires one cell per zone, but each directory with `auto` takes its own.
+  // same_cell() requires one cell per zone, but each directory with `auto` takes its own, by the
+  // rank of its address among the seeds.
   const auto shares_zone = [&](std::size_t seed) { return same_cell(node_id(0), node_id(seed)); };
-  if (is_seed(node) &&
-      (index_of(node) > 0 || std::ranges::any_of(std::views::iota(1uz, seeds), shares_zone)))
+  if (is_seed(node) && (index_of(node) > 0 || (seeds > 1 && has(Feature::new_address)) ||
+                        std::ranges::any_of(std::views::iota(1uz, seeds), shares_zone)))
     setup.cell->cell = options.zone + "-1";
   if (!is_seed(node) && index_of(node) % 3 == 1) setup.cell->subscriptions = {"svc.web"};
 }
@@ -132,6 +133,14 @@ bool Site::connected(NodeId one, NodeId other) const {
   });
 }
 
+bool Site::has_majority_of_cell(NodeId node) const {
+  int margin = 0;
+  for (const NodeId other : world_.running_nodes()) {
+    if (same_cell(node, other)) margin += minority.contains(other) ? -1 : 1;
+  }
+  return margin > 0 || !has(Feature::cells);
+}
+
 bool Site::calm(Instant since, Features except) const {
   return std::ranges::all_of(calm_from_, [&](const auto& fault) {
     return fault.second <= since || except.has(fault.first);
@@ -149,7 +158,14 @@ std::optional<Violation> Site::disagreement() const {
     const NodeHost& host = *world_.host(observer);
     if (!serves(observer) || !host.ready())
       return Violation{Rule::never_ready, world_.now(), observer, host.node.status().not_ready};
+    member::Member* const backbone = host.cell ? host.cell->fleet.topology.backbone() : nullptr;
     for (const NodeId subject : world_.all_nodes()) {
+      if (backbone != nullptr && world_.generation(subject) > 0 && !world_.running(subject)) {
+        const auto row = backbone->mirror().find(name_of(subject));
+        if (row && member::is_live_status(row->status))
+          return Violation{Rule::not_converged, world_.now(), observer,
+                           name_of(subject) + " is alive on the backbone"};
+      }
       if (world_.generation(subject) == 0 || !covers(observer, subject)) continue;
       const auto row = host.members().find(name_of(subject));
       const MemberStatus status = row ? row->status : MemberStatus::none;

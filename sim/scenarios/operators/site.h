@@ -60,6 +60,8 @@ class Site final : private Client {
   // Returns true if the site is calm, or if two starling nodes of a cell have been on the same side
   // of every fault since then, with at least half of that cell.
   bool connected(NodeId one, NodeId other) const;
+  // Returns true if most running nodes of the cell of `node` are outside `minority`.
+  bool has_majority_of_cell(NodeId node) const;
   void end_fault() { --active_faults_; }
   bool has_active_fault() const { return active_faults_ > 0; }
   // Returns true if the site has been calm since `since`, apart from faults of the kinds `except`.
@@ -77,7 +79,7 @@ class Site final : private Client {
   member::CallbackList<NodeId> readiness;  // reports each process that becomes ready
   // Called just before and just after the start of a graceful exit.
   member::CallbackList<NodeId> departures;
-  // The side of the latest partition of a settled flat site, if it is a minority, and its start.
+  // The side of the latest partition of a settled site, if it is a minority, and its start.
   std::set<NodeId> minority;
   Instant minority_since{};
   std::function<Instant()> journal_faults_until = Instant::min;
