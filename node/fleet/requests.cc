@@ -282,17 +282,15 @@ void Requests::request_remote_keys(const CellKeyRequest& request,
   finish_step(id);
 }
 
-// In a large fleet, some bridge fails during most requests. Only an idempotent one may be repeated.
+// In a large fleet, some bridge fails during most requests. A key request can be repeated safely.
 void Requests::call_again(Id id, const std::string& cell, const std::string& request,
                           const std::string& error) {
   ++open_.at(id).pending;
   cells_.fetch([=, this](const CellList::Result& cells) {
-    if (!cells || !has_bridged_majority(*cells)) {
-      open_.at(id).on_failure(cell, error);
-    } else if (const auto found = std::ranges::find(*cells, cell, &CellInfo::name);
-               found != cells->end()) {
-      call(id, *found, request);
-    }
+    const auto all =
+        cells && has_bridged_majority(*cells) ? std::span(*cells) : std::span<const CellInfo>();
+    const auto found = std::ranges::find(all, cell, &CellInfo::name);
+    found != all.end() ? call(id, *found, request) : open_.at(id).on_failure(cell, error);
     finish_step(id);
   });
 }

@@ -283,14 +283,14 @@ void KeyManager::send_query(std::vector<std::string> missing) {
   const ClusterRequest& request = requests_.current();
   ticket_ = 0;
   const QueryTicket ticket = query_manager_.send_query(
-      {.name = request.name, .payload = request.payload, .nodes = missing},
+      {.name = request.name, .payload = request.payload, .nodes = std::move(missing)},
       {.on_ack = {},
        .on_response = [this](std::string_view from,
                              std::string_view payload) { on_response(from, payload); },
        .on_done =
-           [this, missing] {
+           [this] {
              ticket_ = 0;
-             missing.empty() ? retry_missing() : end_retry(missing);
+             retry_missing();
            }},
       [this, is_retry](const Error& error) {
         if (!error.empty()) return end_request(is_retry ? outcome_error() : error);
@@ -305,33 +305,20 @@ void KeyManager::send_query(std::vector<std::string> missing) {
 void KeyManager::retry_missing(MembersMirror::Walk walk, std::vector<std::string> missing) {
   const bool more =
       members_.visit_more(walk, MembersMirror::rows_per_poll, [&](const MemberView& row) {
-        if (missing.size() <= retried_members_max && is_missing(row))
+        if (missing.size() <= retried_members_max && is_live_status(row.status) &&
+            !responders_.contains(to_number(hash_name(row.name))))
           missing.emplace_back(row.name);
       });
   if (more) return void(context_.timers.after({}, [=, this] { retry_missing(walk, missing); }));
-  if (missing.size() > retried_members_max) return end_request(outcome_error());
-  recount(missing.size());
-  missing.empty() ? end_request(outcome_error()) : send_query(std::move(missing));
-}
-
-void KeyManager::end_retry(const std::vector<std::string>& retried) {
-  std::size_t missing = 0;
-  for (const std::string& name : retried)
-    missing += is_missing(members_.find(name).value_or(MemberView{}));
-  recount(missing);
-  end_request(outcome_error());
-}
-
-bool KeyManager::is_missing(const MemberView& row) const {
-  return is_live_status(row.status) && !responders_.contains(to_number(hash_name(row.name)));
-}
-
-// A large cluster loses members during every request. They count like those that have departed
-// before it, unless the requester may be in a minority.
-void KeyManager::recount(std::size_t missing) {
-  const std::uint64_t remaining = outcome_.num_resp + missing;
-  if (remaining > outcome_.num_nodes || 2 * outcome_.num_resp > outcome_.num_nodes)
+  // A large cluster loses members during every request. They count like those that have departed
+  // before it, unless the requester may be in a minority.
+  const std::uint64_t remaining = outcome_.num_resp + missing.size();
+  if (remaining > outcome_.num_nodes ||
+      (missing.size() <= retried_members_max && 2 * outcome_.num_resp > outcome_.num_nodes))
     outcome_.num_nodes = remaining;
+  std::erase_if(missing, [this](const std::string& name) { return !retried_.insert(name).second; });
+  if (missing.empty() || retried_.size() > retried_members_max) return end_request(outcome_error());
+  send_query(std::move(missing));
 }
 
 Error KeyManager::outcome_error() const {
@@ -366,7 +353,7 @@ void KeyManager::on_response(std::string_view from, std::string_view payload) {
   }
   if (outcome_.num_resp != outcome_.num_nodes) return;
   if (ticket_ != 0) query_manager_.forget(std::exchange(ticket_, 0));
-  end_request(outcome_error());
+  retry_missing();  // a new member may have responded in place of another
 }
 
 void KeyManager::end_request(const Error& error) {
@@ -377,6 +364,7 @@ void KeyManager::end_request(const Error& error) {
     }
   }
   responders_.clear();
+  retried_.clear();
   const KeyOutcome outcome = std::exchange(outcome_, {});
   requests_.end(
       [&](const ClusterRequest& cluster_request) { cluster_request.done(outcome, error); });

@@ -108,9 +108,6 @@ class KeyManager {
   // Sends the current request to the `missing` members, or to all members if that is empty.
   void send_query(std::vector<std::string> missing);
   void retry_missing(MembersMirror::Walk walk = {}, std::vector<std::string> missing = {});
-  void end_retry(const std::vector<std::string>& retried);
-  bool is_missing(const MemberView& row) const;
-  void recount(std::size_t missing);
   Error outcome_error() const;
   void on_response(std::string_view from, std::string_view payload);
   void end_request(const Error& error);
@@ -128,6 +125,7 @@ class KeyManager {
   KeyOutcome outcome_;                  // outcome of the current request
   QueryTicket ticket_ = 0;              // 0 if the current request has no open query
   std::set<std::uint64_t> responders_;  // name hashes of the members in `outcome_`
+  std::set<std::string> retried_;       // the members that have received the current request again
 };
 
 }  // namespace starling::member
