@@ -24,7 +24,7 @@ void CellList::fetch(Done done) {
 void CellList::start() {
   if (topology_.connected()) return finish(topology_.cells());
   const auto add = [this](Bytes response) {
-    if (auto cell = read_message<CellInfo>(response)) received_.push_back(std::move(*cell));
+    received_.push_back(read_message<CellInfo>(response).value_or(CellInfo{}));
   };
   const auto end = [this](std::string_view error) {
     Result result = std::exchange(received_, {});
@@ -32,6 +32,9 @@ void CellList::start() {
       result = std::unexpected(member::format_text(
           "no bridge of cell {} is connected to the backbone ({}); check the backbone port",
           topology_.options().cell, error));
+    } else if (std::ranges::count(*result, "", &CellInfo::name) > 0) {
+      result = std::unexpected(
+          "a bridge has sent an invalid list of cells; run one version on all agents");
     }
     finish(result);
   };

@@ -82,6 +82,9 @@ struct CellInfo {
   }
 };
 
+// A directory's error for ChannelKind::cell_failure if it has never listed the cell's members.
+inline constexpr std::string_view cell_unknown = "unknown";
+
 struct Contacts {
   Packed<Contact> contacts;
 

@@ -98,9 +98,11 @@ void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string req
 void Requests::omit_from_key_request(Id id, const CellInfo& info) {
   ++open_.at(id).pending;
   const auto has_survivor = std::make_shared<bool>();
-  const auto end = [this, id, cell = info.name, abandoned = info.abandoned,
-                    has_survivor](std::string_view error) {
-    if (!*has_survivor && (error.empty() || abandoned)) {
+  // Serf members never become bridges.
+  const bool needs_directory = info.summary.serf || !roster_.directories().empty();
+  const auto end = [=, this, cell = info.name, abandoned = info.abandoned](std::string_view error) {
+    const bool unknown = error == cell_unknown || !needs_directory;
+    if (!*has_survivor && (error.empty() || (abandoned && unknown))) {
       channels_.context()
           .log.refused("failed cell")
           .warn(

@@ -103,10 +103,10 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   });
   const auto judge = [this](Bytes cell, const std::shared_ptr<Reply>& reply) {
     const auto feed = feeds_.find(as_text(cell));
-    if (feed == feeds_.end()) return reply->finish("unconfirmed");
+    if (feed == feeds_.end()) return reply->finish(cell_unknown);
     const bool failed = feed->second.state >= CellState::failed;
     if (!failed) reply->send("live");
-    reply->finish(failed && !feed->second.loaded ? "unconfirmed" : "");
+    reply->finish(failed && !feed->second.loaded ? cell_unknown : "");
   };
   failure_server_.emplace(channels,
                           CallServer::Options{.kind = ChannelKind::cell_failure, .handler = judge});
