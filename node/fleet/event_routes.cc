@@ -62,6 +62,9 @@ bool EventRoutes::bypass_bridges() {
     wanted_[branch] = {{rank_of(contact.name), contact.gossip}};
   }
   const bool has_contact = !wanted_.empty();
+  // The contacts are a sample, and the next one may include a bridge that stays.
+  if (!has_contact && !topology_.received_contacts().empty())
+    topology_.request_contacts(topology_.received_contacts().back().gossip);
   update();
   return has_contact;
 }

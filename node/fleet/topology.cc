@@ -831,6 +831,7 @@ std::optional<member::MemberView> Topology::random_backbone_row() {
 std::optional<Contact> Topology::random_contact() {
   const auto row = backbone_ != nullptr ? random_backbone_row() : std::nullopt;
   if (!row || row->status != MemberStatus::alive || row->name == cell_.name()) return std::nullopt;
+  if (backbone_->standing().leaves(row->endpoint)) return std::nullopt;
   return contact_of(*row);
 }
 
