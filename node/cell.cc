@@ -232,7 +232,7 @@ void Cell::redirect(member::JoinTarget target, const member::Lookup& lookup) {
   const member::MembersMirror& cell = node_.member().mirror();
   if (lookup.background && cell.living() > 1 && !fleet.topology.lacks_bridge()) {
     if (!options.serf) {
-      fleet.topology.add_seeds(seeds, lookup.target);
+      add_seeds(seeds, lookup.target);
       return lookup.done(member::JoinTarget{});
     }
     // A Serf member logs an error for each placement request.
@@ -244,9 +244,9 @@ void Cell::redirect(member::JoinTarget target, const member::Lookup& lookup) {
   request_placement(seeds, [this, &options, seeds, target, is_seed, lookup](
                                const auto& placement, const auto& seed) mutable {
     // A silent seed may start later. An agent that a seed has refused must stay out.
-    if (!options.serf && (placement || !seed)) fleet.topology.add_seeds(seeds, lookup.target);
+    if (!options.serf && (placement || !seed)) add_seeds(seeds, lookup.target);
     if (placement) {
-      if (options.serf) fleet.topology.add_seeds({*seed}, lookup.target);
+      if (options.serf) add_seeds({*seed}, lookup.target);
       on_placement(*placement, *seed);
       target.endpoints = placement->members;
     } else if (seed || !(options.serf || is_seed)) {
@@ -254,6 +254,13 @@ void Cell::redirect(member::JoinTarget target, const member::Lookup& lookup) {
     }
     lookup.done(target);
   });
+}
+
+// As in a flat cluster, only a configured target is sought again after it has left.
+void Cell::add_seeds(const std::vector<Endpoint>& seeds, const std::string& target) {
+  const bool configured = std::ranges::count(node_.options().start_join, target) > 0 ||
+                          std::ranges::count(node_.options().retry_join, target) > 0;
+  fleet.topology.add_seeds(seeds, configured ? target : "");
 }
 
 void Cell::on_placement(const fleet::Placement& placement, const Endpoint& seed) {

@@ -68,6 +68,7 @@ class Cell final : private Fleet {
   void resume_joins(const Error& error);
   void save_contacts();
   void redirect(member::JoinTarget target, const member::Lookup& lookup);
+  void add_seeds(const std::vector<Endpoint>& seeds, const std::string& target);
   void on_placement(const fleet::Placement& placement, const Endpoint& seed);
 
   Node& node_;

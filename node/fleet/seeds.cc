@@ -38,6 +38,10 @@ void Seeds::forget(const Endpoint& gossip) {
                 [&](const Seed& seed) { return seed.gossip == gossip && seed.target.empty(); });
 }
 
+void Seeds::forget_all() {
+  std::erase_if(seeds_, [](const Seed& seed) { return seed.target.empty(); });
+}
+
 Seeds::State Seeds::state_of(const std::string& target) const {
   State state = State::present;
   for (const Seed& seed : seeds_) {

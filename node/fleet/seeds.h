@@ -30,9 +30,11 @@ class Seeds {
   void set_state(const Endpoint& gossip, State state);
   // Removes the address, unless it is that of a join target.
   void forget(const Endpoint& gossip);
+  // Removes all such addresses.
+  void forget_all();
   // Returns true if the target has addresses, and none of them is present.
   bool is_missing(const std::string& target) const { return state_of(target) != State::present; }
-  // The result is valid until assign().
+  // The result is valid until an address is added or removed.
   std::span<const Seed> all() const { return seeds_; }
 
  private:

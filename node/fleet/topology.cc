@@ -793,6 +793,8 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
     // A new agent refreshes its contacts more often, because the fleet may still be forming.
     const Duration interval = std::min((now() - started_) / 2, contacts_refresh_interval);
     const bool sufficient = backbone_ == nullptr && has_other_cells;
+    // An ordinary agent would not notice that a contact of its earlier run leaves.
+    if (sufficient && interval == contacts_refresh_interval) seeds_.forget_all();
     next_request_ = now() + (sufficient ? contacts_refresh_interval : interval);
     return;
   }
