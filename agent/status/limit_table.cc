@@ -164,7 +164,7 @@ std::span<const LimitRow> limit_table() {
        .policy = "The subscriber keeps its last rows, and retries"},
       {.name = "dns_lookup_time",
        .bound = "2 s for a directory to accept, and 2 s to answer",
-       .policy = "The answer is stale, covers only the cell, or is SERVFAIL"},
+       .policy = "The answer is stale, or is SERVFAIL"},
       {.name = "dns_lookups",
        .bound = "256 at once",
        .policy = "The question is answered as if no directory responded"},
