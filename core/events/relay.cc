@@ -117,6 +117,7 @@ void set_child(LogState& state, Instant now, TreeLink& link, const TreeMember& c
           .chosen_at = now,
           .sent_at = now,
           .retried_at = now,
+          .stalled_since = link.stalled_since,
           .flight = Flight(state.sent)};
 }
 
@@ -245,6 +246,7 @@ void probe_link(LogState& state, Instant now, const SenderLog& log, TreeLink& li
 // Returns false if the link is to be abandoned.
 bool retry_link(LogState& state, Instant now, const SenderLog& log, TreeLink& link) {
   ++state.shard.counters.log_ack_timeouts;
+  if (link.attempts == 0) link.stalled_since = link.flight.waiting_since();
   if (++link.attempts >= tree_attempts_max ||
       (link.attempts > 1 && now - link.flight.waiting_since() > link_silence_max)) {
     state.shard.counters.log_children_abandoned += !link.repair;
@@ -252,6 +254,11 @@ bool retry_link(LogState& state, Instant now, const SenderLog& log, TreeLink& li
       state.report_stall(now, link.child.at, link.heard_at > link.retried_at);
     return false;
   }
+  // Each new relay restarts the wait, so a silent branch is abandoned much later.
+  const Instant stalled_at = link.stalled_since + link_silence_max;
+  if (link.attempts > 1 && link.retried_at <= stalled_at && now > stalled_at &&
+      is_candidate(state, link))
+    state.report_stall(now, link.child.at, link.heard_at > link.retried_at);
   // A child that has just acked has probably lost a packet.
   const bool responds = link.heard_at > std::exchange(link.retried_at, now);
   if (!responds || link.attempts > tree_attempts_without_backoff + 1) {

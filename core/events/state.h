@@ -27,6 +27,7 @@ struct TreeLink {
   std::uint64_t next = 0;   // the next packet to send; for a repair, LogStatus::coming
   std::uint64_t acked = 0;  // the child needs no earlier packet from this link
   Instant chosen_at{}, sent_at{}, retried_at{}, heard_at = Instant::min();
+  Instant stalled_since{};  // the start of `attempts`, which may span several children
   Flight flight;
 };
 
