@@ -274,6 +274,12 @@ void Topology::track_seed(const Endpoint& gossip, MemberStatus status, Seeds::St
 void Topology::on_member(const events::Member& event) {
   track_seed(event.endpoint, event.status, Seeds::State::lost_in_cell);
   if (event.name == cell_.name()) update_role_.after({});
+  // A bridge that has returned as an ordinary agent still has a failed row, which peers would dial.
+  if (event.change == MemberEventKind::leave && connected()) {
+    const auto former = backbone_->mirror().find(event.name);
+    if (former && former->status == MemberStatus::failed && can_bridge(*former))
+      backbone_->commands().send(commands::ForceLeave{.name = event.name}, {});
+  }
   // Its last events need current contacts if the bridges leave too.
   if (event.name == cell_.name() && event.status != MemberStatus::alive && backbone_ == nullptr) {
     for (const auto& [hash, bridge] : bridges_) request_contacts(bridge);

@@ -42,5 +42,12 @@ TEST(Operators, SeedsThatHaveFoundFaultsPass) {
     EXPECT_TRUE(run_operators(seed, sample_features(seed)).ok()) << seed;
 }
 
+TEST(Operators, CellSeedsThatHaveFoundFaultsPass) {
+  // A saved contact and a former bridge that leave, a stall between cells, and a cold start without
+  // UDP after a leave.
+  for (const std::uint64_t seed : {1125u, 2039u, 1504u, 2862u})
+    EXPECT_TRUE(run_operators(seed, sample_features(seed)).ok()) << seed;
+}
+
 }  // namespace
 }  // namespace starling::sim
