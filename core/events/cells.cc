@@ -4,6 +4,16 @@
 
 namespace starling {
 
+namespace {
+
+bool has_remote_branch(const LogState& state) {
+  const std::span<const BranchId> branches = state.cells.occupied();
+  return !needs_bridge(state) && !branches.empty() &&
+         level_of(branches.front()) < own_bridges_level;
+}
+
+}  // namespace
+
 CommandResult set_cell_branch(LogState& state, Instant now,
                               const commands::SetCellBranch& command) {
   if (!state.in_fleet() || command.level >= tree_levels || command.digit >= tree_radix)
@@ -26,20 +36,28 @@ CommandResult set_cell_branch(LogState& state, Instant now,
 }
 
 bool needs_bridge(const LogState& state) {
-  const std::span<const BranchId> branches = state.cells.occupied();
-  return !branches.empty() && level_of(branches.back()) == own_bridges_level;
+  return state.cells.size(own_bridges_branch) > 0;
+}
+
+bool has_remote_source(const LogState& state) {
+  return has_remote_branch(state) || state.cells.size(contacts_branch) > 0;
+}
+
+Endpoint remote_source(LogState& state, std::uint32_t attempt) {
+  if (const std::optional<Endpoint> bridge = random_remote_peer(state)) return *bridge;
+  const auto contacts = state.cells.get(0, contacts_branch).candidates();
+  return contacts[attempt % contacts.size()].at;
 }
 
 std::optional<Endpoint> random_remote_peer(LogState& state) {
   const std::optional<Endpoint> peer =
-      needs_bridge(state) ? std::nullopt : state.cells.random_candidate(state.rng);
+      has_remote_branch(state) ? state.cells.random_candidate(state.rng) : std::nullopt;
   if (peer) state.peer(*peer).in_cell = false;
   return peer;
 }
 
 bool has_peers(const LogState& state, const LogId& log) {
-  return !state.tree.occupied().empty() ||
-         (log.is_fleet() && !state.cells.occupied().empty() && !needs_bridge(state));
+  return !state.tree.occupied().empty() || (log.is_fleet() && has_remote_branch(state));
 }
 
 void note_origin(LogState& state, SenderLog& log, const LogOrigin& origin) {

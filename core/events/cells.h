@@ -15,12 +15,20 @@
 
 namespace starling {
 
+// The branches of a member that is no bridge. Its contacts in other cells only serve repairs.
+inline constexpr BranchId own_bridges_branch{own_bridges_level * tree_radix},
+    contacts_branch{own_bridges_level * tree_radix + 1};
+
 // Executes the command on shard 0.
 CommandResult set_cell_branch(LogState& state, Instant now, const commands::SetCellBranch& command);
 // Returns true if this member reaches other cells only through its bridges.
 bool needs_bridge(const LogState& state);
 // On a bridge, returns a random bridge of another cell, if there is one.
 std::optional<Endpoint> random_remote_peer(LogState& state);
+// Returns true if this member can request a repair in another cell.
+bool has_remote_source(const LogState& state);
+// Returns a peer for such a request. Requires has_remote_source().
+Endpoint remote_source(LogState& state, std::uint32_t attempt);
 // Returns true if this member knows a peer that takes such a log.
 bool has_peers(const LogState& state, const LogId& log);
 

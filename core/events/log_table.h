@@ -49,6 +49,7 @@ struct LogRepair {
   std::uint32_t gone_responses = 0;
   std::uint64_t gone_until = UINT64_MAX;  // lowest LogStatus::oldest among those responses
   bool pending = false, progressed = false, asked_sender = false;
+  std::uint8_t remote_attempts = 0;  // in other cells, after this one has lacked the packets
   // The next request, or the pending one, repeats its predecessor with the right cookie.
   bool cookie_retry = false, repeated = false;
   bool sender_lacks = false;  // the sender has responded that it cannot supply the first hole

@@ -2,6 +2,7 @@
 
 #include "core/base/backoff.h"
 #include "core/base/endpoint.h"
+#include "core/events/cells.h"
 
 namespace starling {
 
@@ -203,7 +204,9 @@ void choose_children(LogState& state, Instant now, SenderLog& log, std::uint64_t
     wanted.of_cells = of_cells;
     for (const BranchId branch : tree_of(state, wanted).occupied()) {
       if (level_of(branch) < log.relay.duties[of_cells].depth) continue;
-      if (of_cells && level_of(branch) == own_bridges_level && !state.writer(log.id)) continue;
+      if (of_cells && level_of(branch) == own_bridges_level &&
+          (branch != own_bridges_branch || !state.writer(log.id)))
+        continue;
       wanted.branch = branch;
       wanted.direct = is_direct(state, wanted);
       wanted.direct ? state.tree.for_each_candidate(branch, add)

@@ -35,7 +35,8 @@ constexpr std::uint32_t stalled_repair_attempts = 12;
 Duration repair_timeout(const LogState& state, const LogRepair& repair,
                         Duration limit = repair_timeout_max) {
   const std::span<const BranchId> branches = state.tree.occupied();
-  const bool other_zones = !branches.empty() && level_of(branches.front()) < tree_zone_levels;
+  const bool other_zones = repair.remote_attempts > 0 ||
+                           (!branches.empty() && level_of(branches.front()) < tree_zone_levels);
   const Duration round_trip = state.round_trip(repair.asked, state.typical_round_trip[other_zones]);
   const Duration first = std::max(repair_timeout_min, 3 * round_trip);
   const std::uint32_t doublings = std::max(repair.attempts, 2u) - 2;
@@ -50,14 +51,24 @@ void await_packets(const LogState& state, Instant now, SenderLog& log) {
 }
 
 void reset_attempts(LogRepair& repair) {
-  repair.attempts = repair.gone_responses = 0;
+  repair.attempts = repair.gone_responses = repair.remote_attempts = 0;
   repair.gone_until = UINT64_MAX;
   repair.sender_lacks = false;
 }
 
-std::optional<Endpoint> choose_repair_peer(LogState& state, Instant now, const SenderLog& log) {
+// The members of a cell tend to restart together, so they cannot tell that packets are gone. A busy
+// log is exempt, because a slow cell must not burden the others.
+bool asks_other_cells(const LogState& state, const SenderLog& log) {
   const LogRepair& repair = log.repair;
+  return log.id.is_fleet() && (repair.gone_responses > 0 || repair.sender_lacks) &&
+         (repair.remote_attempts < repair_round_attempts || repair.cookie_retry) &&
+         !log.reporting.counted_busy && has_remote_source(state);
+}
+
+std::optional<Endpoint> choose_repair_peer(LogState& state, Instant now, SenderLog& log) {
+  LogRepair& repair = log.repair;
   if (repair.cookie_retry) return repair.asked;
+  if (asks_other_cells(state, log)) return remote_source(state, repair.remote_attempts++);
   const std::uint32_t turn = repair.attempts % repair_round_attempts;
   // A parent behind a queue knows what is on its way. Another peer would send it again.
   if (turn < 2 && log.parent.queued && log.complete == log.received_end &&
@@ -114,6 +125,7 @@ void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t
 // Returns the packet at which the log resumes if its first hole cannot be repaired.
 std::optional<std::uint64_t> give_up_until(LogState& state, Instant now, const SenderLog& log) {
   const LogRepair& repair = log.repair;
+  if (asks_other_cells(state, log)) return std::nullopt;
   const std::uint64_t retained = std::min(repair.gone_until, log.head.packet);
   if (repair.sender_lacks && repair.gone_responses >= repair_gone_responses) {
     // While the log is growing, peers keep evicting, so resume a little further on.

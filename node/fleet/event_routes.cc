@@ -76,15 +76,22 @@ void EventRoutes::update() {
     topology_.backbone()->mirror().visit_more(
         walk, SIZE_MAX, [this](const member::MemberView& row) { offer(row); });
   }
-  constexpr Branch own_bridges{own_bridges_level, 0};
+  constexpr Branch own_bridges{own_bridges_level, 0}, contacts{own_bridges_level, 1};
   wanted_.erase(own_bridges);
+  wanted_.erase(contacts);
+  const bool has_routes = !wanted_.empty();
   // A bridge that knows no other cell acks its senders, although it has nothing to do.
-  if (wanted_.empty() &&
+  if (!has_routes &&
       (!topology_.bridge_rank() || (topology_.knows_other_cells() && !topology_.connected()))) {
     for (const Endpoint& at : topology_.bridges()) {
       if (at != topology_.options().advertise)
         wanted_[own_bridges][hash_bytes(at.address.bytes(), at.port)] = at;
     }
+  }
+  for (const Endpoint& at : has_routes ? std::vector<Endpoint>() : topology_.remote_agents()) {
+    auto& candidates = wanted_[contacts];
+    if (candidates.size() < commands::SetCellBranch{}.bridges.size())
+      candidates.emplace(candidates.size(), at);
   }
   if (wanted_ == installed_) return;
   const auto install = [this](const Branch& branch, const Table::mapped_type& candidates) {

@@ -152,6 +152,7 @@ void Topology::add_seeds(std::vector<Endpoint> seeds, const std::string& target)
   std::erase(seeds, options_.advertise);
   for (const Endpoint& seed : seeds_.assign(target, seeds)) {
     next_request_ = now();
+    bridge_changes.notify();
     if (options_.sequencer || options_.directory || backbone_ != nullptr) request_contacts(seed);
   }
 }
@@ -792,6 +793,7 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
   // A bridge keeps its earlier contacts if the sender is a new bridge that has none. It needs the
   // sender's contacts if the sender's backbone port is blocked.
   if (has_other_cells ? !has_listed_other_cells() : !keeps_earlier) contacts_ = std::move(contacts);
+  bridge_changes.notify();
   // A bridge that entered the backbone through a new bridge of its cell may lack most of the table.
   const bool outside = first.cell != options_.cell;
   if (backbone_ == nullptr ||
@@ -858,6 +860,16 @@ std::optional<std::vector<Endpoint>> Topology::backbone_peers() {
       peers.push_back(contact->gossip);
   });
   return peers;
+}
+
+std::vector<Endpoint> Topology::remote_agents() const {
+  std::vector<Endpoint> all;
+  for (const Contact& contact : contacts_) {
+    if (contact.cell != options_.cell) all.push_back(contact.gossip);
+  }
+  if (!all.empty()) return all;
+  for (const Seeds::Seed& seed : seeds_.all()) all.push_back(seed.gossip);
+  return all;
 }
 
 std::vector<Contact> Topology::current_contacts() {

@@ -144,6 +144,8 @@ class Topology final : member::Service {
   std::vector<Contact> current_contacts();
   // Returns those that a peer has named, even if the agent has begun to join the backbone.
   const std::vector<Contact>& received_contacts() const { return contacts_; }
+  // Returns the gossip addresses of those in other cells, or until it has any, of the seeds.
+  std::vector<Endpoint> remote_agents() const;
 
   // Reports a new backbone member before its first poll, and null before its destruction.
   member::CallbackList<member::Member*> backbone_changes;
@@ -151,7 +153,7 @@ class Topology final : member::Service {
   member::CallbackList<const std::string&> bridge_tag_changes;
   // Reports a change of connected() or of the bridges.
   member::CallbackList<> role_changes;
-  // Reports a possible change of bridges(), also on an ordinary agent.
+  // Reports a possible change of bridges() or remote_agents(), also on an ordinary agent.
   member::CallbackList<> bridge_changes;
 
  private:

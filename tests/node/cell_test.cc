@@ -397,5 +397,33 @@ TEST(Cell, FleetOfSendersLeavesWithoutAnError) {
   EXPECT_TRUE(cluster.within(20s, [&] { return cluster.world.running_nodes().empty(); }));
 }
 
+TEST(Cell, MemberResumesFromAnotherCellAfterItsOwnHasRestarted) {
+  for (std::size_t absent = 2; absent < 7; ++absent) {
+    NodeCluster cluster(absent);
+    const auto start = [&](std::size_t machine) -> NodeHost& {
+      return cluster.start(machine, in_zone(machine < 2 ? "east" : "west", {"n000"}));
+    };
+    for (std::size_t machine = 0; machine < NodeCluster::size; ++machine) start(machine);
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.run_for(20s);
+    cluster.exit(absent, Exit::stop);
+    for (const std::size_t sender : {1, 7})
+      cluster.host(sender)->member().commands().send(
+          commands::UserEvent{.name = "e", .fleet = true}, {});
+    cluster.run_for(2s);
+    for (std::size_t machine = 2; machine < NodeCluster::size; ++machine) {
+      if (machine == absent) continue;
+      cluster.exit(machine, Exit::stop);
+      start(machine);
+      ASSERT_TRUE(cluster.all_ready());
+    }
+    std::string delivered;
+    start(absent).event_hook = [&](const Event& event) {
+      if (const auto* user = event.as<events::User>()) delivered += user->name;
+    };
+    EXPECT_TRUE(cluster.within(10s, [&] { return delivered == "ee"; })) << absent << delivered;
+  }
+}
+
 }  // namespace
 }  // namespace starling::node
