@@ -17,6 +17,10 @@ std::pair<std::string, std::string> split_subscription(std::string_view subscrip
   return {std::string(key), member::to_lower(subscription.substr(key.size()))};
 }
 
+bool matches_any(const std::vector<std::string>& keys, const member::MemberView& row) {
+  return keys.empty() || std::ranges::any_of(keys, std::bind_front(has_subscribed_tag, row.tags));
+}
+
 }  // namespace
 
 bool has_subscribed_tag(std::string_view tags, std::string_view subscription) {
@@ -47,7 +51,8 @@ void FeedServer::accept(std::shared_ptr<Channel> channel, std::size_t clients_ma
   const ClientId id = ++last_id_;
   channel->on_closed = [this, id] { remove(id); };
   channel->on_message = [this, id](Bytes message) {
-    if (std::exchange(clients_.at(id).requested, true) || !read_request(id, message)) remove(id);
+    if (std::exchange(clients_.at(id).requested, true)) return look_up(id, as_text(message));
+    if (!read_request(id, message)) remove(id);
   };
   channel->on_frame = [this, id] {
     if (loading_.contains(id)) continue_.after({});
@@ -66,6 +71,15 @@ bool FeedServer::read_request(ClientId id, Bytes message) {
   clients_.at(id).keys = std::move(*keys);
   loading_.insert(id);
   return true;
+}
+
+void FeedServer::look_up(ClientId id, std::string_view name) {
+  if (name.size() >= Channel::message_bytes_max) return remove(id);
+  const auto row = rows_.find(name);
+  if (!row)
+    return send_change(id, std::string(1, static_cast<char>(RowKind::unknown)).append(name));
+  send_change(id, matches_any(clients_.at(id).keys, *row) ? encode_fields(exported_(*row))
+                                                          : encode_row({.name = name}));
 }
 
 void FeedServer::remove(ClientId id) {
@@ -112,9 +126,7 @@ void FeedServer::continue_snapshots() {
     const ClientId id = *next++;
     Client& client = clients_.at(id);
     const auto send = [&](const member::MemberView& row) {
-      const auto matches = std::bind_front(has_subscribed_tag, row.tags);
-      if (client.keys.empty() || std::ranges::any_of(client.keys, matches))
-        client.channel->send(encode_fields(exported_(row)));
+      if (matches_any(client.keys, row)) client.channel->send(encode_fields(exported_(row)));
     };
     while (client.channel->unsent_bytes() < queued_bytes_max) {
       comparisons_left -= 1 + std::ssize(client.keys);

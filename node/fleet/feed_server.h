@@ -1,8 +1,9 @@
 // FeedServer: sends the rows of a mirror to clients once, and then each change once.
 //
-// A client's only message is the list of its subscriptions. With an empty list it receives all
-// rows. A client that falls backlog_bytes_max behind is disconnected, and starts again with
-// a snapshot. Control thread only.
+// A client's first message is the list of its subscriptions. With an empty list it receives all
+// rows. Each further message is a name, for which it receives the row, a removal if that does not
+// match, or RowKind::unknown. A client that falls backlog_bytes_max behind is disconnected, and
+// starts again with a snapshot. Control thread only.
 #pragma once
 
 #include <map>
@@ -46,6 +47,7 @@ class FeedServer {
     member::MembersMirror::Walk walk;
   };
   bool read_request(ClientId id, Bytes message);
+  void look_up(ClientId id, std::string_view name);
   void remove(ClientId id);
   std::vector<ClientId> subscribers_of(std::string_view tags) const;  // sorted
   void continue_snapshots();

@@ -20,7 +20,7 @@ constexpr Duration feed_probe_delay = std::chrono::milliseconds(300);
 constexpr std::uint32_t subscription_attempts = 32;
 // Longer than a call to a silent member.
 constexpr Duration duplicate_check_interval = std::chrono::seconds(10);
-// The members of a cell that has left stay listed for this long.
+// The members of a cell that has left, and those that a snapshot lacks, stay listed for this long.
 constexpr Duration left_cell_time = std::chrono::minutes(1);
 // About a quarter of a millisecond with a million rows.
 constexpr std::size_t applied_rows_max = 64;
@@ -182,6 +182,9 @@ void View::on_backbone_member(const events::Member& event) {
   const std::string name(event.name);
   if (const auto earlier = bridge_cells_.extract(name)) {
     Feed& feed = feeds_[earlier.mapped()];
+    const bool leaves = event.status == MemberStatus::leaving || event.status == MemberStatus::left;
+    if (leaves && feed.bridges[name].gossip == feed.server)
+      feed.missing_status = MemberStatus::left;
     feed.bridges.erase(name);
     feed.forgotten = is_inherited(event.versions);
   }
@@ -221,6 +224,7 @@ void View::connect_feeds() {
       if (feed.state == CellState::removed) feeds_.erase(entry);
       return connect_.after({});  // one cell per poll, because a zone has hundreds
     }
+    if (feed.current && now >= feed.review_at) review_missing_rows(feed);
     const bool has_space_again = feed.refused && rows_->size() < topology_.options().rows_max;
     if (feed.channel && (has_space_again || std::ranges::count(servers, feed.server) == 0)) {
       disconnect(feed, {});
@@ -367,10 +371,17 @@ void View::resume_feeds() {
 
 void View::apply_message(Feed& feed, Bytes message) {
   if (static_cast<RowKind>(message.front()) == RowKind::end_of_snapshot && !feed.current) {
-    expire_rows(feed, CellState::removed);
+    feed.loaded_at = context_.host.now();
+    review_missing_rows(feed);
+    feed.missing_status = MemberStatus::failed;
     feed.failures = 0;
     feed.loaded = feed.current = true;
     return connect_.after({});
+  }
+  if (static_cast<RowKind>(message.front()) == RowKind::unknown) {
+    const auto index = rows_->row_of(as_text(message.subspan(1)));
+    if (index && sources_[*index].feed == &feed && !retains(*index)) depart(*index);
+    return;
   }
   const Decoded<FeedRow> row = read_message<FeedRow>(message);
   if (!row) {
@@ -387,6 +398,34 @@ void View::apply_message(Feed& feed, Bytes message) {
         .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());
   }
   apply({&feed, feed.attempts, row->retained}, *row);
+}
+
+// A server that has started since a member's departure has no row of it. A subscriber must ask,
+// because the member may instead have dropped its tag. Such rows keep their earlier attempt.
+void View::review_missing_rows(Feed& feed) {
+  expire_hidden_rows(feed);
+  const Instant now = context_.host.now();
+  feed.review_at = Instant::max();
+  for (const std::uint32_t index : std::vector(feed.rows)) {
+    if (sources_[index].attempt == feed.attempts) continue;
+    feed.review_at = now + left_cell_time;
+    const member::MemberView row = row_at(index);
+    if (now >= feed.loaded_at + (sources_[index].weighs ? minority_time : left_cell_time)) {
+      apply({&feed, feed.attempts}, {.name = row.name});
+    } else if (feed.cell.empty()) {
+      feed.channel->send(row.name);
+    } else {
+      depart(index);
+    }
+  }
+}
+
+void View::depart(std::uint32_t index) {
+  const Source source = sources_[index];
+  member::MemberView row = row_at(index);
+  if (row.status == MemberStatus::alive) row.status = source.feed->missing_status;
+  if (row.status == MemberStatus::leaving) row.status = MemberStatus::left;
+  apply({source.feed, source.attempt}, row);
 }
 
 void View::apply(Source source, member::MemberView row) {
@@ -528,10 +567,14 @@ void View::set_source(std::uint32_t index, Source source) {
   source.feed->rows.push_back(index);
 }
 
-void View::expire_rows(Feed& feed, CellState state, bool confirmed) {
+void View::expire_hidden_rows(const Feed& feed) {
   std::erase_if(hidden_, [&](const auto& entry) {
     return entry.second.source.feed == &feed && entry.second.source.attempt != feed.attempts;
   });
+}
+
+void View::expire_rows(Feed& feed, CellState state, bool confirmed) {
+  expire_hidden_rows(feed);
   for (const std::uint32_t index :
        std::vector(feed.rows)) {  // a copy, because apply() removes rows
     if (sources_[index].attempt == feed.attempts) continue;

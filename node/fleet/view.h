@@ -70,7 +70,10 @@ class View {
     std::uint32_t failures = 0;  // attempts since the last snapshot
     std::string_view cell;       // its key in feeds_
     Instant retry_at{};
-    Instant heard_at = Instant::min();  // the last frame
+    Instant heard_at = Instant::min();                // the last frame
+    Instant loaded_at{}, review_at = Instant::max();  // see review_missing_rows()
+    // For the live rows that the next snapshot lacks: they have departed as the server has.
+    MemberStatus missing_status = MemberStatus::failed;
     CellState state = CellState::live;
     Instant state_at{};  // its last change, or the start of the last roll call
     std::unique_ptr<RollCall> roll_call;
@@ -121,7 +124,10 @@ class View {
   // Advances the state of a cell without live bridges. Returns true if it has changed.
   bool expire_cell(Feed& feed);
   // Applies `state` to the rows that `feed` supplied before its current attempt.
-  void expire_rows(Feed& feed, CellState state, bool confirmed = true);
+  void expire_rows(Feed& feed, CellState state, bool confirmed);
+  void expire_hidden_rows(const Feed& feed);
+  void review_missing_rows(Feed& feed);
+  void depart(std::uint32_t index);
   void check_duplicate(const member::MemberView& listed, const member::MemberView& rival);
   void check_duplicates();
   // Exchanges the row at `loser` with the hidden row of its rival.

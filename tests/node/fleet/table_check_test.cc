@@ -226,5 +226,33 @@ TEST_F(WholeFleetTest, FailedCellIsRemovedAlthoughOnlyOneBridgeHasSeenItFail) {
   }
 }
 
+TEST_F(WholeFleetTest, MembersThatANewServerDoesNotKnowFailBeforeTheyAreReaped) {
+  for (const std::size_t restarted : {0, 4}) {
+    for (std::size_t machine = 0; machine < 7; ++machine) cut_power(machine);
+    ASSERT_TRUE(form("Abbbccc"));
+    std::vector<MemberEventKind> changes;
+    const auto handle =
+        fleet_at(1).view.remote_changes.add([&](const events::Member& row, MemberStatus) {
+          if (row.name == "n005" && row.change) changes.push_back(*row.change);
+        });
+    for (const std::size_t machine : {4, 5, 6}) cut_power(machine);
+    boot(restarted);
+    run_for(3min);
+    EXPECT_EQ(changes, (std::vector{MemberEventKind::failed, MemberEventKind::reap})) << restarted;
+  }
+}
+
+TEST_F(WholeFleetTest, SubscriberRetainsItsRowsWhileItsDirectoryRestartsInAMinority) {
+  ASSERT_TRUE(form("Aabbcc"));
+  block([](std::size_t one, std::size_t other) { return one % size < 2 && other % size >= 2; });
+  run_for(2min);
+  boot(0);
+  run_for(3min);
+  View& view = fleet_at(1).view;
+  EXPECT_TRUE(view.retains(view.members().row_of("n004").value()));
+  run_for(View::minority_time);
+  EXPECT_FALSE(view.stale());
+}
+
 }  // namespace
 }  // namespace starling::fleet
