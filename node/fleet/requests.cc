@@ -22,6 +22,14 @@ void add_key_result(const CellKeyResult& result, const Keyring& own, member::Key
   }
 }
 
+std::vector<std::string> lost_cells(const std::vector<CellInfo>& cells) {
+  std::vector<std::string> names;
+  for (const CellInfo& cell : cells) {
+    if (cell.bridges.empty()) names.push_back(cell.name);
+  }
+  return names;
+}
+
 bool has_bridged_majority(const std::vector<CellInfo>& cells) {
   std::uint64_t reached = 0, lost = 0;
   for (const CellInfo& cell : cells) (cell.bridges.empty() ? lost : reached) += cell.summary.alive;
@@ -316,6 +324,12 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
                    *error = member::format_text("cell {}: {}", cell, reason);
                  },
                  [error, removed, done] { done(*removed ? "" : *error); }};
+    // Only directories list the members of a lost cell.
+    if (!names_cell && !lost_cells(*cells).empty()) {
+      for (const Endpoint& directory : roster_.directories())
+        call(id, {.name = "of a directory", .bridges = {directory}},
+             encode_fields(CellForceLeave{name, prune, false}));
+    }
     for (const CellInfo& cell : *cells) {
       if (!names_cell) call(id, cell, encode_fields(CellForceLeave{name, prune, false}));
       if (cell.name != topology_.options().cell) continue;

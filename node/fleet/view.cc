@@ -178,6 +178,17 @@ std::vector<std::string> View::unreachable_cells() const {
   return cells;
 }
 
+bool View::force_leave(std::string_view name, bool prune) {
+  if (!is_remote(name)) return false;
+  const std::uint32_t index = *rows_->row_of(name);
+  const Source source = sources_[index];
+  if (source.feed->state < CellState::retained) return false;
+  member::MemberView row = row_at(index);
+  row.status = prune ? MemberStatus::none : MemberStatus::left;
+  apply({source.feed, source.attempt}, row);
+  return true;
+}
+
 void View::on_backbone_member(const events::Member& event) {
   const std::string name(event.name);
   if (const auto earlier = bridge_cells_.extract(name)) {

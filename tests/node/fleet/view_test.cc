@@ -77,5 +77,20 @@ TEST_F(FleetTest, SubscriberThatAllDirectoriesRefuseReportsIt) {
   EXPECT_TRUE(within(1min, [&] { return cluster.host(11).logged("No directory accepts") > 0; }));
 }
 
+TEST_F(FleetTest, ForcedLeaveAppliesToAMemberOfALostCell) {
+  const std::size_t agent = in_last_cell(sim::FleetRole::ordinary).front();
+  power_off_last_cell();
+  run_for(5s);
+  for (const bool prune : {false, true}) {
+    std::optional<Error> result;
+    cluster.host(5).node.force_leave(layout.name_of(agent), prune,
+                                     [&](const Error& error) { result = error; });
+    run_for(5s);
+    EXPECT_EQ(result.value().text, "");
+    for (const std::size_t directory : {0, 10, 20})
+      EXPECT_EQ(status_at(directory, agent), prune ? MemberStatus::none : MemberStatus::left);
+  }
+}
+
 }  // namespace
 }  // namespace starling::fleet
