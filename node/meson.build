@@ -90,6 +90,7 @@ endif
 
 fleet_sources = files(
   'cell.cc',
+  'fleet/bridge_exits.cc',
   'fleet/calls.cc',
   'fleet/cell_list.cc',
   'fleet/cell_majority.cc',

@@ -101,6 +101,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
     if (complete() && !majority_.yields())
       directory_server_->accept(std::move(channel), subscribers_max);
   });
+  exits_.emplace(topology, [this] { connect_.after({}); });
   const auto judge = [this](Bytes cell, const std::shared_ptr<Reply>& reply) {
     const auto feed = feeds_.find(as_text(cell));
     if (feed == feeds_.end()) return reply->finish(cell_unknown);
@@ -226,6 +227,7 @@ void View::connect_feeds() {
     std::vector<Endpoint> servers = directory ? feed.live_bridges() : roster_.directories();
     if (!directory || !servers.empty()) {
       feed.state = CellState::live;
+      feed.loss = Loss::unconfirmed;
       feed.roll_call = nullptr;
       feed.present = {feed.server};
     } else if (feed.state == CellState::live) {
@@ -310,14 +312,20 @@ View::CellState View::next_state(const Feed& feed) const {
   if (feed.state == silent) return retained;
   const bool releases =
       elapsed(minority_at_) >= recovery_time || elapsed(alone_at_) >= minority_time;
-  return feed.weight == 0 || releases ? failed : feed.state;
+  return feed.weight == 0 || feed.loss == Loss::by_exit || releases ? failed : feed.state;
 }
 
 bool View::expire_cell(Feed& feed) {
+  if (feed.state == CellState::retained && feed.loss == Loss::unconfirmed &&
+      std::ranges::any_of(feed.bridges, [&](const auto& bridge) {
+        return exits_->has_exited(bridge.first, feed.heard_at);
+      }))
+    feed.loss = Loss::by_exit;
   const CellState state = next_state(feed);
   if (std::exchange(feed.state, state) == state) return false;
   const bool confirmed = has_majority(feed.state_at, majority_.reached_at() >= feed.state_at);
   if (state == CellState::retained && feed.weight > 0) {
+    if (confirmed) feed.loss = Loss::by_majority;
     context_.log.routine("cell").warn(
         "fleet: Cell has failed: cell={} members={}{}", feed.cell, feed.weight,
         confirmed

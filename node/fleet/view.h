@@ -8,6 +8,7 @@
 // applied in short batches, so that lookups do not wait for them. Control thread only.
 #pragma once
 
+#include "node/fleet/bridge_exits.h"
 #include "node/fleet/cell_majority.h"
 #include "node/fleet/feed_server.h"
 #include "node/fleet/name_conflicts.h"
@@ -60,6 +61,8 @@ class View {
     left,  // the backbone has no failed bridge of it
     removed,
   };
+  // The evidence that a cell is not merely cut off.
+  enum class Loss : std::uint8_t { unconfirmed, by_majority, by_exit };
   struct Bridge {
     Endpoint gossip;
     bool live = false;
@@ -77,7 +80,8 @@ class View {
     // For the live rows that the next snapshot lacks: they have departed as the server has.
     MemberStatus missing_status = MemberStatus::failed;
     CellState state = CellState::live;
-    Instant state_at{};  // its last change, or the start of the last roll call
+    Loss loss = Loss::unconfirmed;  // unless it is live
+    Instant state_at{};             // its last change, or the start of the last roll call
     std::unique_ptr<RollCall> roll_call;
     std::vector<Endpoint> present;    // at the last roll call; they replace the bridges
     std::size_t weight = 0;           // its live and retained rows
@@ -153,6 +157,7 @@ class View {
   std::size_t retained_rows_ = 0;
   Instant minority_at_{}, alone_at_{};  // when the directory last lacked a majority, or any peer
   std::list<Call> duplicate_checks_;    // since check_duplicates()
+  std::optional<BridgeExits> exits_;    // on a directory
   FeedServer cell_server_;
   std::unique_ptr<FeedServer> directory_server_;
   // A call names a cell. It has a response if some members may be alive, and otherwise succeeds if

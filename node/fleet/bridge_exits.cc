@@ -1,0 +1,63 @@
+#include "node/fleet/bridge_exits.h"
+
+#include <cerrno>
+
+namespace starling::fleet {
+
+namespace {
+
+// A dial across a partition holds one of the backbone's streams until its timeout.
+constexpr unsigned exit_dials_max = 8;
+// Longer than a suspicion on the largest backbone.
+constexpr Duration bridge_suspicion_time = std::chrono::minutes(3);
+
+}  // namespace
+
+BridgeExits::BridgeExits(Topology& topology, std::function<void()> on_result)
+    : topology_(topology),
+      on_result_(std::move(on_result)),
+      backbone_(topology.backbone_changes.add([this](member::Member* backbone) {
+        suspected_at_.clear();
+        failed_.clear();
+        dials_ = 0;
+        if (backbone != nullptr) backbone->attach(*this);
+      })) {}
+
+void BridgeExits::on_trace(const events::Trace& trace) {
+  if (trace.kind == TraceKind::suspect_started)
+    suspected_at_[std::string(trace.name)] = topology_.cell().context().host.now();
+}
+
+void BridgeExits::on_member(const events::Member& event) {
+  if (!event.change) return;
+  const std::string name(event.name);
+  const auto suspicion = suspected_at_.extract(name);
+  const bool suspected = suspicion && topology_.cell().context().host.now() <
+                                          suspicion.mapped() + bridge_suspicion_time;
+  failed_.erase(name);
+  if (event.change == MemberEventKind::failed && !suspected &&
+      !summary_of(*topology_.backbone()->mirror().find(name)).serf)
+    failed_[name] = {topology_.cell().context().host.now()};
+}
+
+bool BridgeExits::has_exited(const std::string& name, Instant since) {
+  const auto entry = failed_.find(name);
+  if (entry == failed_.end() || entry->second.at < since) return false;
+  Evidence& evidence = entry->second.evidence;
+  if (evidence != Evidence::unsuspected || dials_ == exit_dials_max)
+    return evidence == Evidence::exited;
+  evidence = Evidence::dialed;
+  ++dials_;
+  member::Member& backbone = *topology_.backbone();
+  backbone.commands().send(commands::Join{.at = backbone.mirror().find(name)->endpoint},
+                           [this, name](const events::Done& done) {
+                             --dials_;
+                             if (done.result == CommandResult::refused &&
+                                 done.number == ECONNREFUSED && failed_.contains(name))
+                               failed_[name].evidence = Evidence::exited;
+                             on_result_();
+                           });
+  return false;
+}
+
+}  // namespace starling::fleet

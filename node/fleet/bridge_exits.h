@@ -1,0 +1,42 @@
+// BridgeExits: tells a bridge whose process has exited from one behind a partition.
+//
+// The first has failed without a suspicion, which a minority of the backbone cannot skip, and its
+// host refuses a connection. A refusal alone may come from a firewall. Control thread only.
+#pragma once
+
+#include "node/fleet/topology.h"
+
+namespace starling::fleet {
+
+class BridgeExits final : member::Service {
+ public:
+  // Create it before the backbone starts, which must not be polled after its destruction.
+  // `on_result` is called when has_exited() may have changed.
+  BridgeExits(Topology& topology, std::function<void()> on_result);
+
+  // Returns true if this member of the backbone is known to have exited after `since`. Otherwise
+  // starts to find out, unless too many checks run. Ignores Serf cells, whose other members may
+  // still run.
+  bool has_exited(const std::string& name, Instant since);
+
+ private:
+  enum class Evidence : std::uint8_t { unsuspected, dialed, exited };
+  struct Failure {
+    Instant at;
+    Evidence evidence = Evidence::unsuspected;
+  };
+
+  void on_member(const events::Member& event) override;
+  void on_trace(const events::Trace& trace) override;
+  bool take(const events::User&) override { return false; }
+
+  Topology& topology_;
+  const std::function<void()> on_result_;
+  // Both have at most one entry per row of the backbone.
+  std::map<std::string, Instant> suspected_at_;
+  std::map<std::string, Failure> failed_;
+  unsigned dials_ = 0;
+  member::CallbackHandle backbone_;
+};
+
+}  // namespace starling::fleet
