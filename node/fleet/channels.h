@@ -38,6 +38,7 @@ enum class ChannelKind : std::uint32_t {
   locate = 19,
   backbone_state = 21,
   indirect_roll_call = 22,
+  cell_losses = 23,
 };
 
 class Channels;

@@ -242,20 +242,36 @@ void Requests::request_keys(const CellKeyRequest& request, member::KeyManager::D
   cells_.fetch([this, request, done](const CellList::Result& cells) {
     if (!cells) return done({}, cells.error());
     const auto change = member::key_change_from(request.change);
-    if (!has_bridged_majority(*cells) && change && change != member::KeyChange::install) {
-      return done({},
-                  "no majority of the fleet is reachable, so no key was changed; wait, or "
-                  "remove the lost cells with 'starling force-leave'");
-    }
-    fleet::request_keys(
-        topology_.cell(), request,
-        [this, request, all = *cells, done](const member::KeyOutcome& local, const Error& error) {
-          // No member of this cell has accepted the request, so it is invalid or
-          // denied.
-          if (local.num_err == local.num_resp) return done(local, error);
-          request_remote_keys(request, all, local, error, done);
-        });
+    if (has_bridged_majority(*cells) || !change || change == member::KeyChange::install)
+      return request_own_keys(request, *cells, done);
+    // The fleet may have shrunk in steps, each of which a majority has confirmed.
+    const Id id = ++last_id_;
+    const auto end = [this, id, request, all = *cells, done](std::string_view error) {
+      const bool confirmed = error.empty();
+      finish_step(id);
+      if (confirmed) return request_own_keys(request, all, done);
+      done({},
+           "no majority of the fleet is reachable, so no key was changed; wait, or "
+           "remove the lost cells with 'starling force-leave'");
+    };
+    open_[id].calls.emplace_back(channels_,
+                                 Call::Options{.kind = ChannelKind::cell_losses,
+                                               .servers = roster_.directories(),
+                                               .request = encode_fields(lost_cells(*cells)),
+                                               .failover = true,
+                                               .on_end = end});
   });
+}
+
+void Requests::request_own_keys(const CellKeyRequest& request, const std::vector<CellInfo>& cells,
+                                member::KeyManager::Done done) {
+  fleet::request_keys(topology_.cell(), request,
+                      [=, this](const member::KeyOutcome& local, const Error& error) {
+                        // No member of this cell has accepted the request, so it is invalid or
+                        // denied.
+                        if (local.num_err == local.num_resp) return done(local, error);
+                        request_remote_keys(request, cells, local, error, done);
+                      });
 }
 
 void Requests::request_remote_keys(const CellKeyRequest& request,

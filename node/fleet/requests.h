@@ -67,6 +67,8 @@ class Requests {
   void end_query(Id id);
   void locate_in(const std::vector<CellInfo>& servers, const LocateRequest& request, Located done);
   void query_other_cells(Id id, const member::QueryParams& params, std::size_t ack_bytes_max);
+  void request_own_keys(const CellKeyRequest& request, const std::vector<CellInfo>& cells,
+                        member::KeyManager::Done done);
   void request_remote_keys(const CellKeyRequest& request, const std::vector<CellInfo>& cells,
                            member::KeyOutcome local, const std::string& local_error,
                            member::KeyManager::Done done);

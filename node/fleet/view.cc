@@ -111,6 +111,15 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   };
   failure_server_.emplace(channels,
                           CallServer::Options{.kind = ChannelKind::cell_failure, .handler = judge});
+  const auto confirm = [this](Bytes request, const std::shared_ptr<Reply>& reply) {
+    const auto cells = read_message<std::vector<std::string>>(request);
+    const auto is_confirmed = [this](const std::string& cell) {
+      return feeds_.contains(cell) && feeds_.at(cell).loss != Loss::unconfirmed;
+    };
+    reply->finish(cells && std::ranges::all_of(*cells, is_confirmed) ? "" : "unconfirmed");
+  };
+  loss_server_.emplace(channels,
+                       CallServer::Options{.kind = ChannelKind::cell_losses, .handler = confirm});
   backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
     if (backbone == nullptr) return;
     backbone_rows_ = backbone->mirror().changes().add(

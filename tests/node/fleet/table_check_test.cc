@@ -254,5 +254,20 @@ TEST_F(WholeFleetTest, SubscriberRetainsItsRowsWhileItsDirectoryRestartsInAMinor
   EXPECT_FALSE(view.stale());
 }
 
+TEST_F(WholeFleetTest, CellsThatFailInTurnDoNotBlockTheUseOfAKey) {
+  ASSERT_TRUE(form("Aaabbcc"));
+  for (const std::size_t machine : {3, 5}) {
+    cut_power(machine);
+    cut_power(machine + 1);
+    run_for(1min);
+  }
+  std::uint64_t responses = 0;
+  host(1)->node.request_keys(member::KeyChange::use,
+                             "MDEyMzQ1Njc4OWFiY2RlZg==", [&](const auto& outcome, const Error&) {
+                               responses = outcome.num_resp;
+                             });
+  EXPECT_TRUE(within(1min, [&] { return responses == 3; }));
+}
+
 }  // namespace
 }  // namespace starling::fleet
