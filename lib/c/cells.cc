@@ -42,7 +42,8 @@ class CellMember final : public CellService, member::Service {
     node.member().attach(*this);
     if (node.settings().subscribe.empty()) return;
     node.members().list(cell_.fleet.view.members());
-    rows_ = cell_.fleet.view.members().changes().add([&node](const auto& change) {
+    rows_ = cell_.fleet.view.members().changes().add([this, &node](const auto& change) {
+      mailbox_.on_member(change.event);
       events::Member event = change.event;
       event.number = change.row;
       if (auto changed = node.members().apply(event)) node.report(std::move(*changed));

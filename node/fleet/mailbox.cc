@@ -33,6 +33,13 @@ void Mailbox::send(const std::string& to, Bytes payload, Requests::Done done) {
   });
 }
 
+void Mailbox::on_member(const events::Member& event) {
+  const auto recipient = recipients_.find(event.name);
+  if (recipient != recipients_.end() && event.status == MemberStatus::alive &&
+      recipient->second.address.value_or(event.endpoint) != event.endpoint)
+    fail(std::string(event.name), "recipient has moved to another address; send the message again");
+}
+
 void Mailbox::connect(const std::string& name, Recipient& recipient) {
   recipient.channel = channels_.open(*recipient.address, ChannelKind::messages);
   recipient.acked_bytes = 0;

@@ -41,6 +41,9 @@ class Mailbox {
   // Calls `done` once, possibly at once. `payload` must stay valid until then, and the caller
   // bounds the messages in transit. Fails with not_found, busy, timeout or failed.
   void send(const std::string& to, Bytes payload, Requests::Done done);
+  // Call for each change of a stored member. Forgets its former address, and fails the messages to
+  // that.
+  void on_member(const events::Member& event);
 
   // Returns true if each message has its result.
   bool idle() const {
@@ -76,7 +79,7 @@ class Mailbox {
   Channels& channels_;
   Requests& requests_;
   const Options options_;
-  std::map<std::string, Recipient> recipients_;
+  std::map<std::string, Recipient, std::less<>> recipients_;
   std::list<Sender> senders_;  // bounded by Channels::channels_max
   std::size_t lookups_ = 0, received_bytes_ = 0;
   member::Timer expire_{channels_.context(), [this] { expire(); }};

@@ -106,5 +106,15 @@ TEST_F(MailboxTest, MemberThatOnlyTheDirectoriesHaveLostIsFound) {
   EXPECT_EQ(send(recipient), ErrorCode::ok);
 }
 
+TEST_F(MailboxTest, RecipientAtANewAddressIsLocatedAgain) {
+  ASSERT_EQ(send(recipient), ErrorCode::ok);
+  boxes.erase(35);
+  cluster.power_off(35);
+  run_for(2s);
+  boxes.at(5).on_member(
+      {.status = MemberStatus::alive, .endpoint = address_of(36), .name = recipient});
+  EXPECT_EQ(send(recipient), ErrorCode::not_found);
+}
+
 }  // namespace
 }  // namespace starling::fleet
