@@ -32,6 +32,24 @@ CellMajority::CellMajority(Topology& topology, Channels& channels, RollCalls& ca
       unconfirmed_.erase(std::string(row.name));
     }
   });
+  roles_ = topology.role_changes.add([this] { examine_earlier_failures(); });
+  backbone_ = topology.backbone_changes.add(
+      [this](member::Member*) { earlier_ = EarlierFailures::unexamined; });
+}
+
+void CellMajority::examine_earlier_failures() {
+  if (earlier_ == EarlierFailures::confirmed || !topology_.has_backbone_table()) return;
+  const bool split = topology_.cell().mirror().any_of(
+      {.statuses = {MemberStatus::failed}},
+      [siblings = topology_.siblings()](const member::MemberView& row) {
+        return std::ranges::count(siblings, row.endpoint) > 0;
+      });
+  if (!split) earlier_ = EarlierFailures::confirmed;
+  if (earlier_ != EarlierFailures::unexamined) return;
+  earlier_ = EarlierFailures::doubted;
+  call_ = nullptr;  // it has too few voters
+  indirect_ = nullptr;
+  check();
 }
 
 void CellMajority::check() {
@@ -45,12 +63,12 @@ void CellMajority::check() {
   }
   std::vector<Endpoint> agents = bridges;
   std::size_t voters = 1;
+  const bool doubts = earlier_ == EarlierFailures::doubted;
   member::MembersMirror::Walk walk;
   cell.mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
-    const bool live = member::is_live_status(row.status);
-    if (row.name == cell.name() || !(live || is_unconfirmed(row.name)) ||
-        !topology_.can_bridge(row))
-      return;
+    const bool votes = member::is_live_status(row.status) || is_unconfirmed(row.name) ||
+                       (doubts && row.status == MemberStatus::failed);
+    if (row.name == cell.name() || !votes || !topology_.can_bridge(row)) return;
     ++voters;
     if (std::ranges::count(bridges, row.endpoint) == 0) agents.push_back(row.endpoint);
   });
@@ -130,6 +148,8 @@ void CellMajority::finish(const Names& failed, Verdict verdict) {
   if (verdict == Verdict::retains && unconfirmed_.empty()) verdict = Verdict::confirms;
   const bool changed = std::exchange(verdict_, verdict) != verdict;
   if (verdict == Verdict::confirms) topology_.set_minority(std::nullopt);
+  if (verdict == Verdict::confirms && earlier_ == EarlierFailures::doubted)
+    earlier_ = EarlierFailures::confirmed;
   if (changed && retains()) {
     retains_since_ = topology_.cell().context().host.now();
     for (const std::string& name : unconfirmed_) changes.notify(name);

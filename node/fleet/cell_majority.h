@@ -48,7 +48,11 @@ class CellMajority {
 
  private:
   using Names = std::set<std::string, std::less<>>;
+  // An ordinary agent does not confirm failures. If it joins the backbone of a split cell, the
+  // members that it has failed before count until it is known to be on the largest side.
+  enum class EarlierFailures : std::uint8_t { unexamined, doubted, confirmed };
   enum class Verdict : std::uint8_t { confirms, retains, yields };
+  void examine_earlier_failures();
   void judge_minority(const Names& failed, std::vector<Endpoint> present);
   void serve(Bytes message, Reply& reply);
   void finish(const Names& failed, Verdict verdict);
@@ -58,13 +62,14 @@ class CellMajority {
   RollCalls& calls_;
   Names unconfirmed_;
   Verdict verdict_ = Verdict::confirms;
+  EarlierFailures earlier_ = EarlierFailures::unexamined;
   Instant retains_since_{};
   Instant reached_at_ = Instant::min();
   std::unique_ptr<RollCall> call_;  // set until the verdict
   std::unique_ptr<Call> indirect_;
   CallServer server_;
   member::Timer check_;
-  member::CallbackHandle rows_;
+  member::CallbackHandle rows_, roles_, backbone_;
 };
 
 }  // namespace starling::fleet

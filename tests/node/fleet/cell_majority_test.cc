@@ -37,6 +37,8 @@ TEST_F(FleetTest, LargestOfThreeMinoritiesServesTheCell) {
   EXPECT_FALSE(cluster.fleet_node(0).view.stale());
   for (const auto& [agent, side] : sides)
     EXPECT_EQ(status_at(0, agent), side == 0 ? MemberStatus::alive : MemberStatus::failed) << agent;
+  for (const std::size_t bridge : in_last_cell(sim::FleetRole::bridge))
+    EXPECT_EQ(cluster.fleet_node(bridge).majority.yields(), sides[bridge] != 0) << bridge;
 }
 
 }  // namespace
