@@ -114,7 +114,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   const auto confirm = [this](Bytes request, const std::shared_ptr<Reply>& reply) {
     const auto cells = read_message<std::vector<std::string>>(request);
     const auto is_confirmed = [this](const std::string& cell) {
-      return feeds_.contains(cell) && feeds_.at(cell).loss != Loss::unconfirmed;
+      return feeds_.contains(cell) && feeds_.at(cell).loss == Loss::by_majority;
     };
     reply->finish(cells && std::ranges::all_of(*cells, is_confirmed) ? "" : "unconfirmed");
   };

@@ -163,7 +163,7 @@ class View {
   // A call names a cell. It has a response if some members may be alive, and otherwise succeeds if
   // the directory has seen all of them fail.
   std::optional<CallServer> failure_server_;
-  // A call lists cells. It succeeds if the loss of each is confirmed.
+  // A call lists cells. It succeeds if a majority has confirmed the loss of each.
   std::optional<CallServer> loss_server_;
   member::Timer connect_, apply_, probe_, recheck_;
   member::CallbackHandle cell_rows_, backbone_, backbone_rows_, confirmations_, yielded_;
