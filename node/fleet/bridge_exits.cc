@@ -10,6 +10,7 @@ namespace {
 constexpr unsigned exit_dials_max = 8;
 // Longer than a suspicion on the largest backbone.
 constexpr Duration bridge_suspicion_time = std::chrono::minutes(3);
+constexpr Duration exit_burst_pause = std::chrono::seconds(10);
 
 }  // namespace
 
@@ -24,25 +25,25 @@ BridgeExits::BridgeExits(Topology& topology, std::function<void()> on_result)
       })) {}
 
 void BridgeExits::on_trace(const events::Trace& trace) {
-  if (trace.kind == TraceKind::suspect_started)
-    suspected_at_[std::string(trace.name)] = topology_.cell().context().host.now();
+  if (trace.kind == TraceKind::process_ended) exit_seen_at_ = now();
+  if (trace.kind == TraceKind::suspect_started) suspected_at_[std::string(trace.name)] = now();
 }
 
 void BridgeExits::on_member(const events::Member& event) {
   if (!event.change) return;
   const std::string name(event.name);
   const auto suspicion = suspected_at_.extract(name);
-  const bool suspected = suspicion && topology_.cell().context().host.now() <
-                                          suspicion.mapped() + bridge_suspicion_time;
+  const bool suspected = suspicion && now() < suspicion.mapped() + bridge_suspicion_time;
   failed_.erase(name);
-  if (event.change == MemberEventKind::failed && !suspected &&
-      !summary_of(*topology_.backbone()->mirror().find(name)).serf)
-    failed_[name] = {topology_.cell().context().host.now()};
+  if (event.change != MemberEventKind::failed || suspected) return;
+  burst_ = now() < std::exchange(burst_at_, now()) + exit_burst_pause ? burst_ + 1 : 1;
+  if (!summary_of(*topology_.backbone()->mirror().find(name)).serf) failed_[name] = {now()};
 }
 
 bool BridgeExits::has_exited(const std::string& name, Instant since) {
   const auto entry = failed_.find(name);
   if (entry == failed_.end() || entry->second.at < since) return false;
+  if (exit_seen_at_ < since && burst_ < topology_.backbone()->mirror().living()) return false;
   Evidence& evidence = entry->second.evidence;
   if (evidence != Evidence::unsuspected || dials_ == exit_dials_max)
     return evidence == Evidence::exited;

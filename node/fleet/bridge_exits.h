@@ -1,7 +1,8 @@
 // BridgeExits: tells a bridge whose process has exited from one behind a partition.
 //
-// The first has failed without a suspicion, which a minority of the backbone cannot skip, and its
-// host refuses a connection. A refusal alone may come from a firewall. Control thread only.
+// The first has failed without a suspicion, and its host refuses a connection. A firewall has the
+// same effect beside a majority of the backbone, so such a majority must also have seen an exit.
+// Control thread only.
 #pragma once
 
 #include "node/fleet/topology.h"
@@ -26,6 +27,7 @@ class BridgeExits final : member::Service {
     Evidence evidence = Evidence::unsuspected;
   };
 
+  Instant now() const { return topology_.cell().context().host.now(); }
   void on_member(const events::Member& event) override;
   void on_trace(const events::Trace& trace) override;
   bool take(const events::User&) override { return false; }
@@ -35,6 +37,10 @@ class BridgeExits final : member::Service {
   // Both have at most one entry per row of the backbone.
   std::map<std::string, Instant> suspected_at_;
   std::map<std::string, Failure> failed_;
+  // The failures without a suspicion that have followed each other closely, and the latest.
+  std::size_t burst_ = 0;
+  Instant burst_at_{};
+  Instant exit_seen_at_ = Instant::min();  // by this member, as an observer
   unsigned dials_ = 0;
   member::CallbackHandle backbone_;
 };

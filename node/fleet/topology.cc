@@ -65,7 +65,10 @@ EngineOptions backbone_options(EngineOptions options, const FleetOptions& fleet)
   options.shards = 1;
   options.ungrouped = false;
   options.hosted = std::vector<HostedMember>();
-  options.traces = fleet.directory ? trace_bit(TraceKind::suspect_started) : 0;  // BridgeExits
+  // For BridgeExits.
+  options.traces = fleet.directory
+                       ? trace_bit(TraceKind::suspect_started) | trace_bit(TraceKind::process_ended)
+                       : 0;
   options.swim.streams = true;
   options.events = {};
   options.capacity.members_max = 65'536;
