@@ -60,7 +60,9 @@ void reset_attempts(LogRepair& repair) {
 // log is exempt, because a slow cell must not burden the others.
 bool asks_other_cells(const LogState& state, const SenderLog& log) {
   const LogRepair& repair = log.repair;
-  return log.id.is_fleet() && (repair.gone_responses > 0 || repair.sender_lacks) &&
+  const bool cell_lacks = repair.gone_responses >= repair_gone_responses ||
+                          (repair.sender_lacks && repair.attempts >= 2 * repair_round_attempts);
+  return log.id.is_fleet() && cell_lacks &&
          (repair.remote_attempts < repair_round_attempts || repair.cookie_retry) &&
          !log.reporting.counted_busy && has_remote_source(state);
 }
@@ -78,18 +80,23 @@ std::optional<Endpoint> choose_repair_peer(LogState& state, Instant now, SenderL
   const std::optional<Endpoint> sender = sender_or_origin(state, log);
   if (turn == 3 && sender) return sender;
   std::optional<Endpoint> random = state.random_peer();
-  if (log.id.is_fleet() && !state.cells.occupied().empty() && (!random || state.rng.below(2) == 0))
-    random = state.cells.random_candidate(state.rng);
+  if (log.id.is_fleet() && !state.cells.occupied().empty() &&
+      (!random || state.rng.below(2) == 0)) {
+    const auto bridges = state.cells.get(0, own_bridges_branch).candidates();
+    random = bridges.empty() ? state.cells.random_candidate(state.rng)
+                             : bridges[state.rng.below(bridges.size())].at;
+  }
   return random ? random : sender;
 }
 
 void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t end) {
   LogRepair& repair = log.repair;
+  const bool counts = !repair.cookie_retry && !asks_other_cells(state, log);
   const std::optional<Endpoint> peer = choose_repair_peer(state, now, log);
   if (repair.pending && repair.asked_sender && repair.attempts >= stalled_repair_attempts &&
       state.sender_endpoint(log))
     state.report_stall(now, repair.asked, false);
-  if (!repair.cookie_retry) ++repair.attempts;
+  if (counts) ++repair.attempts;
   repair.repeated = repair.cookie_retry;
   repair.due = now + repair_timeout_max;
   if (!peer) return;
@@ -294,7 +301,7 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
       if (repair.sender_lacks) return;
     }
     repair.sender_lacks |= repair.asked_sender;
-    if (++repair.gone_responses <= repair_round_attempts) repair.due = now;
+    if (++repair.gone_responses <= repair_round_attempts + repair.remote_attempts) repair.due = now;
   } else if (status.own && status.head.packet == log.received_end) {
     log.head = status.head;  // another peer has claimed packets that do not exist
   } else if (status.own && status.head.packet < log.received_end) {
