@@ -38,6 +38,9 @@ class FeedServer {
   // To serve subscriptions, call this with a row's tags just before the mirror changes the row.
   void before_change(std::string_view tags) { earlier_subscribers_ = subscribers_of(tags); }
 
+  // While the mirror is loading further rows, a name that it lacks gets no response.
+  void set_loading(bool loading) { is_loading_ = loading; }
+
  private:
   using ClientId = std::uint64_t;
   struct Client {
@@ -57,6 +60,7 @@ class FeedServer {
   member::MembersMirror& rows_;
   const Export exported_;
   member::Timer continue_;
+  bool is_loading_ = false;
   ClientId last_id_ = 0;
   std::map<ClientId, Client> clients_;
   std::set<ClientId> loading_, unfiltered_;

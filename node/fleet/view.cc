@@ -174,6 +174,7 @@ void View::update_status() {
     usable &= !feed.refused;
     stale_ |= !feed.current && feed.state <= CellState::silent;
   }
+  if (directory_server_) directory_server_->set_loading(!loaded);
   if (loaded) feeds_loaded_ = feeds_.size();
   // A new cell does not interrupt lookups, but a merge with a larger fleet does.
   complete_ = usable && (loaded || (complete_ && feeds_.size() <= 2 * feeds_loaded_ + 1));
@@ -246,7 +247,10 @@ void View::connect_feeds() {
       if (feed.state == CellState::removed) feeds_.erase(entry);
       return connect_.after({});  // one cell per poll, because a zone has hundreds
     }
-    if (feed.current && now >= feed.review_at) review_missing_rows(feed);
+    if (feed.current && now >= feed.review_at) {
+      review_missing_rows(feed);
+      return connect_.after({});
+    }
     const bool has_space_again = feed.refused && rows_->size() < topology_.options().rows_max;
     if (feed.channel && (has_space_again || std::ranges::count(servers, feed.server) == 0)) {
       disconnect(feed, {});
@@ -440,10 +444,8 @@ void View::review_missing_rows(Feed& feed) {
     const member::MemberView row = row_at(index);
     if (now >= feed.loaded_at + (sources_[index].weighs ? minority_time : left_cell_time)) {
       apply({&feed, feed.attempts}, {.name = row.name});
-    } else if (feed.cell.empty()) {
-      feed.channel->send(row.name);
-    } else {
-      depart(index);
+    } else if (sources_[index].weighs) {
+      feed.cell.empty() ? feed.channel->send(row.name) : depart(index);
     }
   }
 }
