@@ -332,19 +332,31 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
       if (!found->bridges.empty()) return done("cell " + cell + " has live bridges");
     }
     // The failure of a cell matters only if no other cell lists the member.
-    const auto error = std::make_shared<std::string>();
-    const auto removed = std::make_shared<bool>();
+    struct Outcome {
+      bool by_cell = false, by_directory = false;
+      std::string cell_error, directory_error;
+    };
+    const auto outcome = std::make_shared<Outcome>();
+    const auto on_removal = [outcome](std::string_view cell, Bytes) {
+      (cell.empty() ? outcome->by_directory : outcome->by_cell) = true;
+    };
+    const auto on_failure = [outcome](std::string_view cell, std::string_view reason) {
+      if (cell.empty()) {
+        outcome->directory_error = member::format_text("a directory: {}; retry", reason);
+      } else {
+        outcome->cell_error = member::format_text("cell {}: {}", cell, reason);
+      }
+    };
     const Id id = ++last_id_;
-    open_[id] = {ChannelKind::force_leave, [removed](std::string_view, Bytes) { *removed = true; },
-                 [error](std::string_view cell, std::string_view reason) {
-                   *error = member::format_text("cell {}: {}", cell, reason);
-                 },
-                 [error, removed, done] { done(*removed ? "" : *error); }};
+    open_[id] = {ChannelKind::force_leave, on_removal, on_failure, [outcome, done] {
+                   done(outcome->by_directory ? outcome->directory_error
+                        : outcome->by_cell    ? ""
+                                              : outcome->cell_error);
+                 }};
     // Only directories list the members of a lost cell.
-    if (!names_cell && !lost_cells(*cells).empty()) {
-      for (const Endpoint& directory : roster_.directories())
-        call(id, {.name = "of a directory", .bridges = {directory}},
-             encode_fields(CellForceLeave{name, prune, false}));
+    for (const Endpoint& directory : roster_.directories()) {
+      if (!names_cell)
+        call(id, {.bridges = {directory}}, encode_fields(CellForceLeave{name, prune, false}));
     }
     for (const CellInfo& cell : *cells) {
       if (!names_cell) call(id, cell, encode_fields(CellForceLeave{name, prune, false}));

@@ -193,7 +193,8 @@ bool View::force_leave(std::string_view name, bool prune) {
   if (!is_remote(name)) return false;
   const std::uint32_t index = *rows_->row_of(name);
   const Source source = sources_[index];
-  if (source.feed->state < CellState::retained) return false;
+  const bool missing = source.feed->current && source.attempt != source.feed->attempts;
+  if (!directory_server_ || (source.feed->state < CellState::retained && !missing)) return false;
   member::MemberView row = row_at(index);
   row.status = prune ? MemberStatus::none : MemberStatus::left;
   apply({source.feed, source.attempt}, row);

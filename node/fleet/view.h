@@ -45,7 +45,8 @@ class View {
   std::vector<Endpoint> starling_members(std::string_view cell) const;
   // On a directory, returns the cells that have no live bridge.
   std::vector<std::string> unreachable_cells() const;
-  // On a directory, marks or removes a member of a lost cell. Returns false for any other name.
+  // On a directory, marks or removes a member that no cell lists any longer. Otherwise returns
+  // false.
   bool force_leave(std::string_view name, bool prune);
 
   // Reports each change to a member of another cell, with its earlier status.
