@@ -351,9 +351,12 @@ void KeyManager::on_response(std::string_view from, std::string_view payload) {
       response->keys.for_each([&](Bytes key) { ++(*outcome_.keys)[std::string(as_text(key))]; });
     }
   }
-  if (outcome_.num_resp != outcome_.num_nodes) return;
+  // After a join or a retry, equal counts may hide a missing member.
+  if (outcome_.num_resp != outcome_.num_nodes || members_.living() > outcome_.num_nodes ||
+      !retried_.empty())
+    return;
   if (ticket_ != 0) query_manager_.forget(std::exchange(ticket_, 0));
-  retry_missing();  // a new member may have responded in place of another
+  end_request(outcome_error());
 }
 
 void KeyManager::end_request(const Error& error) {
