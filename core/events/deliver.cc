@@ -143,7 +143,11 @@ bool waits_for_comparison(LogState& state, Instant now, SenderLog& log) {
 
 // A member that resumes has yet to learn of the runs of its downtime.
 bool waits_for_survey(const LogState& state, Instant now, const SenderLog& log) {
-  if (!state.shard.options.events.joined_at || state.surveyed) return false;
+  if (!state.shard.options.events.joined_at) return false;
+  // The survey has not covered a cell that returns later, whose packets can overtake its heads.
+  if (state.surveyed)
+    return log.id.is_fleet() &&
+           now < state.cell_probed_at + new_run_delay + 2 * state.typical_round_trip[1];
   return has_peers(state, log.id) ||
          (!log.skipped && now < state.shard.created + first_peer_wait_max);
 }

@@ -232,6 +232,7 @@ struct LogState {
   DowntimeWalk downtime_walk;
   std::uint32_t runs_version = 1;  // changes when the order among a sender's runs may change
   bool surveyed = false;           // this node has had all heads of one peer; see survey_heads()
+  Instant cell_probed_at = Instant::min();  // the last comparison with a cell that has returned
 
   // A FIFO queue of the indexes of logs that have work to do.
   std::span<std::uint32_t> ready;
