@@ -122,6 +122,13 @@ RunOrder order_among_runs(LogState& state, const SenderLog& log) {
   return order;
 }
 
+void compare_before_run(LogState& state, Instant now, SenderLog& log, const Endpoint& peer,
+                        bool fleet) {
+  state.comparison.probe(now, peer, fleet);
+  log.ordering.compared_until =
+      now + new_run_delay + 2 * std::max(state.round_trip(peer, {}), state.typical_round_trip[0]);
+}
+
 // This member may have missed the end of the earlier run, which the restarted sender does not know.
 // It therefore compares its heads with another peer before it starts the new run.
 bool waits_for_comparison(LogState& state, Instant now, SenderLog& log) {
@@ -132,10 +139,7 @@ bool waits_for_comparison(LogState& state, Instant now, SenderLog& log) {
         log.id.is_fleet() && !sender ? random_remote_peer(state) : std::nullopt;
     const std::optional<Endpoint> peer = remote ? remote : state.random_peer();
     if (!peer || (peer == sender && draws + 1 < comparison_peer_draws)) continue;
-    state.comparison.probe(now, *peer, remote.has_value());
-    log.ordering.compared_until =
-        now + new_run_delay +
-        2 * std::max(state.round_trip(*peer, {}), state.typical_round_trip[0]);
+    compare_before_run(state, now, log, *peer, remote.has_value());
     return true;
   }
   return false;
@@ -150,6 +154,17 @@ bool waits_for_survey(const LogState& state, Instant now, const SenderLog& log) 
            now < state.cell_probed_at + new_run_delay + 2 * state.typical_round_trip[1];
   return has_peers(state, log.id) ||
          (!log.skipped && now < state.shard.created + first_peer_wait_max);
+}
+
+// That survey may have covered only the member's own cell. If a peer has had to repair the
+// start of a run, it may also know an earlier one.
+bool waits_for_source(LogState& state, Instant now, SenderLog& log) {
+  if (log.ordering.compared_until != Instant::max()) return now < log.ordering.compared_until;
+  if (!log.id.is_fleet() || !state.shard.options.events.joined_at || log.repair.asked.port == 0 ||
+      log.repair.source.port == 0)
+    return false;
+  compare_before_run(state, now, log, log.repair.source, !state.peer(log.repair.source).in_cell);
+  return true;
 }
 
 Instant handle_late_log(LogState& state, Instant now, SenderLog& log, const SenderLog& newer) {
@@ -187,7 +202,8 @@ Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
       return handle_late_log(state, now, log, *order.superseded_by);
     if (!own && !log.started && waits_for_survey(state, now, log))
       return now + delivery_recheck_max;
-    if (order.has_earlier && !log.started && waits_for_comparison(state, now, log)) {
+    if (!log.started && (order.has_earlier ? waits_for_comparison(state, now, log)
+                                           : waits_for_source(state, now, log))) {
       return log.ordering.compared_until;
     }
     if (order.earlier_pending) return now + delivery_recheck_max;

@@ -9,7 +9,8 @@ namespace {
 struct RestartedConsumer : NodeCluster, private sim::Client {
   using Names = std::vector<std::string>;
 
-  explicit RestartedConsumer(std::uint32_t shards = 1) : NodeCluster(1, shards), Client(world) {}
+  explicit RestartedConsumer(std::uint32_t shards = 1, std::uint64_t seed = 1)
+      : NodeCluster(seed, shards), Client(world) {}
   void send(std::size_t machine, const std::string& name, std::size_t bytes = 10) {
     const std::string payload(bytes, 'x');
     host(machine)->member().commands().send(
@@ -460,8 +461,12 @@ TEST(Checkpoints, CellThatRestartsTogetherLearnsOfTheDowntimeFromAnother) {
 }
 
 TEST(Checkpoints, GroupThatRestartsInAPartitionGetsAnEarlierRunOrAGap) {
-  for (const std::string role : {"flat", "bridge", "member"}) {
-    RestartedConsumer cluster;
+  // The bridge receives the new run as its cell returns, or with seed 3 by a repair.
+  const std::pair<std::string, std::uint64_t> cases[] = {
+      {"flat", 1}, {"bridge", 1}, {"bridge", 3}, {"member", 1}};
+  for (const auto& each : cases) {
+    const std::string& role = each.first;
+    RestartedConsumer cluster(1, each.second);
     const auto boot = [&](std::size_t machine) {
       NodeSetup setup{.options = {.retry_join = {"n001"}}};
       if (machine == 2 && role == "member") setup.options.tags[fleet::bridge_tag] = "no";
