@@ -296,6 +296,11 @@ member::Handover Cell::finish(member::Handover cell) {
   return peers == unacked ? acked : std::max(cell, peers);
 }
 
+bool Cell::announce_leave() {
+  if (!leave_) leave_.emplace(fleet.channels, node_.member().name(), fleet.roster.directories());
+  return leave_->finished();
+}
+
 bool Cell::removes_locally(std::string_view name) {
   const auto row = node_.member().mirror().find(name);
   // A failed sequencer keeps its topics until it has also left the backbone.

@@ -51,6 +51,7 @@ class Cell final : private Fleet {
                                 std::move(done));
   }
   member::Handover finish(member::Handover cell) override;
+  bool announce_leave() override;
 
   // Receives the answer of a placement request, and whether a seed has responded.
   using Placed = std::function<void(const std::expected<fleet::Placement, std::string>&,
@@ -75,6 +76,7 @@ class Cell final : private Fleet {
   member::Context& context_ = node_.member().context();
   const IsOwn is_own_;
   std::list<std::unique_ptr<fleet::Call>> placements_;
+  std::optional<fleet::LeaveAnnouncement> leave_;
   std::list<fleet::RollCall> seed_roll_calls_;
   std::vector<std::pair<member::JoinTarget, member::Lookup>> awaiting_cell_;
   member::CallbackHandle roles_, bridge_tags_;

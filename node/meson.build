@@ -98,6 +98,7 @@ fleet_sources = files(
   'fleet/event_routes.cc',
   'fleet/events.cc',
   'fleet/feed_server.cc',
+  'fleet/leave_notices.cc',
   'fleet/mailbox.cc',
   'fleet/messages.cc',
   'fleet/name_conflicts.cc',

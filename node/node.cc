@@ -263,7 +263,8 @@ std::string Node::service_fault() const {
 // ---- leaving and stopping -----------------------------------------------------------------------
 
 void Node::drain(Instant until, std::function<void(const char* obstacle)> then) {
-  const bool drained = member_.user_events().drained() &&
+  const bool announced = phase_ != Phase::draining || fleet_ == nullptr || fleet_->announce_leave();
+  const bool drained = announced && member_.user_events().drained() &&
                        std::ranges::all_of(member_.services(), &member::Service::drained);
   if (drained) return then(nullptr);
   if (context_.host.now() >= until) {

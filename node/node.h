@@ -62,6 +62,9 @@ class Fleet {
                             member::KeyManager::Done done) = 0;
   // Returns the fleet's result if Member::finish_events() had `cell`.
   virtual member::Handover finish(member::Handover cell) = 0;
+  // Called repeatedly before a leave is broadcast. Returns true once the directories have been
+  // notified, or have failed to respond.
+  virtual bool announce_leave() = 0;
 };
 
 class Node final : private member::Service {

@@ -39,6 +39,7 @@ enum class ChannelKind : std::uint32_t {
   backbone_state = 21,
   indirect_roll_call = 22,
   cell_losses = 23,
+  leave_notice = 24,
 };
 
 class Channels;

@@ -101,6 +101,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
     if (complete() && !majority_.yields())
       directory_server_->accept(std::move(channel), subscribers_max);
   });
+  notices_.emplace(channels, *rows_);
   exits_.emplace(topology, [this] { connect_.after({}); });
   const auto judge = [this](Bytes cell, const std::shared_ptr<Reply>& reply) {
     const auto feed = feeds_.find(as_text(cell));
@@ -205,9 +206,6 @@ void View::on_backbone_member(const events::Member& event) {
   const std::string name(event.name);
   if (const auto earlier = bridge_cells_.extract(name)) {
     Feed& feed = feeds_[earlier.mapped()];
-    const bool leaves = event.status == MemberStatus::leaving || event.status == MemberStatus::left;
-    if (leaves && feed.bridges[name].gossip == feed.server)
-      feed.missing_status = MemberStatus::left;
     feed.bridges.erase(name);
     feed.forgotten = is_inherited(event.versions);
   }
@@ -406,7 +404,6 @@ void View::apply_message(Feed& feed, Bytes message) {
   if (static_cast<RowKind>(message.front()) == RowKind::end_of_snapshot && !feed.current) {
     feed.loaded_at = context_.host.now();
     review_missing_rows(feed);
-    feed.missing_status = MemberStatus::failed;
     feed.failures = 0;
     feed.loaded = feed.current = true;
     return connect_.after({});
@@ -451,11 +448,16 @@ void View::review_missing_rows(Feed& feed) {
   }
 }
 
+bool View::is_leaving(const member::MemberView& row) const {
+  return row.status == MemberStatus::leaving ||
+         (row.status == MemberStatus::alive && notices_ && notices_->has(row.endpoint));
+}
+
 void View::depart(std::uint32_t index) {
   const Source source = sources_[index];
   member::MemberView row = row_at(index);
-  if (row.status == MemberStatus::alive) row.status = source.feed->missing_status;
-  if (row.status == MemberStatus::leaving) row.status = MemberStatus::left;
+  if (member::is_live_status(row.status))
+    row.status = is_leaving(row) ? MemberStatus::left : MemberStatus::failed;
   apply({source.feed, source.attempt}, row);
 }
 
@@ -611,7 +613,10 @@ void View::expire_rows(Feed& feed, CellState state, bool confirmed) {
     if (sources_[index].attempt == feed.attempts) continue;
     if (state < CellState::left && !sources_[index].weighs) continue;
     member::MemberView row = row_at(index);
-    const bool leaves = state == CellState::left || row.status == MemberStatus::leaving;
+    // A live member that could have sent a notice may have crashed just before its cell left.
+    const bool leaves =
+        is_leaving(row) ||
+        (state == CellState::left && (row.status != MemberStatus::alive || is_serf_member(row)));
     row.status = state == CellState::removed ? MemberStatus::none
                  : leaves                    ? MemberStatus::left
                                              : MemberStatus::failed;

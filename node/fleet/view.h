@@ -11,6 +11,7 @@
 #include "node/fleet/bridge_exits.h"
 #include "node/fleet/cell_majority.h"
 #include "node/fleet/feed_server.h"
+#include "node/fleet/leave_notices.h"
 #include "node/fleet/name_conflicts.h"
 #include "node/fleet/roster.h"
 
@@ -78,8 +79,6 @@ class View {
     Instant retry_at{};
     Instant heard_at = Instant::min();                // the last frame
     Instant loaded_at{}, review_at = Instant::max();  // see review_missing_rows()
-    // For the live rows that the next snapshot lacks: they have departed as the server has.
-    MemberStatus missing_status = MemberStatus::failed;
     CellState state = CellState::live;
     Loss loss = Loss::unconfirmed;  // unless it is live
     Instant state_at{};             // its last change, or the start of the last roll call
@@ -134,6 +133,7 @@ class View {
   void expire_rows(Feed& feed, CellState state, bool confirmed);
   void expire_hidden_rows(const Feed& feed);
   void review_missing_rows(Feed& feed);
+  bool is_leaving(const member::MemberView& row) const;
   void depart(std::uint32_t index);
   void check_duplicate(const member::MemberView& listed, const member::MemberView& rival);
   void check_duplicates();
@@ -156,9 +156,10 @@ class View {
   bool complete_ = true, loading_ = false, stale_ = false;
   std::size_t feeds_loaded_ = 0;  // when the view last had all snapshots
   std::size_t retained_rows_ = 0;
-  Instant minority_at_{}, alone_at_{};  // when the directory last lacked a majority, or any peer
-  std::list<Call> duplicate_checks_;    // since check_duplicates()
-  std::optional<BridgeExits> exits_;    // on a directory
+  Instant minority_at_{}, alone_at_{};   // when the directory last lacked a majority, or any peer
+  std::list<Call> duplicate_checks_;     // since check_duplicates()
+  std::optional<BridgeExits> exits_;     // on a directory
+  std::optional<LeaveNotices> notices_;  // on a directory
   FeedServer cell_server_;
   std::unique_ptr<FeedServer> directory_server_;
   // A call names a cell. It has a response if some members may be alive, and otherwise succeeds if

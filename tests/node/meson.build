@@ -7,6 +7,7 @@ node_tests = files(
   'fleet/channels_test.cc',
   'fleet/events_test.cc',
   'fleet/feed_server_test.cc',
+  'fleet/leave_notices_test.cc',
   'fleet/mailbox_test.cc',
   'fleet/messages_test.cc',
   'fleet/name_conflicts_test.cc',

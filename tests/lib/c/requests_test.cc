@@ -39,6 +39,7 @@ struct FleetThatCountsAcks final : node::Fleet {
   bool is_joined() override { return true; }
   node::ViewStatus view() override { return {}; }
   bool removes_locally(std::string_view) override { return true; }
+  bool announce_leave() override { return true; }
   void force_leave(const std::string&, bool, node::Done) override {}
   void forget_query(member::QueryTicket) override {}
   void request_keys(std::optional<member::KeyChange>, const std::string&,

@@ -1,75 +1,9 @@
 #include "node/fleet/table_check.h"
 
-#include "tests/node/node_cluster.h"
+#include "tests/node/fleet/whole_fleet.h"
 
 namespace starling::fleet {
 namespace {
-
-using namespace std::chrono_literals;
-
-// Machines without data directories, so that a restart keeps no contacts.
-struct WholeFleetTest : testing::Test, node::NodeCluster {
-  // Each letter is the cell of one machine. A capital one is a directory and a seed.
-  bool form(std::string letters) {
-    cells = std::move(letters);
-    for (std::size_t machine = 0; machine < cells.size(); ++machine) boot(machine);
-    run_for(30s);
-    return all_ready();
-  }
-  void boot(std::size_t machine) {
-    cut_power(machine);
-    node::NodeSetup setup{
-        .options = {.tags = {{"svc.web", "80"}}},
-        .cell = FleetOptions{.cell = std::string(1, static_cast<char>(cells[machine] | ' ')),
-                             .directory = cells[machine] < 'a'},
-        .kv = false};
-    setup.options.reconnect_timeout = reconnect_timeout;
-    if (!setup.cell->directory) setup.cell->subscriptions = {"svc.web"};
-    for (std::size_t seed = 0; seed < cells.size(); ++seed) {
-      if (cells[seed] < 'a') setup.options.retry_join.push_back(sim::name_of(sim::node_id(seed)));
-    }
-    world.start(sim::node_id(machine), std::move(setup));
-  }
-  // Drops the traffic between two ports, in both directions. Backbone ports begin at `size`.
-  void block(const std::function<bool(std::size_t, std::size_t)>& blocks) {
-    world.links().add_rule(
-        ++rules, {.action = [=](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
-          return blocks(index_of(from), index_of(to)) || blocks(index_of(to), index_of(from))
-                     ? sim::LinkAction::drop
-                     : sim::LinkAction::pass;
-        }});
-  }
-  Node& fleet_at(std::size_t machine) { return host(machine)->cell->fleet; }
-  MemberStatus status_at(std::size_t observer, std::size_t subject) {
-    return host(observer)
-        ->members()
-        .find(sim::name_of(sim::node_id(subject)))
-        .value_or(member::MemberView{})
-        .status;
-  }
-  // Restarts these machines at once, and expects that no ready agent omits any of the others.
-  void restart(const std::set<std::size_t>& machines, Duration downtime) {
-    for (const std::size_t machine : machines) cut_power(machine);
-    run_for(downtime);
-    for (const std::size_t machine : machines) boot(machine);
-    for (int step = 0; step < 800; ++step) {
-      run_for(50ms);
-      for (std::size_t observer = 0; observer < cells.size(); ++observer) {
-        if (!host(observer)->ready() || !fleet_at(observer).view.complete()) continue;
-        for (std::size_t subject = 0; subject < cells.size(); ++subject) {
-          ASSERT_TRUE(machines.contains(subject) ||
-                      status_at(observer, subject) == MemberStatus::alive)
-              << observer << " omits " << subject << " at step " << step << " after "
-              << downtime / 1ms;
-        }
-      }
-    }
-  }
-
-  std::string cells;
-  Duration reconnect_timeout = 24h;
-  std::uint32_t rules = 0;
-};
 
 TEST_F(WholeFleetTest, NewDirectoryListsACellWithoutTheBackboneUntilItIsRemoved) {
   ASSERT_TRUE(form("Aabbcc"));

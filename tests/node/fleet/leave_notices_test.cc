@@ -1,0 +1,62 @@
+#include "node/fleet/leave_notices.h"
+
+#include "tests/node/fleet/whole_fleet.h"
+
+namespace starling::fleet {
+namespace {
+
+TEST_F(WholeFleetTest, CrashDuringTheLeaveOfItsCellIsTheOnlyFailure) {
+  for (const bool returns : {false, true}) {
+    for (std::size_t machine = 0; machine < 8; ++machine) cut_power(machine);
+    ASSERT_TRUE(form("Aabbbbbb"));
+    std::size_t crashed = 2;
+    while (fleet_at(crashed).topology.backbone() != nullptr) ++crashed;
+    std::map<std::string, MemberStatus> reported, expected;
+    const auto handle =
+        fleet_at(1).view.remote_changes.add([&](const events::Member& row, MemberStatus) {
+          if (!member::is_live_status(row.status)) reported.emplace(row.name, row.status);
+        });
+    // The bridges miss the other leaves, so that no feed carries them.
+    std::vector<std::size_t> bridges, others;
+    for (std::size_t machine = 2; machine < 8; ++machine) {
+      expected[sim::name_of(sim::node_id(machine))] =
+          machine == crashed ? MemberStatus::failed : MemberStatus::left;
+      if (machine != crashed)
+        (fleet_at(machine).topology.backbone() != nullptr ? bridges : others).push_back(machine);
+    }
+    block([=](std::size_t one, std::size_t other) {
+      return std::ranges::count(bridges, one) > 0 && std::ranges::count(others, other) > 0;
+    });
+    cut_power(crashed);
+    for (const auto& group : {bridges, others}) {
+      for (const std::size_t machine : group)
+        begin_exit(machine, node::Exit::leave, [](const Error&) {});
+    }
+    ASSERT_TRUE(within(1min, [&] { return world.running_nodes().size() == 2; }));
+    if (returns) boot(bridges.front());
+    run_for(30s);
+    EXPECT_EQ(reported, expected) << returns;
+    world.links().heal_all();
+  }
+}
+
+TEST_F(WholeFleetTest, NoticeEndsWhenItsMemberJoinsAgain) {
+  ASSERT_TRUE(form("Aabb"));
+  ASSERT_EQ(exit(3).text, "");
+  boot(3);
+  run_for(5s);
+  ASSERT_EQ(status_at(0, 3), MemberStatus::alive);
+  cut_power(2);
+  cut_power(3);
+  run_for(20s);
+  EXPECT_EQ(status_at(0, 3), MemberStatus::failed);
+}
+
+TEST_F(WholeFleetTest, LeaveSucceedsWithoutADirectory) {
+  ASSERT_TRUE(form("Aabb"));
+  cut_power(0);
+  EXPECT_EQ(exit(3).text, "");
+}
+
+}  // namespace
+}  // namespace starling::fleet
