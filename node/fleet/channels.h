@@ -40,6 +40,7 @@ enum class ChannelKind : std::uint32_t {
   indirect_roll_call = 22,
   cell_losses = 23,
   leave_notice = 24,
+  cell_rows = 25,
 };
 
 class Channels;

@@ -76,9 +76,8 @@ bool FeedServer::read_request(ClientId id, Bytes message) {
 void FeedServer::look_up(ClientId id, std::string_view name) {
   if (name.size() >= Channel::message_bytes_max) return remove(id);
   const auto row = rows_.find(name);
-  if (!row && is_loading_) return;
-  if (!row)
-    return send_change(id, std::string(1, static_cast<char>(RowKind::unknown)).append(name));
+  if (!row && !missing_) return;
+  if (!row) return send_change(id, std::string(1, static_cast<char>(*missing_)).append(name));
   send_change(id, matches_any(clients_.at(id).keys, *row) ? encode_fields(exported_(*row))
                                                           : encode_row({.name = name}));
 }

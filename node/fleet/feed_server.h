@@ -2,8 +2,8 @@
 //
 // A client's first message is the list of its subscriptions. With an empty list it receives all
 // rows. Each further message is a name, for which it receives the row, a removal if that does not
-// match, or RowKind::unknown. A client that falls backlog_bytes_max behind is disconnected, and
-// starts again with a snapshot. Control thread only.
+// match, or the kind of set_missing(). A client that falls backlog_bytes_max behind is
+// disconnected, and starts again with a snapshot. Control thread only.
 #pragma once
 
 #include <map>
@@ -38,8 +38,8 @@ class FeedServer {
   // To serve subscriptions, call this with a row's tags just before the mirror changes the row.
   void before_change(std::string_view tags) { earlier_subscribers_ = subscribers_of(tags); }
 
-  // While the mirror is loading further rows, a name that it lacks gets no response.
-  void set_loading(bool loading) { is_loading_ = loading; }
+  // Sets the response to a name that the mirror lacks. With nullopt, it gets none.
+  void set_missing(std::optional<RowKind> kind) { missing_ = kind; }
 
  private:
   using ClientId = std::uint64_t;
@@ -60,7 +60,7 @@ class FeedServer {
   member::MembersMirror& rows_;
   const Export exported_;
   member::Timer continue_;
-  bool is_loading_ = false;
+  std::optional<RowKind> missing_;
   ClientId last_id_ = 0;
   std::map<ClientId, Client> clients_;
   std::set<ClientId> loading_, unfiltered_;

@@ -114,8 +114,8 @@ struct RollCallMessage {
 using RollCallPing = RollCallMessage<DirectMessageKind::roll_call>;
 using RollCallAck = RollCallMessage<DirectMessageKind::roll_call_ack>;
 
-// The first byte of a message on a feed. A name follows `unknown`.
-enum class RowKind : std::uint8_t { row = 1, end_of_snapshot = 2, unknown = 3 };
+// The first byte of a message on a feed. A name follows `unknown` and `cut_off`.
+enum class RowKind : std::uint8_t { row = 1, end_of_snapshot = 2, unknown = 3, cut_off = 4 };
 // Re-encoding can lengthen the 512 bytes of a member's tags.
 inline constexpr std::size_t row_tags_bytes_max = 1024;
 // A row with the status `none` removes the member.

@@ -22,6 +22,8 @@ constexpr std::uint32_t subscription_attempts = 32;
 constexpr Duration duplicate_check_interval = std::chrono::seconds(10);
 // The members of a cell that has left, and those that a snapshot lacks, stay listed for this long.
 constexpr Duration left_cell_time = std::chrono::minutes(1);
+// Far more than the rows of any cell.
+constexpr std::size_t cell_rows_bytes_max = 64u << 20;
 // About a quarter of a millisecond with a million rows.
 constexpr std::size_t applied_rows_max = 64;
 
@@ -121,6 +123,9 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   };
   loss_server_.emplace(channels,
                        CallServer::Options{.kind = ChannelKind::cell_losses, .handler = confirm});
+  const auto serve = [this](Bytes cell, const auto& reply) { serve_rows(cell, *reply); };
+  rows_server_.emplace(channels,
+                       CallServer::Options{.kind = ChannelKind::cell_rows, .handler = serve});
   backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
     if (backbone == nullptr) return;
     backbone_rows_ = backbone->mirror().changes().add(
@@ -165,6 +170,18 @@ member::MemberView View::row_at(std::uint32_t index) const {
   return row;
 }
 
+// Returns the size of the cells that have failed recently, and whose rows were never loaded.
+std::size_t View::missing_members() const {
+  std::size_t missing = 0;
+  for (const auto& [cell, feed] : feeds_) {
+    if (feed.loaded || context_.host.now() >= feed.state_at + minority_time) continue;
+    std::size_t size = feed.bridges.size();
+    for (const auto& [name, bridge] : feed.bridges) size = std::max(size, bridge.cell_size);
+    missing += size;
+  }
+  return missing;
+}
+
 void View::update_status() {
   const bool directory = topology_.options().directory;
   bool loaded = !directory || (topology_.connected() && topology_.has_cell_table()),
@@ -175,7 +192,21 @@ void View::update_status() {
     usable &= !feed.refused;
     stale_ |= !feed.current && feed.state <= CellState::silent;
   }
-  if (directory_server_) directory_server_->set_loading(!loaded);
+  if (directory && loaded) {
+    const std::size_t missing = missing_members();
+    const Instant now = context_.host.now();
+    if (missing >= rows_->living() && !std::exchange(partial_until_, now + recovery_time)) {
+      context_.log.refused("partial directory")
+          .warn(
+              "fleet: Most members do not respond, and no other directory has their rows, so "
+              "lookups are stale and omit them: missing={}; check the network",
+              missing);
+    }
+    if (missing == 0 || now >= partial_until_) partial_until_.reset();
+    directory_server_->set_missing(partial() ? RowKind::cut_off : RowKind::unknown);
+  } else if (directory) {
+    directory_server_->set_missing(std::nullopt);
+  }
   if (loaded) feeds_loaded_ = feeds_.size();
   // A new cell does not interrupt lookups, but a merge with a larger fleet does.
   complete_ = usable && (loaded || (complete_ && feeds_.size() <= 2 * feeds_loaded_ + 1));
@@ -216,7 +247,8 @@ void View::on_backbone_member(const events::Member& event) {
   const std::string cell(find_tag(row->tags, cell_tag).value_or(""));
   if (!contact || cell.empty() || cell == topology_.options().cell) return;
   bridge_cells_[name] = cell;
-  feeds_[cell].bridges[name] = {contact->gossip, member::is_live_status(row->status)};
+  feeds_[cell].bridges[name] = {contact->gossip, member::is_live_status(row->status),
+                                summary_of(*row).alive};
 }
 
 void View::connect_feeds() {
@@ -238,9 +270,10 @@ void View::connect_feeds() {
       feed.state = CellState::live;
       feed.loss = Loss::unconfirmed;
       feed.roll_call = nullptr;
+      feed.copy = nullptr;
       feed.present = {feed.server};
     } else if (feed.state == CellState::live) {
-      if (!feed.roll_call && now >= feed.state_at + feed_retry_delay) call_roll(feed);
+      if (!feed.roll_call && !feed.copy && now >= feed.state_at + feed_retry_delay) call_roll(feed);
       if (feed.channel || !feed.roll_call) servers = feed.present;
     } else if (expire_cell(feed)) {
       if (feed.state == CellState::removed) feeds_.erase(entry);
@@ -266,7 +299,7 @@ void View::call_roll(Feed& feed) {
                             .done = [this, &feed](const std::vector<Endpoint>& present) {
                               feed.roll_call = nullptr;
                               feed.present = present;
-                              if (present.empty()) feed.state = CellState::silent;
+                              if (present.empty()) copy_rows(feed);
                               connect_.after({});
                             }};
   if (feed.channel) options.agents = {feed.server};
@@ -288,6 +321,42 @@ void View::call_roll(Feed& feed) {
   feed.state_at = context_.host.now();
   feed.roll_call = std::make_unique<RollCall>(roll_calls_, std::move(options));
   probe_.after(feed_probe_delay);
+}
+
+// A directory that has started since a cell fell silent takes its rows from another directory. The
+// next roll call then includes these members. Without new rows, the cell is silent.
+void View::copy_rows(Feed& feed) {
+  std::vector<Endpoint> others = roster_.directories();
+  std::erase(others, topology_.options().advertise);
+  if (feed.loaded || others.empty()) return void(feed.state = CellState::silent);
+  const auto add = [this, &feed](Bytes response) {
+    if (const auto row = read_message<FeedRow>(response)) apply_row(feed, *row);
+  };
+  const auto end = [this, &feed](std::string_view error) {
+    feed.loaded = error.empty();
+    if (!feed.loaded) feed.state = CellState::silent;
+    feed.copy = nullptr;
+    connect_.after({});
+  };
+  const Duration attempts = (std::ssize(others) + 4) * Call::attempt_interval;
+  feed.copy =
+      std::make_unique<Call>(channels_, Call::Options{.kind = ChannelKind::cell_rows,
+                                                      .servers = std::move(others),
+                                                      .request = std::string(feed.cell),
+                                                      .failover = true,
+                                                      .accept_timeout = attempts,
+                                                      .response_timeout = Channels::timeout,
+                                                      .response_bytes_max = cell_rows_bytes_max,
+                                                      .on_response = add,
+                                                      .on_end = end});
+}
+
+void View::serve_rows(Bytes cell, Reply& reply) {
+  const auto feed = feeds_.find(as_text(cell));
+  if (feed == feeds_.end() || !feed->second.loaded) return reply.finish(cell_unknown);
+  for (const std::uint32_t index : feed->second.rows)
+    reply.send(encode_fields(FeedRow{row_at(index), retains(index)}));
+  reply.finish();
 }
 
 // Collects the evidence for has_majority() while a cell ignores its roll call.
@@ -401,16 +470,18 @@ void View::resume_feeds() {
 }
 
 void View::apply_message(Feed& feed, Bytes message) {
-  if (static_cast<RowKind>(message.front()) == RowKind::end_of_snapshot && !feed.current) {
+  const auto kind = static_cast<RowKind>(message.front());
+  if (kind == RowKind::end_of_snapshot && !feed.current) {
     feed.loaded_at = context_.host.now();
     review_missing_rows(feed);
     feed.failures = 0;
     feed.loaded = feed.current = true;
     return connect_.after({});
   }
-  if (static_cast<RowKind>(message.front()) == RowKind::unknown) {
+  if (kind == RowKind::unknown || kind == RowKind::cut_off) {
     const auto index = rows_->row_of(as_text(message.subspan(1)));
-    if (index && sources_[*index].feed == &feed && !retains(*index)) depart(*index);
+    if (index && sources_[*index].feed == &feed && sources_[*index].weighs)
+      depart(*index, kind == RowKind::cut_off);
     return;
   }
   const Decoded<FeedRow> row = read_message<FeedRow>(message);
@@ -418,16 +489,20 @@ void View::apply_message(Feed& feed, Bytes message) {
     context_.log.refused("feed row").warn("fleet: Received an invalid row, reloading the feed");
     return disconnect(feed, feed_retry_delay);
   }
+  apply_row(feed, *row);
+}
+
+void View::apply_row(Feed& feed, const FeedRow& row) {
   // A directory's copy of this agent's cell is never newer than the agent's own.
-  if (feed.cell.empty() && find_tag(row->tags, cell_tag) == topology_.options().cell)
-    return apply({&feed, feed.attempts}, {.name = row->name});
-  if (row->status != MemberStatus::none && rows_->size() >= topology_.options().rows_max &&
-      !rows_->row_of(row->name)) {
+  if (feed.cell.empty() && find_tag(row.tags, cell_tag) == topology_.options().cell)
+    return apply({&feed, feed.attempts}, {.name = row.name});
+  if (row.status != MemberStatus::none && rows_->size() >= topology_.options().rows_max &&
+      !rows_->row_of(row.name)) {
     if (std::exchange(feed.refused, true)) return;
     return context_.log.refused("limit:directory_rows")
         .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());
   }
-  apply({&feed, feed.attempts, row->retained}, *row);
+  apply({&feed, feed.attempts, row.retained}, row);
 }
 
 // A server that has started since a member's departure has no row of it. A subscriber must ask,
@@ -453,12 +528,12 @@ bool View::is_leaving(const member::MemberView& row) const {
          (row.status == MemberStatus::alive && notices_ && notices_->has(row.endpoint));
 }
 
-void View::depart(std::uint32_t index) {
+void View::depart(std::uint32_t index, bool retained) {
   const Source source = sources_[index];
   member::MemberView row = row_at(index);
   if (member::is_live_status(row.status))
     row.status = is_leaving(row) ? MemberStatus::left : MemberStatus::failed;
-  apply({source.feed, source.attempt}, row);
+  apply({source.feed, source.attempt, retained && row.status == MemberStatus::failed}, row);
 }
 
 void View::apply(Source source, member::MemberView row) {

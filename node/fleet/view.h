@@ -34,8 +34,11 @@ class View {
   bool complete() const { return complete_; }
   // Returns true while most members may be missing.
   bool loading() const { return loading_; }
-  // Returns true while a feed is down or reloading, or members are retained.
-  bool stale() const { return stale_ || retained_rows_ > 0; }
+  // Returns true on a directory that has started in a minority, while it would retain members whose
+  // rows no other directory has supplied.
+  bool partial() const { return partial_until_.has_value(); }
+  // Returns true while a feed is down or reloading, or members are retained or missing.
+  bool stale() const { return stale_ || retained_rows_ > 0 || partial(); }
   // Returns true for a row of members() whose failure no majority of the fleet has confirmed.
   // Discovery still serves it. members() reports each change of the result.
   bool retains(std::uint32_t row) const { return row < sources_.size() && sources_[row].retained; }
@@ -68,6 +71,7 @@ class View {
   struct Bridge {
     Endpoint gossip;
     bool live = false;
+    std::uint64_t cell_size = 0;  // the live members in its summary
   };
   struct Feed {
     std::map<std::string, Bridge, std::less<>> bridges;
@@ -83,6 +87,7 @@ class View {
     Loss loss = Loss::unconfirmed;  // unless it is live
     Instant state_at{};             // its last change, or the start of the last roll call
     std::unique_ptr<RollCall> roll_call;
+    std::unique_ptr<Call> copy;       // see copy_rows()
     std::vector<Endpoint> present;    // at the last roll call; they replace the bridges
     std::size_t weight = 0;           // its live and retained rows
     bool forgotten = false;           // its last bridge was an inherited row, and has not left
@@ -115,6 +120,7 @@ class View {
   void on_message(Feed& feed, Bytes message);
   void resume_feeds();
   void apply_message(Feed& feed, Bytes message);
+  void apply_row(Feed& feed, const FeedRow& row);
   void set_source(std::uint32_t index, Source source);
   void apply(Source source, member::MemberView row);
   void apply_competing(Source source, const member::MemberView& row, std::uint32_t index);
@@ -123,6 +129,9 @@ class View {
   FeedRow exported(const member::MemberView& row, bool merged) const;
   member::MemberView row_at(std::uint32_t index) const;
   void call_roll(Feed& feed);
+  void copy_rows(Feed& feed);
+  void serve_rows(Bytes cell, Reply& reply);
+  std::size_t missing_members() const;
   void probe_feeds();
   // Returns true if the cells that were heard since then have most members of the fleet.
   bool has_majority(Instant since, bool reaches_cell) const;
@@ -134,7 +143,7 @@ class View {
   void expire_hidden_rows(const Feed& feed);
   void review_missing_rows(Feed& feed);
   bool is_leaving(const member::MemberView& row) const;
-  void depart(std::uint32_t index);
+  void depart(std::uint32_t index, bool retained = false);
   void check_duplicate(const member::MemberView& listed, const member::MemberView& rival);
   void check_duplicates();
   // Exchanges the row at `loser` with the hidden row of its rival.
@@ -156,7 +165,8 @@ class View {
   bool complete_ = true, loading_ = false, stale_ = false;
   std::size_t feeds_loaded_ = 0;  // when the view last had all snapshots
   std::size_t retained_rows_ = 0;
-  Instant minority_at_{}, alone_at_{};   // when the directory last lacked a majority, or any peer
+  Instant minority_at_{}, alone_at_{};  // when the directory last lacked a majority, or any peer
+  std::optional<Instant> partial_until_;
   std::list<Call> duplicate_checks_;     // since check_duplicates()
   std::optional<BridgeExits> exits_;     // on a directory
   std::optional<LeaveNotices> notices_;  // on a directory
@@ -167,6 +177,8 @@ class View {
   std::optional<CallServer> failure_server_;
   // A call lists cells. It succeeds if a majority has confirmed the loss of each.
   std::optional<CallServer> loss_server_;
+  // A call names a cell, and receives its rows. It fails if the directory has never loaded them.
+  std::optional<CallServer> rows_server_;
   member::Timer connect_, apply_, probe_, recheck_;
   member::CallbackHandle cell_rows_, backbone_, backbone_rows_, confirmations_, yielded_;
 };

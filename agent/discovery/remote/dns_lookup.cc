@@ -114,16 +114,20 @@ void DnsForwarder::evict(std::list<Cached>::iterator entry) {
   cache_.erase(entry);
 }
 
-fleet::CallServer::Options dns_lookups(DnsAnswers& answers) {
-  const auto serve = [&answers](Bytes message, const std::shared_ptr<fleet::Reply>& reply) {
+fleet::CallServer::Options dns_lookups(DnsAnswers& answers, const fleet::View& view) {
+  const auto serve = [&answers, &view](Bytes message, const std::shared_ptr<fleet::Reply>& reply) {
     const auto lookup = read_message<DnsLookup>(message);
     if (!lookup || lookup->bytes_max < 512 || lookup->client_address.size() > 16)
       return reply->finish("invalid request");
-    reply->send(as_text(answers.answer(as_bytes(lookup->question),
-                                       {.address = IpAddress(as_bytes(lookup->client_address)),
-                                        .bytes_max = lookup->bytes_max,
-                                        .stream = lookup->stream,
-                                        .agent = lookup->agent})));
+    const std::vector<std::byte> answer = answers.answer(
+        as_bytes(lookup->question), {.address = IpAddress(as_bytes(lookup->client_address)),
+                                     .bytes_max = lookup->bytes_max,
+                                     .stream = lookup->stream,
+                                     .agent = lookup->agent});
+    if (view.partial() && answer.size() >= answer_header_bytes &&
+        outcome_of(answer) == DnsOutcome::no_such_name)
+      return reply->finish("the directory lacks most members");
+    reply->send(as_text(answer));
     reply->finish();
   };
   return {.kind = fleet::ChannelKind::dns_lookup, .calls_max = 4096, .handler = serve};

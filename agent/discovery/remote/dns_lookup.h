@@ -59,7 +59,8 @@ class DnsForwarder {
   std::list<std::unique_ptr<fleet::Call>> lookups_;
 };
 
-// Returns the directory's server. `answers` must outlive it.
-fleet::CallServer::Options dns_lookups(DnsAnswers& answers);
+// Returns the directory's server. It denies no name while `view` is partial, so the agents keep
+// their last answers. The arguments must outlive it.
+fleet::CallServer::Options dns_lookups(DnsAnswers& answers, const fleet::View& view);
 
 }  // namespace starling::agent

@@ -24,7 +24,7 @@ TEST_F(WholeFleetTest, NewDirectoryListsACellWithoutTheBackboneUntilItIsRemoved)
 
 TEST_F(WholeFleetTest, BridgesThatRestartInTurnInAMinorityStillRefuseToUseAKey) {
   ASSERT_TRUE(form("AAbbcc"));
-  block([](std::size_t one, std::size_t other) { return one % size < 2 && other % size >= 2; });
+  cut_off(2);
   run_for(3min);
   for (const std::size_t machine : {0, 1}) {
     boot(machine);
@@ -178,7 +178,7 @@ TEST_F(WholeFleetTest, MembersThatANewServerDoesNotKnowFailBeforeTheyAreReaped) 
 
 TEST_F(WholeFleetTest, SubscriberRetainsItsRowsWhileItsDirectoryRestartsInAMinority) {
   ASSERT_TRUE(form("Aabbcc"));
-  block([](std::size_t one, std::size_t other) { return one % size < 2 && other % size >= 2; });
+  cut_off(2);
   run_for(2min);
   boot(0);
   run_for(3min);

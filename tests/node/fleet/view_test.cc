@@ -1,6 +1,7 @@
 #include "node/fleet/view.h"
 
 #include "tests/node/fleet/fixture.h"
+#include "tests/node/fleet/whole_fleet.h"
 
 namespace starling::fleet {
 namespace {
@@ -90,6 +91,50 @@ TEST_F(FleetTest, ForcedLeaveAppliesToAMemberOfALostCell) {
     for (const std::size_t directory : {0, 10, 20})
       EXPECT_EQ(status_at(directory, agent), prune ? MemberStatus::none : MemberStatus::left);
   }
+}
+
+TEST_F(WholeFleetTest, DirectoriesThatRestartInTurnInAMinorityRetainTheOtherSide) {
+  ASSERT_TRUE(form("AABbbccc"));
+  cut_off(2);
+  run_for(1min);
+  for (const std::size_t directory : {0, 1}) {
+    boot(directory);
+    ASSERT_TRUE(within(1min, [&] { return host(directory)->ready(); }));
+    EXPECT_FALSE(within(1min, [&] { return !retains(directory, 3) || !retains(directory, 7); }));
+  }
+  cut_power(7);
+  world.links().heal_all();
+  run_for(3min);
+  EXPECT_EQ(status_at(0, 3), MemberStatus::alive);
+  EXPECT_FALSE(fleet_at(0).view.stale());
+}
+
+TEST_F(WholeFleetTest, SubscriberRetainsTheOtherSideIfItsDirectoryWasDownAtThePartition) {
+  ASSERT_TRUE(form("Aabbcc"));
+  cut_power(0);
+  cut_off(2);
+  run_for(1min);
+  boot(0);
+  run_for(1min);
+  EXPECT_TRUE(fleet_at(0).view.stale());
+  EXPECT_GT(host(0)->logged("lookups are stale and omit them: missing=4"), 0u);
+  EXPECT_TRUE(retains(1, 4));
+  run_for(View::minority_time + View::recovery_time);
+  EXPECT_FALSE(fleet_at(0).view.stale() || fleet_at(1).view.stale());
+}
+
+TEST_F(WholeFleetTest, SubscriberReleasesADeadMemberThatItsRestartedDirectoryNeverLists) {
+  ASSERT_TRUE(form("Aabbbcc"));
+  cut_off(2);
+  run_for(1min);
+  cut_power(5);
+  cut_power(6);
+  boot(0);
+  run_for(1min);
+  ASSERT_TRUE(retains(1, 5));
+  world.links().heal_all();
+  ASSERT_TRUE(within(1min, [&] { return status_at(1, 2) == MemberStatus::alive; }));
+  EXPECT_TRUE(within(View::recovery_time + 61s, [&] { return !retains(1, 5); }));
 }
 
 }  // namespace

@@ -39,6 +39,17 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
                      : sim::LinkAction::pass;
         }});
   }
+  // Separates the first machines from the others.
+  void cut_off(std::size_t machines) {
+    block([=](std::size_t one, std::size_t other) {
+      return one % size < machines && other % size >= machines;
+    });
+  }
+  bool retains(std::size_t observer, std::size_t subject) {
+    View& view = fleet_at(observer).view;
+    const auto row = view.members().row_of(sim::name_of(sim::node_id(subject)));
+    return row && view.retains(*row);
+  }
   Node& fleet_at(std::size_t machine) { return host(machine)->cell->fleet; }
   MemberStatus status_at(std::size_t observer, std::size_t subject) {
     return host(observer)

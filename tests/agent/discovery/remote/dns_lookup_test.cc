@@ -2,6 +2,7 @@
 
 #include "tests/agent/cells_fixture.h"
 #include "tests/agent/discovery/ask.h"
+#include "tests/node/fleet/whole_fleet.h"
 
 namespace starling::agent {
 namespace {
@@ -14,7 +15,7 @@ struct AnswersFrom {
 
 TEST_F(LookupTest, CachedDnsAnswersOutliveTheDirectoryOnlyIfTheyHaveRecords) {
   AnswersFrom all{cluster.fleet_node(0).view.members()}, cell{cluster.host(5).mirror};
-  serve(dns_lookups(all.answers));
+  serve(dns_lookups(all.answers, cluster.fleet_node(0).view));
   const Config config;
   DnsForwarder forwarder(client(), config);
   const auto outcome = [&](const std::string& member) {
@@ -48,6 +49,35 @@ TEST_F(LookupTest, ServiceWithoutADirectoryIsNotAnsweredFromTheCell) {
   forwarder.answer(cell.answers, question, {}, [&](auto given) { answer = std::move(given); });
   ASSERT_TRUE(within(5s, [&] { return !answer.empty(); }));
   EXPECT_EQ(static_cast<DnsOutcome>(answer[3] & std::byte{0xf}), DnsOutcome::server_failure);
+}
+
+using RestartedDirectory = fleet::WholeFleetTest;
+
+TEST_F(RestartedDirectory, DeniesNoNameInAMinority) {
+  ASSERT_TRUE(form("Aabbcc"));
+  Directories directories(fleet_at(1));
+  const Config config;
+  DnsForwarder forwarder(directories, config);
+  const auto outcome = [&](const std::string& member) {
+    AnswersFrom all{fleet_at(0).view.members()}, cell{host(1)->mirror};
+    const fleet::CallServer server(fleet_at(0).channels,
+                                   dns_lookups(all.answers, fleet_at(0).view));
+    std::vector<std::byte> answer;
+    forwarder.answer(cell.answers, question_of({.name = member + ".node.starling"}), {},
+                     [&](auto given) { answer = std::move(given); });
+    run_for(5s);
+    return static_cast<DnsOutcome>(answer.at(3) & std::byte{0xf});
+  };
+  EXPECT_EQ(outcome("n004"), DnsOutcome::fine);
+  cut_off(2);
+  run_for(1min);
+  boot(0);
+  run_for(1min);
+  EXPECT_EQ(outcome("n004"), DnsOutcome::fine);
+  EXPECT_EQ(outcome("n005"), DnsOutcome::server_failure);
+  world.links().heal_all();
+  run_for(1min);
+  EXPECT_EQ(outcome("unknown"), DnsOutcome::no_such_name);
 }
 
 }  // namespace
