@@ -297,8 +297,10 @@ member::Handover Cell::finish(member::Handover cell) {
 }
 
 bool Cell::announce_leave() {
-  if (!leave_) leave_.emplace(fleet.channels, node_.member().name(), fleet.roster.directories());
-  return leave_->finished();
+  if (!leave_)
+    leave_.emplace(fleet.channels, node_.member().name(), fleet.topology.options().advertise,
+                   fleet.roster.directories());
+  return leave_->finished(context_.host.now());
 }
 
 bool Cell::removes_locally(std::string_view name) {

@@ -263,11 +263,13 @@ std::string Node::service_fault() const {
 // ---- leaving and stopping -----------------------------------------------------------------------
 
 void Node::drain(Instant until, std::function<void(const char* obstacle)> then) {
-  const bool announced = phase_ != Phase::draining || fleet_ == nullptr || fleet_->announce_leave();
-  const bool drained = announced && member_.user_events().drained() &&
+  const bool drained = member_.user_events().drained() &&
                        std::ranges::all_of(member_.services(), &member::Service::drained);
-  if (drained) return then(nullptr);
-  if (context_.host.now() >= until) {
+  const bool expired = context_.host.now() >= until;
+  const bool announces = (drained || expired) && phase_ == Phase::draining && fleet_ != nullptr &&
+                         !fleet_->announce_leave();
+  if (drained && !announces) return then(nullptr);
+  if (expired) {
     for (const member::Service* service : member_.services()) {
       if (const char* const obstacle = service->drain_obstacle()) return then(obstacle);
     }

@@ -2,46 +2,58 @@
 
 namespace starling::fleet {
 
+namespace {
+
+// From a notice until the member's cell has the leave.
+constexpr Duration leave_spread_time = std::chrono::seconds(2);
+
+}  // namespace
+
 LeaveAnnouncement::LeaveAnnouncement(Channels& channels, const std::string& name,
-                                     std::span<const Endpoint> directories)
-    : pending_(directories.size()) {
+                                     const Endpoint& own, std::span<const Endpoint> directories)
+    : deadline_(channels.context().host.now() + delay_max), pending_(directories.size()) {
   for (const Endpoint& directory : directories) {
     calls_.emplace_back(channels,
                         Call::Options{.kind = ChannelKind::leave_notice,
                                       .servers = {directory},
-                                      .request = name,
-                                      .accept_timeout = 2 * Call::attempt_interval,
-                                      .response_timeout = 2 * Call::attempt_interval,
+                                      .request = encode_fields(std::pair(name, own)),
                                       .on_end = [this](std::string_view) { --pending_; }});
   }
 }
 
 LeaveNotices::LeaveNotices(Channels& channels, member::MembersMirror& rows)
-    : rows_(rows),
+    : host_(channels.context().host),
+      rows_(rows),
       server_(channels,
               {.kind = ChannelKind::leave_notice,
-               .calls_max = 4096,
-               .handler = [this](Bytes name, const auto& reply) { serve(name, *reply); }}),
+               .handler = [this](Bytes request, const auto& reply) { serve(request, *reply); }}),
       expire_(channels.context(), [this] { expire(); }),
       joins_(rows.changes().add([this](const auto& change) {
-        if (change.event.change != MemberEventKind::join) return;
-        recent_.erase(change.event.endpoint);
-        older_.erase(change.event.endpoint);
+        if (change.event.change == MemberEventKind::join) received_at_.erase(change.event.endpoint);
       })) {
   expire();
 }
 
 bool LeaveNotices::has(const Endpoint& process) const {
-  return recent_.contains(process) || older_.contains(process);
+  return received_at_.contains(process);
 }
 
-void LeaveNotices::serve(Bytes name, Reply& reply) {
-  if (const auto row = rows_.find(as_text(name))) recent_.insert(row->endpoint);
+void LeaveNotices::on_alive(const Endpoint& process) {
+  if (has(process) && host_.now() >= received_at_.at(process) + leave_spread_time)
+    received_at_.erase(process);
+}
+
+void LeaveNotices::serve(Bytes request, Reply& reply) {
+  const auto notice = read_message<std::pair<std::string, Endpoint>>(request);
+  const auto row = notice ? rows_.find(notice->first) : std::nullopt;
+  if (!row || row->endpoint != notice->second) return reply.finish("unknown member");
+  received_at_[row->endpoint] = host_.now();
   reply.finish();
 }
 
 void LeaveNotices::expire() {
-  older_ = std::exchange(recent_, {});
+  std::erase_if(received_at_,
+                [now = host_.now()](const auto& entry) { return now >= entry.second + lifetime; });
   expire_.after(lifetime);
 }
 

@@ -9,16 +9,21 @@
 
 namespace starling::fleet {
 
-// The member's end. A directory that does not respond delays the leave by less than a second.
+// The member's end. It retries for some seconds, or until it is destroyed.
 class LeaveAnnouncement {
  public:
-  // `channels` must outlive this object. `directories` are gossip addresses.
-  LeaveAnnouncement(Channels& channels, const std::string& name,
+  // A leave waits at most this long for a directory that does not respond.
+  static constexpr Duration delay_max = 2 * Call::attempt_interval;
+
+  // `channels` must outlive this object. `own` and `directories` are gossip addresses.
+  LeaveAnnouncement(Channels& channels, const std::string& name, const Endpoint& own,
                     std::span<const Endpoint> directories);
 
-  bool finished() const { return pending_ == 0; }
+  // Returns true once the leave may be broadcast.
+  bool finished(Instant now) const { return pending_ == 0 || now >= deadline_; }
 
  private:
+  const Instant deadline_;
   std::size_t pending_;
   std::list<Call> calls_;
 };
@@ -30,19 +35,22 @@ class LeaveNotices {
   // replacement of the cell's bridges.
   static constexpr Duration lifetime = std::chrono::minutes(1);
 
-  // Accepts only the names in `rows`. The arguments must outlive this object.
+  // Accepts only the members of `rows`. The arguments must outlive this object.
   LeaveNotices(Channels& channels, member::MembersMirror& rows);
 
   // Returns true if the process at this gossip address has announced its leave since it last
   // joined. The notice also covers the members that it hosts.
   bool has(const Endpoint& process) const;
+  // Reports that a feed lists the process as alive. Well after its notice, it must have restarted.
+  void on_alive(const Endpoint& process);
 
  private:
-  void serve(Bytes name, Reply& reply);
+  void serve(Bytes request, Reply& reply);
   void expire();
 
+  member::Host& host_;
   member::MembersMirror& rows_;
-  std::set<Endpoint> recent_, older_;
+  std::map<Endpoint, Instant> received_at_;
   CallServer server_;
   member::Timer expire_;
   member::CallbackHandle joins_;

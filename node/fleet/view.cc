@@ -502,6 +502,7 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
     return context_.log.refused("limit:directory_rows")
         .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());
   }
+  if (notices_ && row.status == MemberStatus::alive) notices_->on_alive(row.endpoint);
   apply({&feed, feed.attempts, row.retained}, row);
 }
 
@@ -541,6 +542,7 @@ void View::apply(Source source, member::MemberView row) {
   const std::string_view cell = source.feed ? source.feed->cell : topology_.options().cell;
   std::string tags;
   if (row.status != MemberStatus::none && !cell.empty() && !find_tag(row.tags, cell_tag)) {
+    source.cell_only = true;
     member::Tags all = member::decode_tags(row.tags);
     all[cell_tag] = cell;
     tags = member::encode_tags(all);
@@ -657,6 +659,7 @@ void View::store(Source source, member::MemberView row, std::optional<std::uint3
 void View::set_source(std::uint32_t index, Source source) {
   Source& current = sources_[index];
   current.attempt = source.attempt;
+  current.cell_only = source.cell_only;
   retained_rows_ += source.retained;
   retained_rows_ -= std::exchange(current.retained, source.retained);
   if (std::exchange(current.weighs, source.weighs) && current.feed != nullptr)
@@ -690,8 +693,8 @@ void View::expire_rows(Feed& feed, CellState state, bool confirmed) {
     member::MemberView row = row_at(index);
     // A live member that could have sent a notice may have crashed just before its cell left.
     const bool leaves =
-        is_leaving(row) ||
-        (state == CellState::left && (row.status != MemberStatus::alive || is_serf_member(row)));
+        is_leaving(row) || (state == CellState::left &&
+                            (row.status != MemberStatus::alive || sources_[index].cell_only));
     row.status = state == CellState::removed ? MemberStatus::none
                  : leaves                    ? MemberStatus::left
                                              : MemberStatus::failed;

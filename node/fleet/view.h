@@ -104,6 +104,7 @@ class View {
     std::uint16_t attempt = 0;
     bool retained = false;
     bool weighs = false;         // it counts in Feed::weight
+    bool cell_only = false;      // the member has no channels, so it sends no leave notice
     std::uint32_t position = 0;  // in Feed::rows
   };
 
