@@ -38,10 +38,12 @@ bool has_subscribed_tag(std::string_view tags, std::string_view subscription) {
   return false;
 }
 
-FeedServer::FeedServer(member::Context& context, member::MembersMirror& rows, Export exported)
+FeedServer::FeedServer(member::Context& context, member::MembersMirror& rows, Export exported,
+                       Missing missing)
     : context_(context),
       rows_(rows),
       exported_(std::move(exported)),
+      missing_(std::move(missing)),
       continue_(context, [this] { continue_snapshots(); }),
       changes_(rows.changes().add([this](const auto& change) { send_row(change.event.name); })) {}
 
@@ -51,7 +53,7 @@ void FeedServer::accept(std::shared_ptr<Channel> channel, std::size_t clients_ma
   const ClientId id = ++last_id_;
   channel->on_closed = [this, id] { remove(id); };
   channel->on_message = [this, id](Bytes message) {
-    if (std::exchange(clients_.at(id).requested, true)) return look_up(id, as_text(message));
+    if (std::exchange(clients_.at(id).requested, true)) return look_up(id, message);
     if (!read_request(id, message)) remove(id);
   };
   channel->on_frame = [this, id] {
@@ -73,11 +75,16 @@ bool FeedServer::read_request(ClientId id, Bytes message) {
   return true;
 }
 
-void FeedServer::look_up(ClientId id, std::string_view name) {
-  if (name.size() >= Channel::message_bytes_max) return remove(id);
+void FeedServer::look_up(ClientId id, Bytes message) {
+  const auto request = read_message<std::pair<std::string_view, std::string_view>>(message);
+  if (!request || !missing_) return remove(id);
+  const auto [name, retained_in] = *request;
   const auto row = rows_.find(name);
-  if (!row && !missing_) return;
-  if (!row) return send_change(id, std::string(1, static_cast<char>(*missing_)).append(name));
+  if (!row) {
+    if (const auto kind = missing_(retained_in))
+      send_change(id, std::string(1, static_cast<char>(*kind)).append(name));
+    return;
+  }
   send_change(id, matches_any(clients_.at(id).keys, *row) ? encode_fields(exported_(*row))
                                                           : encode_row({.name = name}));
 }

@@ -1,9 +1,9 @@
 // FeedServer: sends the rows of a mirror to clients once, and then each change once.
 //
 // A client's first message is the list of its subscriptions. With an empty list it receives all
-// rows. Each further message is a name, for which it receives the row, a removal if that does not
-// match, or the kind of set_missing(). A client that falls backlog_bytes_max behind is
-// disconnected, and starts again with a snapshot. Control thread only.
+// rows. Each further message is a name, and the cell of that member if the client retains it. It
+// receives the row, a removal if that does not match, or the result of Missing. A client that falls
+// backlog_bytes_max behind is disconnected, and starts again with a snapshot. Control thread only.
 #pragma once
 
 #include <map>
@@ -25,9 +25,12 @@ class FeedServer {
 
   // Returns the row that clients receive for one of the mirror.
   using Export = std::function<FeedRow(const member::MemberView&)>;
+  // Returns the response to a name that the mirror lacks, if any.
+  using Missing = std::function<std::optional<RowKind>(std::string_view retained_in)>;
 
   // `context` and `rows` must outlive the server.
-  FeedServer(member::Context& context, member::MembersMirror& rows, Export exported);
+  FeedServer(member::Context& context, member::MembersMirror& rows, Export exported,
+             Missing missing = nullptr);
   // Sends a row again, because the result of Export has changed.
   void send_row(std::string_view name);
   void disconnect_all() {
@@ -38,9 +41,6 @@ class FeedServer {
   // To serve subscriptions, call this with a row's tags just before the mirror changes the row.
   void before_change(std::string_view tags) { earlier_subscribers_ = subscribers_of(tags); }
 
-  // Sets the response to a name that the mirror lacks. With nullopt, it gets none.
-  void set_missing(std::optional<RowKind> kind) { missing_ = kind; }
-
  private:
   using ClientId = std::uint64_t;
   struct Client {
@@ -50,7 +50,7 @@ class FeedServer {
     member::MembersMirror::Walk walk;
   };
   bool read_request(ClientId id, Bytes message);
-  void look_up(ClientId id, std::string_view name);
+  void look_up(ClientId id, Bytes message);
   void remove(ClientId id);
   std::vector<ClientId> subscribers_of(std::string_view tags) const;  // sorted
   void continue_snapshots();
@@ -59,8 +59,8 @@ class FeedServer {
   member::Context& context_;
   member::MembersMirror& rows_;
   const Export exported_;
+  const Missing missing_;
   member::Timer continue_;
-  std::optional<RowKind> missing_;
   ClientId last_id_ = 0;
   std::map<ClientId, Client> clients_;
   std::set<ClientId> loading_, unfiltered_;

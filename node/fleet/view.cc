@@ -13,6 +13,9 @@ namespace {
 constexpr Duration feed_retry_delay = std::chrono::milliseconds(500);
 // More concurrent snapshots would overflow the directory's socket buffer.
 constexpr std::ptrdiff_t loading_feeds_max = 256;
+// One directory serves all copies, and queues each at once.
+constexpr std::ptrdiff_t copying_feeds_max = 16;
+constexpr std::uint32_t copy_attempts = 3;
 constexpr std::size_t directories_max = 256, subscribers_max = 4096, duplicate_checks_max = 1024;
 // Longer than a roll call of a live cell, and much shorter than that of a silent one.
 constexpr Duration feed_probe_delay = std::chrono::milliseconds(300);
@@ -98,7 +101,8 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
     return;
   }
   directory_server_ = std::make_unique<FeedServer>(
-      context_, *rows_, [this](const auto& row) { return exported(row, true); });
+      context_, *rows_, [this](const auto& row) { return exported(row, true); },
+      [this](std::string_view cell) { return judge_missing(cell); });
   channels.listen(ChannelKind::subscription, [this](std::shared_ptr<Channel> channel) {
     if (complete() && !majority_.yields())
       directory_server_->accept(std::move(channel), subscribers_max);
@@ -170,16 +174,22 @@ member::MemberView View::row_at(std::uint32_t index) const {
   return row;
 }
 
-// Returns the size of the cells that have failed recently, and whose rows were never loaded.
-std::size_t View::missing_members() const {
-  std::size_t missing = 0;
-  for (const auto& [cell, feed] : feeds_) {
-    if (feed.loaded || context_.host.now() >= feed.state_at + minority_time) continue;
-    std::size_t size = feed.bridges.size();
-    for (const auto& [name, bridge] : feed.bridges) size = std::max(size, bridge.cell_size);
-    missing += size;
-  }
-  return missing;
+// Returns the members of a cell that count in a majority, but whose rows have not been loaded.
+std::size_t View::missing_members(const Feed& feed) const {
+  const bool expired =
+      feed.state >= CellState::retained && context_.host.now() >= feed.state_at + minority_time;
+  if (feed.loaded || expired || feed.loss != Loss::unconfirmed) return 0;
+  std::size_t size = std::max(feed.weight, feed.bridges.size());
+  for (const auto& [name, bridge] : feed.bridges) size = std::max(size, bridge.cell_size);
+  return size - feed.weight;
+}
+
+// A directory that has never heard of the cell may be on a side whose bridges have all restarted.
+std::optional<RowKind> View::judge_missing(std::string_view retained_in) const {
+  if (!has_snapshots_) return std::nullopt;
+  const bool knows_cell = retained_in.empty() || retained_in == topology_.options().cell ||
+                          feeds_.contains(retained_in);
+  return partial() || !knows_cell ? RowKind::cut_off : RowKind::unknown;
 }
 
 void View::update_status() {
@@ -187,13 +197,14 @@ void View::update_status() {
   bool loaded = !directory || (topology_.connected() && topology_.has_cell_table()),
        usable = loaded;
   stale_ = false;
+  std::size_t missing = 0;
   for (const auto& [cell, feed] : feeds_) {
-    loaded &= feed.loaded || feed.state != CellState::live;
+    loaded &= feed.loaded || feed.state > CellState::copying;
+    missing += missing_members(feed);
     usable &= !feed.refused;
     stale_ |= !feed.current && feed.state <= CellState::silent;
   }
   if (directory && loaded) {
-    const std::size_t missing = missing_members();
     const Instant now = context_.host.now();
     if (missing >= rows_->living() && !std::exchange(partial_until_, now + recovery_time)) {
       context_.log.refused("partial directory")
@@ -203,10 +214,8 @@ void View::update_status() {
               missing);
     }
     if (missing == 0 || now >= partial_until_) partial_until_.reset();
-    directory_server_->set_missing(partial() ? RowKind::cut_off : RowKind::unknown);
-  } else if (directory) {
-    directory_server_->set_missing(std::nullopt);
   }
+  has_snapshots_ = loaded;
   if (loaded) feeds_loaded_ = feeds_.size();
   // A new cell does not interrupt lookups, but a merge with a larger fleet does.
   complete_ = usable && (loaded || (complete_ && feeds_.size() <= 2 * feeds_loaded_ + 1));
@@ -256,6 +265,8 @@ void View::connect_feeds() {
   const bool directory = topology_.options().directory;
   auto loading = std::ranges::count_if(
       feeds_, [](const auto& entry) { return entry.second.channel && !entry.second.current; });
+  auto copies =
+      std::ranges::count_if(feeds_, [](const auto& entry) { return entry.second.copy != nullptr; });
   const Instant now = context_.host.now();
   update_status();
   if (directory && retained_rows_ > 0) {
@@ -273,8 +284,10 @@ void View::connect_feeds() {
       feed.copy = nullptr;
       feed.present = {feed.server};
     } else if (feed.state == CellState::live) {
-      if (!feed.roll_call && !feed.copy && now >= feed.state_at + feed_retry_delay) call_roll(feed);
+      if (!feed.roll_call && now >= feed.state_at + feed_retry_delay) call_roll(feed);
       if (feed.channel || !feed.roll_call) servers = feed.present;
+    } else if (feed.state == CellState::copying) {
+      if (!feed.copy && copies++ < copying_feeds_max) copy_rows(feed);
     } else if (expire_cell(feed)) {
       if (feed.state == CellState::removed) feeds_.erase(entry);
       return connect_.after({});  // one cell per poll, because a zone has hundreds
@@ -299,7 +312,8 @@ void View::call_roll(Feed& feed) {
                             .done = [this, &feed](const std::vector<Endpoint>& present) {
                               feed.roll_call = nullptr;
                               feed.present = present;
-                              if (present.empty()) copy_rows(feed);
+                              if (present.empty())
+                                feed.state = feed.loaded ? CellState::silent : CellState::copying;
                               connect_.after({});
                             }};
   if (feed.channel) options.agents = {feed.server};
@@ -328,13 +342,13 @@ void View::call_roll(Feed& feed) {
 void View::copy_rows(Feed& feed) {
   std::vector<Endpoint> others = roster_.directories();
   std::erase(others, topology_.options().advertise);
-  if (feed.loaded || others.empty()) return void(feed.state = CellState::silent);
   const auto add = [this, &feed](Bytes response) {
     if (const auto row = read_message<FeedRow>(response)) apply_row(feed, *row);
   };
   const auto end = [this, &feed](std::string_view error) {
     feed.loaded = error.empty();
-    if (!feed.loaded) feed.state = CellState::silent;
+    const bool retries = !feed.loaded && error != cell_unknown && ++feed.failures < copy_attempts;
+    if (!retries) feed.state = feed.loaded ? CellState::live : CellState::silent;
     feed.copy = nullptr;
     connect_.after({});
   };
@@ -374,8 +388,9 @@ void View::probe_feeds() {
 bool View::has_majority(Instant since, bool reaches_cell) const {
   std::size_t all = topology_.cell().mirror().living(), heard = reaches_cell ? all : 1;
   for (const auto& [cell, feed] : feeds_) {
-    all += feed.weight;
-    if (feed.heard_at >= since && feed.state == CellState::live) heard += feed.weight;
+    const std::size_t members = feed.weight + missing_members(feed);
+    all += members;
+    if (feed.heard_at >= since && feed.state == CellState::live) heard += members;
   }
   return 2 * heard > all;
 }
@@ -519,7 +534,9 @@ void View::review_missing_rows(Feed& feed) {
     if (now >= feed.loaded_at + (sources_[index].weighs ? minority_time : left_cell_time)) {
       apply({&feed, feed.attempts}, {.name = row.name});
     } else if (sources_[index].weighs) {
-      feed.cell.empty() ? feed.channel->send(row.name) : depart(index);
+      const std::string_view cell = retains(index) ? find_tag(row.tags, cell_tag).value_or("") : "";
+      feed.cell.empty() ? feed.channel->send(encode_fields(std::pair(row.name, cell)))
+                        : depart(index);
     }
   }
 }

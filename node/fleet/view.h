@@ -60,6 +60,7 @@ class View {
   // A live bridge returns a cell from any state to `live`.
   enum class CellState : std::uint8_t {
     live,
+    copying,   // it has ignored a roll call, and only other directories may have its rows
     silent,    // it has ignored a roll call, and its rows have yet to change
     retained,  // its members have failed, and discovery serves some or all of them
     failed,
@@ -132,7 +133,8 @@ class View {
   void call_roll(Feed& feed);
   void copy_rows(Feed& feed);
   void serve_rows(Bytes cell, Reply& reply);
-  std::size_t missing_members() const;
+  std::size_t missing_members(const Feed& feed) const;
+  std::optional<RowKind> judge_missing(std::string_view retained_in) const;
   void probe_feeds();
   // Returns true if the cells that were heard since then have most members of the fleet.
   bool has_majority(Instant since, bool reaches_cell) const;
@@ -164,6 +166,7 @@ class View {
   std::size_t applied_rows_ = 0;                               // since resume_feeds()
   std::multimap<std::string, HiddenRow, std::less<>> hidden_;  // by name
   bool complete_ = true, loading_ = false, stale_ = false;
+  bool has_snapshots_ = false;    // of all cells that respond
   std::size_t feeds_loaded_ = 0;  // when the view last had all snapshots
   std::size_t retained_rows_ = 0;
   Instant minority_at_{}, alone_at_{};  // when the directory last lacked a majority, or any peer

@@ -52,5 +52,19 @@ TEST_F(FleetTest, ChangeIsSentOnceToEachMatchingSubscriber) {
   EXPECT_TRUE(other.statuses.empty());
 }
 
+TEST_F(FleetTest, DirectoryReleasesARetainedMemberOnlyIfItKnowsItsCell) {
+  using namespace std::string_literals;
+  FeedClient client(*this, {"none"});
+  std::vector<RowKind> kinds;
+  client.channel->on_message = [&](Bytes message) {
+    kinds.push_back(static_cast<RowKind>(message.front()));
+  };
+  for (const std::string& cell : {""s, layout.cell_name(0), layout.cell_name(3), "forgotten"s})
+    client.channel->send(encode_fields(std::pair("absent"s, cell)));
+  run_for(1s);
+  using enum RowKind;
+  EXPECT_EQ(kinds, (std::vector{unknown, unknown, unknown, cut_off}));
+}
+
 }  // namespace
 }  // namespace starling::fleet

@@ -137,5 +137,21 @@ TEST_F(WholeFleetTest, SubscriberReleasesADeadMemberThatItsRestartedDirectoryNev
   EXPECT_TRUE(within(View::recovery_time + 61s, [&] { return !retains(1, 5); }));
 }
 
+TEST_F(WholeFleetTest, InterruptedCopyOfACellMakesNoMajority) {
+  ASSERT_TRUE(form("AAbbbbbb"));
+  cut_off(2);
+  run_for(1min);
+  const std::string row = encode_fields(FeedRow{*host(1)->members().find("n004"), true});
+  const auto serve = [&](Bytes, const std::shared_ptr<Reply>& reply) {
+    reply->send(row);
+    reply->finish("interrupted");
+  };
+  const CallServer server(fleet_at(1).channels, {.kind = ChannelKind::cell_rows, .handler = serve});
+  boot(0);
+  run_for(3min);
+  EXPECT_TRUE(retains(0, 4));
+  EXPECT_TRUE(fleet_at(0).view.partial());
+}
+
 }  // namespace
 }  // namespace starling::fleet
