@@ -172,11 +172,27 @@ void PlacementServer::respond(const PlacementRequest& request, const std::vector
   const auto cell = std::ranges::find(cells, placement.cell, &CellInfo::name);
   if (cell != cells.end()) placement.alive = cell->summary.alive;
   const std::string conflict = cell != cells.end() ? conflict_between(request, *cell) : "";
-  if (!conflict.empty()) {
-    if (!cell->bridges.empty()) return reply.finish(conflict);
-    // The cell may be replacing its bridges. Only a silent one gives up its name.
-    const auto done = [this, request, conflict, &reply](const std::vector<Endpoint>& present) {
-      present.empty() ? respond(request, {}, reply) : reply.finish(conflict);
+  if (!conflict.empty() && !cell->bridges.empty()) return reply.finish(conflict);
+  const auto has_founders = [this, name = placement.cell] {
+    const auto recent = recent_.find(name);
+    return recent != recent_.end() && !recent->second.founders.empty() &&
+           context_.host.now() < recent->second.founded + founder_lifetime;
+  };
+  const auto found = [this, name = placement.cell](std::vector<Endpoint> founders) {
+    Recent& recent = recent_[name];
+    recent.founders = std::move(founders);
+    recent.founded = context_.host.now();
+    recent.expires = std::max(recent.expires, recent.founded + founder_lifetime);
+  };
+  const bool lacks_bridges = cell != cells.end() && cell->bridges.empty();
+  if (!conflict.empty() || (lacks_bridges && !request.cell.empty() && !has_founders())) {
+    // The cell may be replacing its bridges, or have lost only the backbone. Only a silent one
+    // starts again, or gives up its name.
+    const auto done = [=, this, cell = *cell, &reply](const std::vector<Endpoint>& present) {
+      if (!conflict.empty())
+        return present.empty() ? respond(request, {}, reply) : reply.finish(conflict);
+      if (!has_founders()) found({present.empty() ? request.gossip : present.front()});
+      respond(request, {cell}, reply);
     };
     RollCall::Options options{.cell = cell->name, .agents = cell->candidates, .done = done};
     std::erase(options.agents, request.gossip);
@@ -188,12 +204,8 @@ void PlacementServer::respond(const PlacementRequest& request, const std::vector
   } else if (request.cell.empty()) {
     placement.members = {request.gossip};  // it asks again with the name
   } else {
+    if (!has_founders()) found({});
     Recent& recent = recent_[placement.cell];
-    if (recent.founders.empty() || now >= recent.founded + founder_lifetime) {
-      recent.founders.clear();
-      recent.founded = now;
-      recent.expires = std::max(recent.expires, now + founder_lifetime);
-    }
     placement.members = recent.founders;
     if (std::ranges::count(recent.founders, request.gossip) == 0)
       placement.members.push_back(request.gossip);

@@ -568,10 +568,12 @@ bool Topology::has_cell_table() {
   if (state == alone) {
     if (!has_backbone_table() || !siblings().empty()) return false;
     // The cell may have yet to replace its failed bridges.
-    if (now() < backbone_started_ + founding_time &&
-        backbone_->mirror().any_of({.statuses = {MemberStatus::failed}},
-                                   [this](const auto& row) { return can_bridge(row); }))
-      return false;
+    const auto is_recent = [this](const member::MemberView& row) {
+      const auto failed = failed_at_.find(hash_name(row.name));
+      return can_bridge(row) &&
+             (failed == failed_at_.end() || now() < failed->second + founding_time);
+    };
+    if (backbone_->mirror().any_of({.statuses = {MemberStatus::failed}}, is_recent)) return false;
     cell_table_ = CellTable::confirmed;
     return true;
   }

@@ -1,6 +1,7 @@
 #include "node/fleet/placement.h"
 
 #include "tests/node/fleet/fixture.h"
+#include "tests/node/fleet/whole_fleet.h"
 
 namespace starling::fleet {
 namespace {
@@ -58,6 +59,18 @@ TEST_F(PlacementTest, BurstThroughNineSeedsOverfillsNoCell) {
     ASSERT_TRUE(agent >= 9 || sizes.size() == 1);
   }
   EXPECT_LE(sizes.size(), 500u / 48 + 9);
+}
+
+TEST_F(WholeFleetTest, NewMemberJoinsACellThatHasLostOnlyTheBackbone) {
+  ASSERT_TRUE(form("Aaabb"));
+  const auto is_blocked = [](std::size_t port) { return port == size + 3 || port == size + 4; };
+  block([=](std::size_t one, std::size_t other) { return is_blocked(one) && !is_blocked(other); });
+  run_for(1min);
+  cells += 'b';
+  boot(5);
+  ASSERT_TRUE(within(1min, [&] { return host(5)->ready(); }));
+  EXPECT_EQ(host(5)->mirror.living(), 3u);
+  EXPECT_FALSE(within(30s, [&] { return status_at(0, 3) != MemberStatus::alive; }));
 }
 
 }  // namespace
