@@ -121,7 +121,8 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   const auto confirm = [this](Bytes request, const std::shared_ptr<Reply>& reply) {
     const auto cells = read_message<std::vector<std::string>>(request);
     const auto is_confirmed = [this](const std::string& cell) {
-      return feeds_.contains(cell) && feeds_.at(cell).loss == Loss::by_majority;
+      return feeds_.contains(cell) && feeds_.at(cell).loaded &&
+             feeds_.at(cell).loss == Loss::by_majority;
     };
     reply->finish(cells && std::ranges::all_of(*cells, is_confirmed) ? "" : "unconfirmed");
   };
@@ -256,6 +257,7 @@ void View::on_backbone_member(const events::Member& event) {
   const std::string cell(find_tag(row->tags, cell_tag).value_or(""));
   if (!contact || cell.empty() || cell == topology_.options().cell) return;
   bridge_cells_[name] = cell;
+  if (feeds_[cell].state == CellState::removed) feeds_.erase(cell);
   feeds_[cell].bridges[name] = {contact->gossip, member::is_live_status(row->status),
                                 summary_of(*row).alive};
 }
@@ -287,9 +289,12 @@ void View::connect_feeds() {
       if (!feed.roll_call && now >= feed.state_at + feed_retry_delay) call_roll(feed);
       if (feed.channel || !feed.roll_call) servers = feed.present;
     } else if (feed.state == CellState::copying) {
-      if (!feed.copy && copies++ < copying_feeds_max) copy_rows(feed);
+      if (!feed.copy && now >= feed.retry_at && copies++ < copying_feeds_max) copy_rows(feed);
+    } else if (feed.state == CellState::removed) {
+      // Its name stays for judge_missing(), as long as a subscriber can retain its members.
+      entry = now >= feed.state_at + minority_time ? feeds_.erase(entry) : std::next(entry);
+      continue;
     } else if (expire_cell(feed)) {
-      if (feed.state == CellState::removed) feeds_.erase(entry);
       return connect_.after({});  // one cell per poll, because a zone has hundreds
     }
     if (feed.current && now >= feed.review_at) {
@@ -312,8 +317,10 @@ void View::call_roll(Feed& feed) {
                             .done = [this, &feed](const std::vector<Endpoint>& present) {
                               feed.roll_call = nullptr;
                               feed.present = present;
-                              if (present.empty())
+                              if (present.empty()) {
                                 feed.state = feed.loaded ? CellState::silent : CellState::copying;
+                                feed.failures = 0;
+                              }
                               connect_.after({});
                             }};
   if (feed.channel) options.agents = {feed.server};
@@ -345,9 +352,12 @@ void View::copy_rows(Feed& feed) {
   const auto add = [this, &feed](Bytes response) {
     if (const auto row = read_message<FeedRow>(response)) apply_row(feed, *row);
   };
-  const auto end = [this, &feed](std::string_view error) {
+  const auto end = [this, &feed, asked = others.size()](std::string_view error) {
     feed.loaded = error.empty();
-    const bool retries = !feed.loaded && error != cell_unknown && ++feed.failures < copy_attempts;
+    // The error of one directory hides the silence of another.
+    const bool is_final = feed.loaded || asked <= (error == cell_unknown ? 1u : 0u);
+    const bool retries = !is_final && ++feed.failures < copy_attempts;
+    feed.retry_at = context_.host.now() + Call::attempt_interval;
     if (!retries) feed.state = feed.loaded ? CellState::live : CellState::silent;
     feed.copy = nullptr;
     connect_.after({});
@@ -420,8 +430,9 @@ bool View::expire_cell(Feed& feed) {
   const CellState state = next_state(feed);
   if (std::exchange(feed.state, state) == state) return false;
   const bool confirmed = has_majority(feed.state_at, majority_.reached_at() >= feed.state_at);
+  if (state == CellState::retained && confirmed && (feed.weight > 0 || !feed.loaded))
+    feed.loss = Loss::by_majority;
   if (state == CellState::retained && feed.weight > 0) {
-    if (confirmed) feed.loss = Loss::by_majority;
     context_.log.routine("cell").warn(
         "fleet: Cell has failed: cell={} members={}{}", feed.cell, feed.weight,
         confirmed
@@ -431,6 +442,7 @@ bool View::expire_cell(Feed& feed) {
   disconnect(feed, {});
   feed.state_at = context_.host.now();
   feed.refused = false;
+  feed.loaded &= state != CellState::removed;
   ++feed.attempts;
   expire_rows(feed, state, confirmed);
   return true;

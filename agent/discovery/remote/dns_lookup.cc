@@ -94,6 +94,7 @@ void DnsForwarder::answer(DnsAnswers& local, Bytes packet, const DnsAnswers::Req
   };
   *entry = directories_.call({.kind = fleet::ChannelKind::dns_lookup,
                               .request = encode_fields(lookup),
+                              .failover = true,
                               .response_timeout = Directories::accept_timeout,
                               .on_response = add,
                               .on_end = end});

@@ -153,5 +153,28 @@ TEST_F(WholeFleetTest, InterruptedCopyOfACellMakesNoMajority) {
   EXPECT_TRUE(fleet_at(0).view.partial());
 }
 
+TEST_F(WholeFleetTest, SubscriberReleasesACellThatHasLeftDuringThePartition) {
+  ASSERT_TRUE(form("AaBbbbcc"));
+  cut_off(2);
+  run_for(1min);
+  for (const std::size_t machine : {6, 7}) exit(machine);
+  run_for(3min);
+  ASSERT_TRUE(retains(1, 7));
+  cut_power(0);
+  world.links().heal_all();
+  EXPECT_TRUE(within(View::recovery_time, [&] { return !retains(1, 7); }));
+}
+
+TEST_F(WholeFleetTest, CellThatFailedBeforeADirectoryStartedCountsInNoLaterMajority) {
+  ASSERT_TRUE(form("Aaabbccc"));
+  for (const std::size_t machine : {5, 6, 7}) cut_power(machine);
+  run_for(1min);
+  boot(0);
+  run_for(1min);
+  for (const std::size_t machine : {3, 4}) cut_power(machine);
+  ASSERT_TRUE(within(1min, [&] { return status_at(0, 4) == MemberStatus::failed; }));
+  EXPECT_FALSE(retains(0, 4));
+}
+
 }  // namespace
 }  // namespace starling::fleet
