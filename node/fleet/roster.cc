@@ -31,7 +31,8 @@ Roster::Roster(Topology& topology, Channels& channels, RollCalls& roll_calls)
   backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
     on_backbone_.clear();
     doubted_.clear();
-    if (backbone == nullptr) return;
+    // It has ignored the broadcasts of its cell, although its backbone may have been a part.
+    if (backbone == nullptr) return fetch_.after({});
     backbone_rows_ = backbone->mirror().changes().add(
         [this](const auto& change) { on_backbone_member(change.event); });
   });

@@ -1,6 +1,7 @@
 #include "node/fleet/roster.h"
 
 #include "tests/node/fleet/fixture.h"
+#include "tests/node/fleet/whole_fleet.h"
 
 namespace starling::fleet {
 namespace {
@@ -26,6 +27,20 @@ TEST_F(FleetTest, FirstBridgeCorrectsAnOutdatedRoster) {
       commands::UserEvent{.payload = as_bytes(empty), .stamp = stamp, .auxiliary = true}, {});
   ASSERT_TRUE(within(1s, [&] { return directories() == 0; }));
   EXPECT_TRUE(within(2s, [&] { return directories() == 3; }));
+}
+
+TEST_F(WholeFleetTest, AgentThatWasBrieflyABridgeOfItsOwnLoadsTheRoster) {
+  ASSERT_TRUE(form("Aaaaaa"));
+  std::size_t agent = 1;
+  while (fleet_at(agent).topology.backbone() != nullptr) ++agent;
+  const Instant heals = world.now() + 8s;
+  block([=, this](std::size_t port, std::size_t) {
+    return port == size + agent || (port == agent && world.now() < heals);
+  });
+  boot(agent);
+  run_for(90s);
+  ASSERT_TRUE(host(agent)->ready());
+  EXPECT_EQ(fleet_at(agent).roster.directories().size(), 1u);
 }
 
 }  // namespace
