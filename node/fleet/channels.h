@@ -41,6 +41,7 @@ enum class ChannelKind : std::uint32_t {
   cell_losses = 23,
   leave_notice = 24,
   cell_rows = 25,
+  leave_witness = 26,
 };
 
 class Channels;

@@ -76,14 +76,15 @@ bool FeedServer::read_request(ClientId id, Bytes message) {
 }
 
 void FeedServer::look_up(ClientId id, Bytes message) {
-  const auto request = read_message<std::pair<std::string_view, std::string_view>>(message);
+  const auto request = read_message<MissingRow>(message);
   if (!request || !missing_) return remove(id);
-  const auto [name, retained_in] = *request;
+  const std::string name(request->name);
   const auto row = rows_.find(name);
   if (!row) {
-    if (const auto kind = missing_(retained_in))
-      send_change(id, std::string(1, static_cast<char>(*kind)).append(name));
-    return;
+    return missing_(*request, [this, id, name](RowKind kind) {
+      if (clients_.contains(id) && !rows_.row_of(name))
+        send_change(id, std::string(1, static_cast<char>(kind)).append(name));
+    });
   }
   send_change(id, matches_any(clients_.at(id).keys, *row) ? encode_fields(exported_(*row))
                                                           : encode_row({.name = name}));

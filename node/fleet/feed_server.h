@@ -1,9 +1,9 @@
 // FeedServer: sends the rows of a mirror to clients once, and then each change once.
 //
 // A client's first message is the list of its subscriptions. With an empty list it receives all
-// rows. Each further message is a name, and the cell of that member if the client retains it. It
-// receives the row, a removal if that does not match, or the result of Missing. A client that falls
-// backlog_bytes_max behind is disconnected, and starts again with a snapshot. Control thread only.
+// rows. Each further message is a MissingRow, for which it receives the row, a removal if that does
+// not match, or the result of Missing. A client that falls backlog_bytes_max behind is
+// disconnected, and starts again with a snapshot. Control thread only.
 #pragma once
 
 #include <map>
@@ -25,8 +25,9 @@ class FeedServer {
 
   // Returns the row that clients receive for one of the mirror.
   using Export = std::function<FeedRow(const member::MemberView&)>;
-  // Returns the response to a name that the mirror lacks, if any.
-  using Missing = std::function<std::optional<RowKind>(std::string_view retained_in)>;
+  // Judges a name that the mirror lacks. It may respond later, while the server exists, or never.
+  using Respond = std::function<void(RowKind)>;
+  using Missing = std::function<void(const MissingRow&, const Respond&)>;
 
   // `context` and `rows` must outlive the server.
   FeedServer(member::Context& context, member::MembersMirror& rows, Export exported,

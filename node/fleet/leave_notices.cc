@@ -6,6 +6,8 @@ namespace {
 
 // From a notice until the member's cell has the leave.
 constexpr Duration leave_spread_time = std::chrono::seconds(2);
+// The members of a cell, and the subscribers of a directory.
+constexpr std::size_t inquiries_max = 1024, inquirers_max = 4096;
 
 }  // namespace
 
@@ -38,9 +40,10 @@ bool LeaveNotices::has(const Endpoint& process) const {
   return received_at_.contains(process);
 }
 
-void LeaveNotices::on_alive(const Endpoint& process) {
-  if (has(process) && host_.now() >= received_at_.at(process) + leave_spread_time)
-    received_at_.erase(process);
+bool LeaveNotices::on_alive(const Endpoint& process) {
+  if (!has(process) || host_.now() < received_at_.at(process) + leave_spread_time) return false;
+  received_at_.erase(process);
+  return true;
 }
 
 void LeaveNotices::serve(Bytes request, Reply& reply) {
@@ -55,6 +58,39 @@ void LeaveNotices::expire() {
   std::erase_if(received_at_,
                 [now = host_.now()](const auto& entry) { return now >= entry.second + lifetime; });
   expire_.after(lifetime);
+}
+
+LeaveWitnesses::LeaveWitnesses(Channels& channels, const member::MembersMirror& cell)
+    : channels_(channels),
+      server_(
+          channels,
+          {.kind = ChannelKind::leave_witness, .handler = [&cell](Bytes name, const auto& reply) {
+             const auto row = cell.find(as_text(name));
+             reply->finish(row && row->status == MemberStatus::left ? "" : "no leave is known");
+           }}) {}
+
+void LeaveWitnesses::ask(std::string_view name, std::vector<Endpoint> peers,
+                         std::function<void(bool left)> done) {
+  if (peers.empty()) return done(false);
+  const std::string key(name);
+  if (open_.contains(key) ? open_.at(key).waiting.size() >= inquirers_max
+                          : open_.size() >= inquiries_max)
+    return channels_.context().log.refused("limit:fleet_calls").warn("fleet: Too many calls");
+  Inquiry& inquiry = open_[key];
+  inquiry.waiting.push_back(std::move(done));
+  if (inquiry.call) return;
+  peers.resize(std::min(peers.size(), asked_max));
+  const auto end = [this, key](std::string_view error) {
+    const auto ended = open_.extract(key);
+    for (const auto& waiter : ended.mapped().waiting) waiter(error.empty());
+  };
+  inquiry.call.emplace(channels_, Call::Options{.kind = ChannelKind::leave_witness,
+                                                .servers = std::move(peers),
+                                                .request = key,
+                                                .failover = true,
+                                                .accept_timeout = std::chrono::seconds(1),
+                                                .response_timeout = std::chrono::seconds(1),
+                                                .on_end = end});
 }
 
 }  // namespace starling::fleet

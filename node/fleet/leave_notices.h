@@ -42,7 +42,8 @@ class LeaveNotices {
   // joined. The notice also covers the members that it hosts.
   bool has(const Endpoint& process) const;
   // Reports that a feed lists the process as alive. Well after its notice, it must have restarted.
-  void on_alive(const Endpoint& process);
+  // Returns true in that case.
+  bool on_alive(const Endpoint& process);
 
  private:
   void serve(Bytes request, Reply& reply);
@@ -54,6 +55,30 @@ class LeaveNotices {
   CallServer server_;
   member::Timer expire_;
   member::CallbackHandle joins_;
+};
+
+// Finds a leave that has preceded the directory's start, at the members that still list it.
+class LeaveWitnesses {
+ public:
+  static constexpr std::size_t asked_max = 8;
+
+  // Answers from `cell`. The arguments must outlive this object.
+  LeaveWitnesses(Channels& channels, const member::MembersMirror& cell);
+
+  // Asks the first of these gossip addresses in turn whether the member has left. Concurrent
+  // requests for one name share a call. If too many are open, it drops `done`, and the subscriber
+  // repeats its request.
+  void ask(std::string_view name, std::vector<Endpoint> peers, std::function<void(bool left)> done);
+
+ private:
+  struct Inquiry {
+    std::optional<Call> call;
+    std::vector<std::function<void(bool)>> waiting;
+  };
+
+  Channels& channels_;
+  CallServer server_;
+  std::map<std::string, Inquiry> open_;  // by name
 };
 
 }  // namespace starling::fleet

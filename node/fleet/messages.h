@@ -114,8 +114,14 @@ struct RollCallMessage {
 using RollCallPing = RollCallMessage<DirectMessageKind::roll_call>;
 using RollCallAck = RollCallMessage<DirectMessageKind::roll_call_ack>;
 
-// The first byte of a message on a feed. A name follows `unknown` and `cut_off`.
-enum class RowKind : std::uint8_t { row = 1, end_of_snapshot = 2, unknown = 3, cut_off = 4 };
+// The first byte of a message on a feed. A name follows the last three kinds.
+enum class RowKind : std::uint8_t {
+  row = 1,
+  end_of_snapshot = 2,
+  unknown = 3,
+  cut_off = 4,
+  left = 5
+};
 // Re-encoding can lengthen the 512 bytes of a member's tags.
 inline constexpr std::size_t row_tags_bytes_max = 1024;
 // A row with the status `none` removes the member.
@@ -143,6 +149,19 @@ struct FeedRow : member::MemberView {
 inline std::string encode_row(const member::MemberView& row) {
   return encode_fields(FeedRow{row});
 }
+
+// A subscriber's request for a row that a snapshot has omitted.
+struct MissingRow {
+  std::string_view name, cell;
+  bool retained = false;
+
+  static constexpr const char* label = "missing_row";
+  static void fields(auto& self, auto&& field) {
+    field("name", self.name, field::Sized{.max = 1024});
+    field("cell", self.cell);
+    field("retained", self.retained);
+  }
+};
 
 // Returns an event that carries `row`. It refers to the row's name and to `meta`, which it sets.
 events::Member event_of(const member::MemberView& row, std::optional<MemberEventKind> change,

@@ -102,7 +102,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   }
   directory_server_ = std::make_unique<FeedServer>(
       context_, *rows_, [this](const auto& row) { return exported(row, true); },
-      [this](std::string_view cell) { return judge_missing(cell); });
+      std::bind_front(&View::judge_missing, this));
   channels.listen(ChannelKind::subscription, [this](std::shared_ptr<Channel> channel) {
     if (complete() && !majority_.yields())
       directory_server_->accept(std::move(channel), subscribers_max);
@@ -185,12 +185,24 @@ std::size_t View::missing_members(const Feed& feed) const {
   return size - feed.weight;
 }
 
-// A directory that has never heard of the cell may be on a side whose bridges have all restarted.
-std::optional<RowKind> View::judge_missing(std::string_view retained_in) const {
-  if (!has_snapshots_) return std::nullopt;
-  const bool knows_cell = retained_in.empty() || retained_in == topology_.options().cell ||
-                          feeds_.contains(retained_in);
-  return partial() || !knows_cell ? RowKind::cut_off : RowKind::unknown;
+void View::judge_missing(const MissingRow& row, const FeedServer::Respond& respond) {
+  if (!has_snapshots_) return;
+  const bool is_own = row.cell == topology_.options().cell;
+  // A directory that has never heard of the cell may be on a side whose bridges have all restarted.
+  if (partial() || (row.retained && !is_own && !feeds_.contains(row.cell)))
+    return respond(RowKind::cut_off);
+  if (row.retained) return respond(RowKind::unknown);
+  std::vector<Endpoint> peers = starling_members(row.cell);
+  if (is_own) {
+    topology_.cell().mirror().any_of({.statuses = {MemberStatus::alive}},
+                                     [&](const member::MemberView& peer) {
+                                       if (topology_.can_bridge(peer))
+                                         peers.push_back(peer.endpoint);
+                                       return peers.size() == LeaveWitnesses::asked_max;
+                                     });
+  }
+  witnesses_.ask(row.name, std::move(peers),
+                 [respond](bool left) { respond(left ? RowKind::left : RowKind::unknown); });
 }
 
 void View::update_status() {
@@ -505,10 +517,9 @@ void View::apply_message(Feed& feed, Bytes message) {
     feed.loaded = feed.current = true;
     return connect_.after({});
   }
-  if (kind == RowKind::unknown || kind == RowKind::cut_off) {
+  if (kind == RowKind::unknown || kind == RowKind::cut_off || kind == RowKind::left) {
     const auto index = rows_->row_of(as_text(message.subspan(1)));
-    if (index && sources_[*index].feed == &feed && sources_[*index].weighs)
-      depart(*index, kind == RowKind::cut_off);
+    if (index && sources_[*index].feed == &feed && sources_[*index].weighs) depart(*index, kind);
     return;
   }
   const Decoded<FeedRow> row = read_message<FeedRow>(message);
@@ -529,7 +540,11 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
     return context_.log.refused("limit:directory_rows")
         .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());
   }
-  if (notices_ && row.status == MemberStatus::alive) notices_->on_alive(row.endpoint);
+  if (notices_ && row.status == MemberStatus::alive && notices_->on_alive(row.endpoint)) {
+    // Handlers must see a leave and a return, also if both have preceded this snapshot.
+    const auto index = rows_->row_of(row.name);
+    if (index && sources_[*index].feed == &feed) depart(*index, RowKind::left);
+  }
   apply({&feed, feed.attempts, row.retained}, row);
 }
 
@@ -546,9 +561,10 @@ void View::review_missing_rows(Feed& feed) {
     if (now >= feed.loaded_at + (sources_[index].weighs ? minority_time : left_cell_time)) {
       apply({&feed, feed.attempts}, {.name = row.name});
     } else if (sources_[index].weighs) {
-      const std::string_view cell = retains(index) ? find_tag(row.tags, cell_tag).value_or("") : "";
-      feed.cell.empty() ? feed.channel->send(encode_fields(std::pair(row.name, cell)))
-                        : depart(index);
+      const std::string_view cell = find_tag(row.tags, cell_tag).value_or("");
+      feed.cell.empty()
+          ? feed.channel->send(encode_fields(MissingRow{row.name, cell, retains(index)}))
+          : depart(index);
     }
   }
 }
@@ -558,12 +574,15 @@ bool View::is_leaving(const member::MemberView& row) const {
          (row.status == MemberStatus::alive && notices_ && notices_->has(row.endpoint));
 }
 
-void View::depart(std::uint32_t index, bool retained) {
+void View::depart(std::uint32_t index, RowKind kind) {
   const Source source = sources_[index];
   member::MemberView row = row_at(index);
   if (member::is_live_status(row.status))
-    row.status = is_leaving(row) ? MemberStatus::left : MemberStatus::failed;
-  apply({source.feed, source.attempt, retained && row.status == MemberStatus::failed}, row);
+    row.status =
+        kind == RowKind::left || is_leaving(row) ? MemberStatus::left : MemberStatus::failed;
+  apply(
+      {source.feed, source.attempt, kind == RowKind::cut_off && row.status == MemberStatus::failed},
+      row);
 }
 
 void View::apply(Source source, member::MemberView row) {

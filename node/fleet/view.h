@@ -134,7 +134,7 @@ class View {
   void copy_rows(Feed& feed);
   void serve_rows(Bytes cell, Reply& reply);
   std::size_t missing_members(const Feed& feed) const;
-  std::optional<RowKind> judge_missing(std::string_view retained_in) const;
+  void judge_missing(const MissingRow& row, const FeedServer::Respond& respond);
   void probe_feeds();
   // Returns true if the cells that were heard since then have most members of the fleet.
   bool has_majority(Instant since, bool reaches_cell) const;
@@ -146,7 +146,7 @@ class View {
   void expire_hidden_rows(const Feed& feed);
   void review_missing_rows(Feed& feed);
   bool is_leaving(const member::MemberView& row) const;
-  void depart(std::uint32_t index, bool retained = false);
+  void depart(std::uint32_t index, RowKind kind = RowKind::unknown);
   void check_duplicate(const member::MemberView& listed, const member::MemberView& rival);
   void check_duplicates();
   // Exchanges the row at `loser` with the hidden row of its rival.
@@ -176,6 +176,7 @@ class View {
   std::optional<LeaveNotices> notices_;  // on a directory
   FeedServer cell_server_;
   std::unique_ptr<FeedServer> directory_server_;
+  LeaveWitnesses witnesses_{channels_, topology_.cell().mirror()};
   // A call names a cell. It has a response if some members may be alive, and otherwise succeeds if
   // the directory has seen all of them fail.
   std::optional<CallServer> failure_server_;

@@ -14,8 +14,8 @@ namespace {
 void check_fleet_messages(Bytes input) {
   check_round_trips<CellInfo, PlacementRequest, Placement, NameConflict, CellQuery, CellQueryResult,
                     CellKeyRequest, CellKeyResult, CellForceLeave, LocateRequest, MessagePart,
-                    Contacts, RollCallPing, RollCallAck, FeedRow, BackboneState, IndirectRollCall>(
-      input);
+                    Contacts, RollCallPing, RollCallAck, FeedRow, MissingRow, BackboneState,
+                    IndirectRollCall>(input);
   if (const auto row = read_message<FeedRow>(input)) {
     if (row->status != MemberStatus::none) member::decode_tags(row->tags);
     has_subscribed_tag(row->tags, row->name);

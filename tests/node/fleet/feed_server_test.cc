@@ -60,7 +60,7 @@ TEST_F(FleetTest, DirectoryReleasesARetainedMemberOnlyIfItKnowsItsCell) {
     kinds.push_back(static_cast<RowKind>(message.front()));
   };
   for (const std::string& cell : {""s, layout.cell_name(0), layout.cell_name(3), "forgotten"s})
-    client.channel->send(encode_fields(std::pair("absent"s, cell)));
+    client.channel->send(encode_fields(MissingRow{"absent", cell, !cell.empty()}));
   run_for(1s);
   using enum RowKind;
   EXPECT_EQ(kinds, (std::vector{unknown, unknown, unknown, cut_off}));

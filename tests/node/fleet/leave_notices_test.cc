@@ -58,5 +58,34 @@ TEST_F(WholeFleetTest, LeaveSucceedsWithoutADirectory) {
   EXPECT_EQ(exit(3).text, "");
 }
 
+TEST_F(WholeFleetTest, SubscriberLearnsOfALeaveThatHasPrecededItsDirectory) {
+  ASSERT_TRUE(form("Aaaabb"));
+  cut_power(0);
+  exit(1);
+  cut_power(2);
+  run_for(1min);
+  boot(0);
+  run_for(20s);
+  EXPECT_EQ(status_at(5, 1), MemberStatus::left);
+  EXPECT_EQ(status_at(5, 2), MemberStatus::failed);
+}
+
+TEST_F(WholeFleetTest, SnapshotAfterAnUnseenLeaveReportsTheLeaveAndTheReturn) {
+  ASSERT_TRUE(form("Aabbb"));
+  std::vector<MemberEventKind> changes;
+  const auto handle =
+      fleet_at(1).view.remote_changes.add([&](const events::Member& row, MemberStatus) {
+        if (row.change) changes.push_back(*row.change);
+      });
+  const LeaveAnnouncement notice(fleet_at(4).channels, "n004",
+                                 fleet_at(4).topology.options().advertise,
+                                 fleet_at(4).roster.directories());
+  run_for(3s);
+  for (const std::size_t bridge : {2, 3, 4})
+    fleet_at(bridge).majority.yielded.notify();  // ends the feed
+  run_for(3s);
+  EXPECT_EQ(changes, (std::vector{MemberEventKind::leave, MemberEventKind::join}));
+}
+
 }  // namespace
 }  // namespace starling::fleet

@@ -38,12 +38,13 @@ TEST(FleetMessages, TruncatedRowIsAnError) {
 }
 
 TEST(FleetMessages, MatchesItsSpecification) {
-  EXPECT_EQ((test::missing_field_table<Contacts, Contact, RollCallPing, RollCallAck, FeedRow,
-                                       CellInfo, CellSummary, PlacementRequest, Placement,
-                                       NameConflict, BackboneState, CellQuery, CellQueryResult,
-                                       CellKeyRequest, CellKeyResult, CellForceLeave, LocateRequest,
-                                       IndirectRollCall, MessagePart>()),
-            "");
+  EXPECT_EQ(
+      (test::missing_field_table<Contacts, Contact, RollCallPing, RollCallAck, FeedRow, MissingRow,
+                                 CellInfo, CellSummary, PlacementRequest, Placement, NameConflict,
+                                 BackboneState, CellQuery, CellQueryResult, CellKeyRequest,
+                                 CellKeyResult, CellForceLeave, LocateRequest, IndirectRollCall,
+                                 MessagePart>()),
+      "");
 }
 
 }  // namespace
