@@ -74,8 +74,10 @@ void LeaveWitnesses::ask(std::string_view name, std::vector<Endpoint> peers,
   if (peers.empty()) return done(false);
   const std::string key(name);
   if (open_.contains(key) ? open_.at(key).waiting.size() >= inquirers_max
-                          : open_.size() >= inquiries_max)
-    return channels_.context().log.refused("limit:fleet_calls").warn("fleet: Too many calls");
+                          : open_.size() >= inquiries_max) {
+    channels_.context().log.refused("limit:fleet_calls").warn("fleet: Too many calls");
+    return done(false);
+  }
   Inquiry& inquiry = open_[key];
   inquiry.waiting.push_back(std::move(done));
   if (inquiry.call) return;

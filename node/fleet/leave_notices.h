@@ -66,8 +66,8 @@ class LeaveWitnesses {
   LeaveWitnesses(Channels& channels, const member::MembersMirror& cell);
 
   // Asks the first of these gossip addresses in turn whether the member has left. Concurrent
-  // requests for one name share a call. If too many are open, it drops `done`, and the subscriber
-  // repeats its request.
+  // requests for one name share a call. If too many are open, it logs that limit and reports
+  // false at once.
   void ask(std::string_view name, std::vector<Endpoint> peers, std::function<void(bool left)> done);
 
  private:

@@ -189,17 +189,23 @@ void View::judge_missing(const MissingRow& row, const FeedServer::Respond& respo
   if (!has_snapshots_) return;
   const bool is_own = row.cell == topology_.options().cell;
   // A directory that has never heard of the cell may be on a side whose bridges have all restarted.
-  if (partial() || (row.retained && !is_own && !feeds_.contains(row.cell)))
-    return respond(RowKind::cut_off);
+  const auto feed = feeds_.find(row.cell);
+  const bool is_known = feed != feeds_.end() &&
+                        (!feed->second.forgotten || feed->second.loaded ||
+                         feed->second.loss != Loss::unconfirmed || !feed->second.bridges.empty());
+  if (partial() || (row.retained && !is_own && !is_known)) return respond(RowKind::cut_off);
   if (row.retained) return respond(RowKind::unknown);
-  std::vector<Endpoint> peers = starling_members(row.cell);
+  std::vector<Endpoint> peers;
+  const auto completes_peers = [&](const member::MemberView& peer) {
+    if (peer.status == MemberStatus::alive && !is_serf_member(peer)) peers.push_back(peer.endpoint);
+    return peers.size() == LeaveWitnesses::asked_max;
+  };
   if (is_own) {
-    topology_.cell().mirror().any_of({.statuses = {MemberStatus::alive}},
-                                     [&](const member::MemberView& peer) {
-                                       if (topology_.can_bridge(peer))
-                                         peers.push_back(peer.endpoint);
-                                       return peers.size() == LeaveWitnesses::asked_max;
-                                     });
+    topology_.cell().mirror().any_of({.statuses = {MemberStatus::alive}}, completes_peers);
+  } else if (is_known && feed->second.current) {
+    for (const std::uint32_t index : feed->second.rows) {
+      if (completes_peers(row_at(index))) break;
+    }
   }
   witnesses_.ask(row.name, std::move(peers),
                  [respond](bool left) { respond(left ? RowKind::left : RowKind::unknown); });
@@ -543,7 +549,8 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
   if (notices_ && row.status == MemberStatus::alive && notices_->on_alive(row.endpoint)) {
     // Handlers must see a leave and a return, also if both have preceded this snapshot.
     const auto index = rows_->row_of(row.name);
-    if (index && sources_[*index].feed == &feed) depart(*index, RowKind::left);
+    if (index && sources_[*index].feed == &feed && !feed.current && !hidden_.contains(row.name))
+      depart(*index, RowKind::left);
   }
   apply({&feed, feed.attempts, row.retained}, row);
 }
