@@ -66,7 +66,6 @@ Verifier::Result Verifier::check(std::uint64_t now_us, const CommandParts& comma
   if (const auto denial = check_times(now_us, result->validity, skew_us_max))
     return std::unexpected(*denial);
   // A time from the future would deny all commands.
-  if (earlier_.events_from_us > now_us + skew_us_max) earlier_.events_from_us.reset();
   if (earlier_.forgotten_us > now_us + skew_us_max)
     earlier_.ahead_us = next_ahead_us(earlier_.ahead_us, std::exchange(earlier_.forgotten_us, 0));
   if (issued_us < start_of(command.kind) || issued_us <= earlier_.forgotten_us ||

@@ -68,7 +68,7 @@ class Verifier {
   // Raises Options::started_us to `uptime_us` ago, for a clock that was behind at the start. Lowers
   // it only if it is in the future, which would deny all commands.
   void correct_start(std::uint64_t now_us, std::uint64_t uptime_us) {
-    if (options_.started_us > now_us + skew_us_max) options_.started_us = 0;
+    if (options_.started_us > now_us) options_.started_us = 0;
     options_.started_us = std::max(options_.started_us, now_us - std::min(now_us, uptime_us));
   }
   // Call before the first command.
@@ -103,7 +103,9 @@ class Verifier {
   };
   std::uint64_t start_of(CommandKind kind) const {
     const bool is_event = kind == CommandKind::event || kind == CommandKind::topic;
-    return is_event ? earlier_.events_from_us.value_or(options_.started_us) : options_.started_us;
+    if (!is_event || !earlier_.events_from_us) return options_.started_us;
+    // A later time stems from a fast clock. As after a crash, the saved ids then prevent replays.
+    return std::min(*earlier_.events_from_us, options_.started_us);
   }
 
   Policy policy_;

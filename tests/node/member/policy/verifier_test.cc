@@ -83,6 +83,16 @@ TEST_F(VerifierTest, ACorrectedClockAdmitsOnlyTheCommandsSinceTheStart) {
   EXPECT_EQ(denial(deploy(sign({now_us - 1001, 2 * now_us, 2}))), Denial::issued_before_start);
 }
 
+TEST_F(VerifierTest, ASmallCorrectionAlsoAdmitsNewCommandsButNoReplay) {
+  now_us = 100'000'000;
+  const std::uint64_t ahead_us = now_us + 10'000'000;
+  verifier = Verifier(policy(), {.started_us = ahead_us + 1000});
+  verifier.resume({.recent = {{ahead_us, 1}}, .events_from_us = ahead_us + 1});
+  verifier.correct_start(now_us, 5'000'000);
+  EXPECT_FALSE(denial(deploy(sign({now_us, 2 * now_us, 2}))));
+  EXPECT_EQ(denial(deploy(sign({ahead_us, 2 * now_us, 1}))), Denial::issued_before_start);
+}
+
 TEST_F(VerifierTest, AFullIdSetBlocksOnlyItsSignerUntilExpiry) {
   EXPECT_FALSE(denial(deploy(sign({1000, 2000, 1}))));
   EXPECT_FALSE(denial(deploy(sign({1000, 2000, 2}))));
