@@ -127,6 +127,9 @@ inline constexpr std::size_t row_tags_bytes_max = 1024;
 // A row with the status `none` removes the member.
 struct FeedRow : member::MemberView {
   bool retained = false;  // see View::retains()
+  // The time since the server last heard from the source of the row.
+  static constexpr std::uint16_t age_unknown = UINT16_MAX;
+  std::uint16_t age_ms = 0;
 
   static constexpr const char* label = "row";
   static void fields(auto& self, auto&& field) {
@@ -134,6 +137,7 @@ struct FeedRow : member::MemberView {
     field("name", self.name, field::Sized{.max = 1024});
     field("status", self.status);
     field("retained", self.retained);
+    field("age_ms", self.age_ms);
     field("endpoint", self.endpoint, field::Address{.required = false});
     field("protocol_min", self.versions.protocol_min);
     field("protocol_max", self.versions.protocol_max);
@@ -150,7 +154,7 @@ inline std::string encode_row(const member::MemberView& row) {
   return encode_fields(FeedRow{row});
 }
 
-// A subscriber's request for a row that a snapshot has omitted.
+// A subscriber's request for a row that a snapshot has omitted, or whose evidence was too old.
 struct MissingRow {
   std::string_view name, cell;
   bool retained = false;

@@ -27,6 +27,8 @@ constexpr Duration duplicate_check_interval = std::chrono::seconds(10);
 constexpr Duration left_cell_time = std::chrono::minutes(1);
 // Far more than the rows of any cell.
 constexpr std::size_t cell_rows_bytes_max = 64u << 20;
+// Per feed_retry_delay.
+constexpr std::size_t row_requests_max = 1024;
 // About a quarter of a millisecond with a million rows.
 constexpr std::size_t applied_rows_max = 64;
 
@@ -140,12 +142,20 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
 
 FeedRow View::exported(const member::MemberView& row, bool merged) const {
   FeedRow result{row};
-  if (row.status != MemberStatus::failed) return result;
-  if (merged && is_remote(row.name)) {
-    result.retained = retains(*rows_->row_of(row.name));
-  } else if (majority_.is_unconfirmed(row.name)) {
+  const auto index = merged ? rows_->row_of(row.name) : std::nullopt;
+  if (index && *index < sources_.size() && sources_[*index].feed != nullptr) {
+    const Source& source = sources_[*index];
+    const Instant now = context_.host.now();
+    result.retained = row.status == MemberStatus::failed && source.retained;
+    const bool is_recent =
+        source.attempt == source.feed->attempts && source.feed->heard_at >= now - Channels::timeout;
+    result.age_ms = is_recent ? static_cast<std::uint16_t>((now - source.feed->heard_at) /
+                                                           std::chrono::milliseconds(1))
+                              : FeedRow::age_unknown;
+  } else if (row.status == MemberStatus::failed && majority_.is_unconfirmed(row.name)) {
     result.retained = majority_.retains();
     if (!result.retained) result.status = MemberStatus::alive;
+    result.age_ms = FeedRow::age_unknown;
   }
   return result;
 }
@@ -319,6 +329,7 @@ void View::connect_feeds() {
       review_missing_rows(feed);
       return connect_.after({});
     }
+    if (feed.current) request_outdated_rows(feed);
     const bool has_space_again = feed.refused && rows_->size() < topology_.options().rows_max;
     if (feed.channel && (has_space_again || std::ranges::count(servers, feed.server) == 0)) {
       disconnect(feed, {});
@@ -470,6 +481,8 @@ void View::connect(Feed& feed, const Endpoint& server) {
   const FleetOptions& options = topology_.options();
   ++feed.attempts;
   feed.server = server;
+  feed.earlier_row_at = feed.row_at;
+  outdated_.clear();
   feed.loaded &= !std::exchange(feed.refused, false);
   feed.channel = channels_.open(
       server, options.directory ? ChannelKind::cell_feed : ChannelKind::subscription);
@@ -516,6 +529,7 @@ void View::resume_feeds() {
 
 void View::apply_message(Feed& feed, Bytes message) {
   const auto kind = static_cast<RowKind>(message.front());
+  feed.row_at = context_.host.now();
   if (kind == RowKind::end_of_snapshot && !feed.current) {
     feed.loaded_at = context_.host.now();
     review_missing_rows(feed);
@@ -546,6 +560,12 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
     return context_.log.refused("limit:directory_rows")
         .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());
   }
+  if (is_outdated(feed, row)) {
+    sources_[*rows_->row_of(row.name)].attempt = feed.attempts;
+    // A bridge sends the row again by itself, after its roll call.
+    if (feed.cell.empty()) outdated_.emplace(row.name);
+    return;
+  }
   if (notices_ && row.status == MemberStatus::alive && notices_->on_alive(row.endpoint)) {
     // Handlers must see a leave and a return, also if both have preceded this snapshot.
     const auto index = rows_->row_of(row.name);
@@ -553,6 +573,26 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
       depart(*index, RowKind::left);
   }
   apply({&feed, feed.attempts, row.retained}, row);
+}
+
+bool View::is_outdated(const Feed& feed, const FeedRow& row) const {
+  const Instant evidence_at = context_.host.now() - std::chrono::milliseconds(row.age_ms);
+  if (row.age_ms != FeedRow::age_unknown && evidence_at >= feed.earlier_row_at) return false;
+  const auto index = member::is_live_status(row.status) ? rows_->row_of(row.name) : std::nullopt;
+  return index && sources_[*index].feed == &feed && !member::is_live_status(row_at(*index).status);
+}
+
+void View::request_outdated_rows(Feed& feed) {
+  // Continues after the last name, so that a silent cell does not delay the others indefinitely.
+  auto next = outdated_.upper_bound(last_requested_);
+  for (std::size_t sent = 0; sent < row_requests_max && !outdated_.empty(); ++sent) {
+    if (next == outdated_.end()) next = outdated_.begin();
+    last_requested_ = std::move(outdated_.extract(next++).value());
+    const auto index = rows_->row_of(last_requested_);
+    if (!index) continue;
+    const std::string_view cell = find_tag(row_at(*index).tags, cell_tag).value_or("");
+    feed.channel->send(encode_fields(MissingRow{last_requested_, cell, retains(*index)}));
+  }
 }
 
 // A server that has started since a member's departure has no row of it. A subscriber must ask,
@@ -568,10 +608,11 @@ void View::review_missing_rows(Feed& feed) {
     if (now >= feed.loaded_at + (sources_[index].weighs ? minority_time : left_cell_time)) {
       apply({&feed, feed.attempts}, {.name = row.name});
     } else if (sources_[index].weighs) {
-      const std::string_view cell = find_tag(row.tags, cell_tag).value_or("");
-      feed.cell.empty()
-          ? feed.channel->send(encode_fields(MissingRow{row.name, cell, retains(index)}))
-          : depart(index);
+      if (feed.cell.empty()) {
+        outdated_.emplace(row.name);
+      } else {
+        depart(index);
+      }
     }
   }
 }

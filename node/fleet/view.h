@@ -84,6 +84,7 @@ class View {
     Instant retry_at{};
     Instant heard_at = Instant::min();                // the last frame
     Instant loaded_at{}, review_at = Instant::max();  // see review_missing_rows()
+    Instant row_at{}, earlier_row_at{};  // the last row, and the last one of an earlier attempt
     CellState state = CellState::live;
     Loss loss = Loss::unconfirmed;  // unless it is live
     Instant state_at{};             // its last change, or the start of the last roll call
@@ -123,6 +124,9 @@ class View {
   void resume_feeds();
   void apply_message(Feed& feed, Bytes message);
   void apply_row(Feed& feed, const FeedRow& row);
+  // Returns true if `row` would revive a member on evidence that may precede its departure.
+  bool is_outdated(const Feed& feed, const FeedRow& row) const;
+  void request_outdated_rows(Feed& feed);
   void set_source(std::uint32_t index, Source source);
   void apply(Source source, member::MemberView row);
   void apply_competing(Source source, const member::MemberView& row, std::uint32_t index);
@@ -165,6 +169,8 @@ class View {
   std::deque<Feed*> waiting_;                                  // the paused feeds
   std::size_t applied_rows_ = 0;                               // since resume_feeds()
   std::multimap<std::string, HiddenRow, std::less<>> hidden_;  // by name
+  std::set<std::string> outdated_;  // on a subscriber, the rows to request again
+  std::string last_requested_;
   bool complete_ = true, loading_ = false, stale_ = false;
   bool has_snapshots_ = false;    // of all cells that respond
   std::size_t feeds_loaded_ = 0;  // when the view last had all snapshots

@@ -176,5 +176,26 @@ TEST_F(WholeFleetTest, CellThatFailedBeforeADirectoryStartedCountsInNoLaterMajor
   EXPECT_FALSE(retains(0, 4));
 }
 
+TEST_F(WholeFleetTest, DirectoryThatLagsRevivesNoMemberAtASubscriber) {
+  ASSERT_TRUE(form("AAabbb"));
+  cut_power(1);
+  run_for(20s);
+  boot(1);
+  run_for(20s);
+  // The second directory misses the leave, and has yet to detect that it has lost the cell.
+  block([](std::size_t one, std::size_t other) { return one == 1 && other >= 3 && other < size; });
+  begin_exit(5, node::Exit::leave, [](const Error&) {});
+  ASSERT_TRUE(within(5s, [&] { return status_at(2, 5) == MemberStatus::left; }));
+  ASSERT_EQ(status_at(1, 5), MemberStatus::alive);
+  cut_power(0);
+  EXPECT_FALSE(within(20s, [&] { return status_at(2, 5) == MemberStatus::alive; }));
+  // The directory's row does not change, so the subscriber must ask for it again.
+  boot(0);
+  boot(5);
+  run_for(10s);
+  world.links().heal_all();
+  EXPECT_TRUE(within(10s, [&] { return status_at(2, 5) == MemberStatus::alive; }));
+}
+
 }  // namespace
 }  // namespace starling::fleet
