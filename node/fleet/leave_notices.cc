@@ -4,10 +4,16 @@ namespace starling::fleet {
 
 namespace {
 
-// From a notice until the member's cell has the leave.
-constexpr Duration leave_spread_time = std::chrono::seconds(2);
 // The members of a cell, and the subscribers of a directory.
 constexpr std::size_t inquiries_max = 1024, inquirers_max = 4096;
+
+auto uptime_handler(member::Member& cell) {
+  return [&cell, started_at = cell.context().host.now()](Bytes name, const auto& reply) {
+    if (as_text(name) != cell.name()) return reply->finish("unknown member");
+    reply->send(encode_fields((cell.context().host.now() - started_at).count()));
+    reply->finish();
+  };
+}
 
 }  // namespace
 
@@ -23,51 +29,70 @@ LeaveAnnouncement::LeaveAnnouncement(Channels& channels, const std::string& name
   }
 }
 
-LeaveNotices::LeaveNotices(Channels& channels, member::MembersMirror& rows)
-    : host_(channels.context().host),
+LeaveNotices::LeaveNotices(Channels& channels, member::MembersMirror& rows, OnReturn on_return)
+    : channels_(channels),
+      host_(channels.context().host),
       rows_(rows),
+      on_return_(std::move(on_return)),
       server_(channels,
               {.kind = ChannelKind::leave_notice,
                .handler = [this](Bytes request, const auto& reply) { serve(request, *reply); }}),
       expire_(channels.context(), [this] { expire(); }),
       joins_(rows.changes().add([this](const auto& change) {
-        if (change.event.change == MemberEventKind::join) received_at_.erase(change.event.endpoint);
+        if (change.event.change == MemberEventKind::join) notices_.erase(change.event.endpoint);
       })) {
   expire();
 }
 
 bool LeaveNotices::has(const Endpoint& process) const {
-  return received_at_.contains(process);
+  return notices_.contains(process);
 }
 
-bool LeaveNotices::on_alive(const Endpoint& process) {
-  if (!has(process) || host_.now() < received_at_.at(process) + leave_spread_time) return false;
-  received_at_.erase(process);
-  return true;
+void LeaveNotices::on_alive(const member::MemberView& row) {
+  const auto found = notices_.find(row.endpoint);
+  if (found == notices_.end() || found->second.name != row.name) return;
+  const auto uptime_ns = std::make_shared<std::int64_t>(INT64_MAX);
+  const auto end = [this, found, uptime_ns, age = host_.now() - found->second.received_at](auto) {
+    if (Duration(*uptime_ns) < age) on_return_(notices_.extract(found).mapped().name);
+  };
+  const auto read = [uptime_ns](Bytes response) {
+    *uptime_ns = read_message<std::int64_t>(response).value_or(INT64_MAX);
+  };
+  found->second.uptime =
+      std::make_unique<Call>(channels_, Call::Options{.kind = ChannelKind::uptime,
+                                                      .servers = {row.endpoint},
+                                                      .request = found->second.name,
+                                                      .response_bytes_max = 16,
+                                                      .on_response = read,
+                                                      .on_end = end});
 }
 
 void LeaveNotices::serve(Bytes request, Reply& reply) {
   const auto notice = read_message<std::pair<std::string, Endpoint>>(request);
   const auto row = notice ? rows_.find(notice->first) : std::nullopt;
   if (!row || row->endpoint != notice->second) return reply.finish("unknown member");
-  received_at_[row->endpoint] = host_.now();
+  notices_[row->endpoint] = {notice->first, host_.now()};
   reply.finish();
 }
 
 void LeaveNotices::expire() {
-  std::erase_if(received_at_,
-                [now = host_.now()](const auto& entry) { return now >= entry.second + lifetime; });
+  std::erase_if(notices_, [now = host_.now()](const auto& entry) {
+    return now >= entry.second.received_at + lifetime;
+  });
   expire_.after(lifetime);
 }
 
-LeaveWitnesses::LeaveWitnesses(Channels& channels, const member::MembersMirror& cell)
+LeaveWitnesses::LeaveWitnesses(Channels& channels, member::Member& cell)
     : channels_(channels),
-      server_(
-          channels,
-          {.kind = ChannelKind::leave_witness, .handler = [&cell](Bytes name, const auto& reply) {
-             const auto row = cell.find(as_text(name));
-             reply->finish(row && row->status == MemberStatus::left ? "" : "no leave is known");
-           }}) {}
+      server_(channels, {.kind = ChannelKind::leave_witness,
+                         .handler =
+                             [&cell](Bytes name, const auto& reply) {
+                               const auto row = cell.mirror().find(as_text(name));
+                               reply->finish(row && row->status == MemberStatus::left
+                                                 ? ""
+                                                 : "no leave is known");
+                             }}),
+      uptime_server_(channels, {.kind = ChannelKind::uptime, .handler = uptime_handler(cell)}) {}
 
 void LeaveWitnesses::ask(std::string_view name, std::vector<Endpoint> peers,
                          std::function<void(bool left)> done) {

@@ -35,23 +35,32 @@ class LeaveNotices {
   // replacement of the cell's bridges.
   static constexpr Duration lifetime = std::chrono::minutes(1);
 
-  // Accepts only the members of `rows`. The arguments must outlive this object.
-  LeaveNotices(Channels& channels, member::MembersMirror& rows);
+  using OnReturn = std::function<void(std::string_view name)>;
+  // Accepts only the members of `rows`. `on_return` receives a member that has restarted since its
+  // notice, although `rows` has reported no join. The references must outlive this object.
+  LeaveNotices(Channels& channels, member::MembersMirror& rows, OnReturn on_return);
 
   // Returns true if the process at this gossip address has announced its leave since it last
   // joined. The notice also covers the members that it hosts.
   bool has(const Endpoint& process) const;
-  // Reports that a feed lists the process as alive. Well after its notice, it must have restarted.
-  // Returns true in that case.
-  bool on_alive(const Endpoint& process);
+  // Reports that a feed lists the member as alive. If it has sent a notice, asks for its uptime.
+  void on_alive(const member::MemberView& row);
 
  private:
+  struct Notice {
+    std::string name;
+    Instant received_at;
+    std::unique_ptr<Call> uptime = {};
+  };
+
   void serve(Bytes request, Reply& reply);
   void expire();
 
+  Channels& channels_;
   member::Host& host_;
   member::MembersMirror& rows_;
-  std::map<Endpoint, Instant> received_at_;
+  const OnReturn on_return_;
+  std::map<Endpoint, Notice> notices_;
   CallServer server_;
   member::Timer expire_;
   member::CallbackHandle joins_;
@@ -62,8 +71,9 @@ class LeaveWitnesses {
  public:
   static constexpr std::size_t asked_max = 8;
 
-  // Answers from `cell`. The arguments must outlive this object.
-  LeaveWitnesses(Channels& channels, const member::MembersMirror& cell);
+  // Answers from the table of `cell`, and reports its uptime. The arguments must outlive this
+  // object.
+  LeaveWitnesses(Channels& channels, member::Member& cell);
 
   // Asks the first of these gossip addresses in turn whether the member has left. Concurrent
   // requests for one name share a call. If too many are open, it logs that limit and reports
@@ -77,7 +87,7 @@ class LeaveWitnesses {
   };
 
   Channels& channels_;
-  CallServer server_;
+  CallServer server_, uptime_server_;
   std::map<std::string, Inquiry> open_;  // by name
 };
 

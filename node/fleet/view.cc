@@ -109,7 +109,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
     if (complete() && !majority_.yields())
       directory_server_->accept(std::move(channel), subscribers_max);
   });
-  notices_.emplace(channels, *rows_);
+  notices_.emplace(channels, *rows_, std::bind_front(&View::report_restart, this));
   exits_.emplace(topology, [this] { connect_.after({}); });
   const auto judge = [this](Bytes cell, const std::shared_ptr<Reply>& reply) {
     const auto feed = feeds_.find(as_text(cell));
@@ -566,12 +566,7 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
     if (feed.cell.empty()) outdated_.emplace(row.name);
     return;
   }
-  if (notices_ && row.status == MemberStatus::alive && notices_->on_alive(row.endpoint)) {
-    // Handlers must see a leave and a return, also if both have preceded this snapshot.
-    const auto index = rows_->row_of(row.name);
-    if (index && sources_[*index].feed == &feed && !feed.current && !hidden_.contains(row.name))
-      depart(*index, RowKind::left);
-  }
+  if (notices_ && row.status == MemberStatus::alive) notices_->on_alive(row);
   apply({&feed, feed.attempts, row.retained}, row);
 }
 
@@ -615,6 +610,17 @@ void View::review_missing_rows(Feed& feed) {
       }
     }
   }
+}
+
+// Handlers must see a leave and a return, also if no feed has carried them.
+void View::report_restart(std::string_view name) {
+  if (!is_remote(name) || hidden_.contains(name)) return;
+  const std::uint32_t index = *rows_->row_of(name);
+  if (row_at(index).status != MemberStatus::alive) return;
+  depart(index, RowKind::left);
+  member::MemberView row = row_at(index);
+  row.status = MemberStatus::alive;
+  apply(sources_[index], row);
 }
 
 bool View::is_leaving(const member::MemberView& row) const {

@@ -149,6 +149,7 @@ class View {
   void expire_rows(Feed& feed, CellState state, bool confirmed);
   void expire_hidden_rows(const Feed& feed);
   void review_missing_rows(Feed& feed);
+  void report_restart(std::string_view name);
   bool is_leaving(const member::MemberView& row) const;
   void depart(std::uint32_t index, RowKind kind = RowKind::unknown);
   void check_duplicate(const member::MemberView& listed, const member::MemberView& rival);
@@ -182,7 +183,7 @@ class View {
   std::optional<LeaveNotices> notices_;  // on a directory
   FeedServer cell_server_;
   std::unique_ptr<FeedServer> directory_server_;
-  LeaveWitnesses witnesses_{channels_, topology_.cell().mirror()};
+  LeaveWitnesses witnesses_{channels_, topology_.cell()};
   // A call names a cell. It has a response if some members may be alive, and otherwise succeeds if
   // the directory has seen all of them fail.
   std::optional<CallServer> failure_server_;

@@ -16,6 +16,7 @@ void check_fleet_messages(Bytes input) {
                     CellKeyRequest, CellKeyResult, CellForceLeave, LocateRequest, MessagePart,
                     Contacts, RollCallPing, RollCallAck, FeedRow, MissingRow, BackboneState,
                     IndirectRollCall>(input);
+  (void)read_message<std::pair<std::string, Endpoint>>(input);  // a leave notice
   if (const auto row = read_message<FeedRow>(input)) {
     if (row->status != MemberStatus::none) member::decode_tags(row->tags);
     has_subscribed_tag(row->tags, row->name);

@@ -77,14 +77,37 @@ TEST_F(WholeFleetTest, SnapshotAfterAnUnseenLeaveReportsTheLeaveAndTheReturn) {
       fleet_at(1).view.remote_changes.add([&](const events::Member& row, MemberStatus) {
         if (row.change) changes.push_back(*row.change);
       });
-  const LeaveAnnouncement notice(fleet_at(4).channels, "n004",
-                                 fleet_at(4).topology.options().advertise,
-                                 fleet_at(4).roster.directories());
+  const auto announce = [&] {
+    const LeaveAnnouncement notice(fleet_at(4).channels, "n004",
+                                   fleet_at(4).topology.options().advertise,
+                                   fleet_at(4).roster.directories());
+    run_for(100ms);
+  };
+  const auto reload = [&] {
+    for (const std::size_t bridge : {2, 3, 4}) fleet_at(bridge).majority.yielded.notify();
+    run_for(3s);
+  };
+  announce();
   run_for(3s);
-  for (const std::size_t bridge : {2, 3, 4})
-    fleet_at(bridge).majority.yielded.notify();  // ends the feed
-  run_for(3s);
+  reload();
+  EXPECT_TRUE(changes.empty()) << "a slow leave is no restart";
+  announce();
+  boot(4);
+  run_for(200ms);
+  reload();
   EXPECT_EQ(changes, (std::vector{MemberEventKind::leave, MemberEventKind::join}));
+}
+
+TEST_F(WholeFleetTest, InquiriesBeyondTheLimitEndAtOnce) {
+  ASSERT_TRUE(form("Aa"));
+  LeaveWitnesses witnesses(fleet_at(0).channels, fleet_at(0).topology.cell());
+  std::size_t ended = 0;
+  for (int name = 0; name < 1025; ++name) {
+    witnesses.ask(std::to_string(name), {fleet_at(1).topology.options().advertise},
+                  [&](bool left) { ended += !left; });
+  }
+  EXPECT_EQ(ended, 1u);
+  EXPECT_TRUE(within(10s, [&] { return ended == 1025; }));
 }
 
 }  // namespace
