@@ -147,11 +147,13 @@ FeedRow View::exported(const member::MemberView& row, bool merged) const {
     const Source& source = sources_[*index];
     const Instant now = context_.host.now();
     result.retained = row.status == MemberStatus::failed && source.retained;
-    const bool is_recent =
-        source.attempt == source.feed->attempts && source.feed->heard_at >= now - Channels::timeout;
+    const bool is_recent = !source.unconfirmed && source.attempt == source.feed->attempts &&
+                           source.feed->heard_at >= now - Channels::timeout;
     result.age_ms = is_recent ? static_cast<std::uint16_t>((now - source.feed->heard_at) /
                                                            std::chrono::milliseconds(1))
                               : FeedRow::age_unknown;
+  } else if (index && !topology_.cell().mirror().row_of(row.name)) {
+    result.age_ms = FeedRow::age_unknown;  // store() has yet to set the source
   } else if (row.status == MemberStatus::failed && majority_.is_unconfirmed(row.name)) {
     result.retained = majority_.retains();
     if (!result.retained) result.status = MemberStatus::alive;
@@ -563,18 +565,20 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
   if (is_outdated(feed, row)) {
     sources_[*rows_->row_of(row.name)].attempt = feed.attempts;
     // A bridge sends the row again by itself, after its roll call.
-    if (feed.cell.empty()) outdated_.emplace(row.name);
+    if (feed.cell.empty() && row.status != MemberStatus::failed) outdated_.emplace(row.name);
     return;
   }
   if (notices_ && row.status == MemberStatus::alive) notices_->on_alive(row);
-  apply({&feed, feed.attempts, row.retained}, row);
+  apply({&feed, feed.attempts, row.retained, row.age_ms == FeedRow::age_unknown}, row);
 }
 
 bool View::is_outdated(const Feed& feed, const FeedRow& row) const {
   const Instant evidence_at = context_.host.now() - std::chrono::milliseconds(row.age_ms);
   if (row.age_ms != FeedRow::age_unknown && evidence_at >= feed.earlier_row_at) return false;
-  const auto index = member::is_live_status(row.status) ? rows_->row_of(row.name) : std::nullopt;
-  return index && sources_[*index].feed == &feed && !member::is_live_status(row_at(*index).status);
+  const auto index = rows_->row_of(row.name);
+  if (!index || sources_[*index].feed != &feed) return false;
+  if (row.status == MemberStatus::failed) return !sources_[*index].weighs;
+  return member::is_live_status(row.status) && !member::is_live_status(row_at(*index).status);
 }
 
 void View::request_outdated_rows(Feed& feed) {
@@ -761,6 +765,7 @@ void View::store(Source source, member::MemberView row, std::optional<std::uint3
 void View::set_source(std::uint32_t index, Source source) {
   Source& current = sources_[index];
   current.attempt = source.attempt;
+  current.unconfirmed = source.unconfirmed;
   current.cell_only = source.cell_only;
   retained_rows_ += source.retained;
   retained_rows_ -= std::exchange(current.retained, source.retained);

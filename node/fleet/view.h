@@ -105,6 +105,7 @@ class View {
     Feed* feed = nullptr;
     std::uint16_t attempt = 0;
     bool retained = false;
+    bool unconfirmed = false;    // it had FeedRow::age_unknown
     bool weighs = false;         // it counts in Feed::weight
     bool cell_only = false;      // the member has no channels, so it sends no leave notice
     std::uint32_t position = 0;  // in Feed::rows
@@ -124,7 +125,7 @@ class View {
   void resume_feeds();
   void apply_message(Feed& feed, Bytes message);
   void apply_row(Feed& feed, const FeedRow& row);
-  // Returns true if `row` would revive a member on evidence that may precede its departure.
+  // Returns true if `row` would overrule a member's departure with evidence that may precede it.
   bool is_outdated(const Feed& feed, const FeedRow& row) const;
   void request_outdated_rows(Feed& feed);
   void set_source(std::uint32_t index, Source source);

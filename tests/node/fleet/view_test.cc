@@ -188,7 +188,7 @@ TEST_F(WholeFleetTest, DirectoryThatLagsRevivesNoMemberAtASubscriber) {
   ASSERT_TRUE(within(5s, [&] { return status_at(2, 5) == MemberStatus::left; }));
   ASSERT_EQ(status_at(1, 5), MemberStatus::alive);
   cut_power(0);
-  EXPECT_FALSE(within(20s, [&] { return status_at(2, 5) == MemberStatus::alive; }));
+  EXPECT_FALSE(within(20s, [&] { return status_at(2, 5) != MemberStatus::left; }));
   // The directory's row does not change, so the subscriber must ask for it again.
   boot(0);
   boot(5);
