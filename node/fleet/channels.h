@@ -42,7 +42,7 @@ enum class ChannelKind : std::uint32_t {
   leave_notice = 24,
   cell_rows = 25,
   leave_witness = 26,
-  uptime = 27,
+  staying = 27,
 };
 
 class Channels;

@@ -7,14 +7,6 @@ namespace {
 // The members of a cell, and the subscribers of a directory.
 constexpr std::size_t inquiries_max = 1024, inquirers_max = 4096;
 
-auto uptime_handler(member::Member& cell) {
-  return [&cell, started_at = cell.context().host.now()](Bytes name, const auto& reply) {
-    if (as_text(name) != cell.name()) return reply->finish("unknown member");
-    reply->send(encode_fields((cell.context().host.now() - started_at).count()));
-    reply->finish();
-  };
-}
-
 }  // namespace
 
 LeaveAnnouncement::LeaveAnnouncement(Channels& channels, const std::string& name,
@@ -51,19 +43,14 @@ bool LeaveNotices::has(const Endpoint& process) const {
 void LeaveNotices::on_alive(const member::MemberView& row) {
   const auto found = notices_.find(row.endpoint);
   if (found == notices_.end() || found->second.name != row.name) return;
-  const auto uptime_ns = std::make_shared<std::int64_t>(INT64_MAX);
-  const auto end = [this, found, uptime_ns, age = host_.now() - found->second.received_at](auto) {
-    if (Duration(*uptime_ns) < age) on_return_(notices_.extract(found).mapped().name);
+  // A leave cannot be canceled, so only a new process stays.
+  const auto end = [this, found](std::string_view error) {
+    if (error.empty()) on_return_(notices_.extract(found).mapped().name);
   };
-  const auto read = [uptime_ns](Bytes response) {
-    *uptime_ns = read_message<std::int64_t>(response).value_or(INT64_MAX);
-  };
-  found->second.uptime =
-      std::make_unique<Call>(channels_, Call::Options{.kind = ChannelKind::uptime,
+  found->second.inquiry =
+      std::make_unique<Call>(channels_, Call::Options{.kind = ChannelKind::staying,
                                                       .servers = {row.endpoint},
                                                       .request = found->second.name,
-                                                      .response_bytes_max = 16,
-                                                      .on_response = read,
                                                       .on_end = end});
 }
 
@@ -92,7 +79,11 @@ LeaveWitnesses::LeaveWitnesses(Channels& channels, member::Member& cell)
                                                  ? ""
                                                  : "no leave is known");
                              }}),
-      uptime_server_(channels, {.kind = ChannelKind::uptime, .handler = uptime_handler(cell)}) {}
+      staying_server_(
+          channels,
+          {.kind = ChannelKind::staying, .handler = [&cell](Bytes name, const auto& reply) {
+             reply->finish(as_text(name) == cell.name() && cell.stays() ? "" : "departing");
+           }}) {}
 
 void LeaveWitnesses::ask(std::string_view name, std::vector<Endpoint> peers,
                          std::function<void(bool left)> done) {

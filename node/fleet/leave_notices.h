@@ -43,14 +43,14 @@ class LeaveNotices {
   // Returns true if the process at this gossip address has announced its leave since it last
   // joined. The notice also covers the members that it hosts.
   bool has(const Endpoint& process) const;
-  // Reports that a feed lists the member as alive. If it has sent a notice, asks for its uptime.
+  // Reports that a feed lists the member as alive. If it has sent a notice, asks whether it stays.
   void on_alive(const member::MemberView& row);
 
  private:
   struct Notice {
     std::string name;
     Instant received_at;
-    std::unique_ptr<Call> uptime = {};
+    std::unique_ptr<Call> inquiry = {};
   };
 
   void serve(Bytes request, Reply& reply);
@@ -71,8 +71,8 @@ class LeaveWitnesses {
  public:
   static constexpr std::size_t asked_max = 8;
 
-  // Answers from the table of `cell`, and reports its uptime. The arguments must outlive this
-  // object.
+  // Answers from the table of `cell`, and reports whether that member itself stays. The arguments
+  // must outlive this object.
   LeaveWitnesses(Channels& channels, member::Member& cell);
 
   // Asks the first of these gossip addresses in turn whether the member has left. Concurrent
@@ -87,7 +87,7 @@ class LeaveWitnesses {
   };
 
   Channels& channels_;
-  CallServer server_, uptime_server_;
+  CallServer server_, staying_server_;
   std::map<std::string, Inquiry> open_;  // by name
 };
 

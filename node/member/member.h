@@ -115,6 +115,7 @@ class Member {
   // Stops the join loop, takes no further custody, and starts to offer its data to staying peers.
   enum class Course : std::uint8_t { stays, stops, leaves, ended };
   void begin_departure(Course course);
+  bool stays() const { return course_ == Course::stays; }
   // Calls begin_departure(), and sends commands::Leave.
   void leave(CommandQueue::OnDone done);
   // Sends commands::FinishEvents, after which the engine refuses events. Call at most once.

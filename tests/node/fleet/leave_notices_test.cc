@@ -87,6 +87,7 @@ TEST_F(WholeFleetTest, SnapshotAfterAnUnseenLeaveReportsTheLeaveAndTheReturn) {
     for (const std::size_t bridge : {2, 3, 4}) fleet_at(bridge).majority.yielded.notify();
     run_for(3s);
   };
+  fleet_at(4).topology.cell().begin_departure(member::Member::Course::leaves);
   announce();
   run_for(3s);
   reload();
