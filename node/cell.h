@@ -5,6 +5,7 @@
 // refer to it, so a static link can omit it. Sans-I/O; control thread only.
 #pragma once
 
+#include "node/fleet/incident_exchange.h"
 #include "node/fleet/node.h"
 #include "node/node.h"
 
@@ -44,6 +45,7 @@ class Cell final : private Fleet {
                                  member::QueryCallbacks callbacks, Done asked) override {
     return fleet.requests.send_query(params, std::move(callbacks), std::move(asked));
   }
+  void fetch_incidents(ReportDone done) override { incidents_.fetch(std::move(done)); }
   void forget_query(member::QueryTicket ticket) override { fleet.requests.forget(ticket); }
   void request_keys(std::optional<member::KeyChange> change, const std::string& argument,
                     member::KeyManager::Done done) override {
@@ -75,6 +77,8 @@ class Cell final : private Fleet {
   Node& node_;
   member::Context& context_ = node_.member().context();
   const IsOwn is_own_;
+  fleet::IncidentExchange incidents_{fleet.topology, fleet.channels, fleet.roster, fleet.view,
+                                     node_.incident_list};
   std::list<std::unique_ptr<fleet::Call>> placements_;
   std::optional<fleet::LeaveAnnouncement> leave_;
   std::list<fleet::RollCall> seed_roll_calls_;

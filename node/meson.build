@@ -1,5 +1,10 @@
 node_sources = files(
   'channel/connection.cc',
+  'incidents/incident.cc',
+  'incidents/list.cc',
+  'incidents/localize.cc',
+  'incidents/locator.cc',
+  'incidents/path_gossip.cc',
   'kv/kv_file_format.cc',
   'kv/kv_messages.cc',
   'kv/kv_replica.cc',
@@ -98,6 +103,7 @@ fleet_sources = files(
   'fleet/event_routes.cc',
   'fleet/events.cc',
   'fleet/feed_server.cc',
+  'fleet/incident_exchange.cc',
   'fleet/leave_notices.cc',
   'fleet/mailbox.cc',
   'fleet/messages.cc',

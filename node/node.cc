@@ -3,6 +3,7 @@
 #include "core/base/endpoint.h"
 #include "node/member/base/address_text.h"
 #include "node/member/commands/command_error.h"
+#include "node/member/log/trace_log.h"
 #include "node/state/command_history.h"
 #include "node/state/formats.h"
 
@@ -18,6 +19,7 @@ constexpr Duration push_pull_time = std::chrono::seconds(1);
 constexpr Duration probe_check_interval = std::chrono::milliseconds(250);
 constexpr Duration drain_check_interval = std::chrono::milliseconds(10);
 constexpr Duration limit_check_interval = std::chrono::seconds(1);
+constexpr Duration fault_check_interval = std::chrono::seconds(2);
 constexpr const char* unacknowledged = "they were not acknowledged in time";
 
 }  // namespace
@@ -28,6 +30,10 @@ Node::Node(Parts parts)
       kv_file(parts.member.context(), parts.storage, StateFile::kv, "KV"),
       handlers_file(parts.member.context(), parts.storage, StateFile::handlers, "handlers"),
       tags(parts.member.context(), parts.options, tags_file, [this] { return admit(); }),
+      incident_list(parts.member.context()),
+      locator(parts.member, incident_list,
+              {.observes_all = detect_time_from(parts.options.detect_others).has_value(),
+               .seed = parts.seed}),
       member_(parts.member),
       context_(member_.context()),
       options_(parts.options),
@@ -85,6 +91,7 @@ void Node::start(member::JoinLoop::Options joins) {
     report(reached, error);
   };
   if (search_ == Search::discovering) search_timeout_.after(discovery_time);
+  fault_check_.after(fault_check_interval);
   member_.start_joins(std::move(joins));
 }
 
@@ -260,6 +267,31 @@ std::string Node::service_fault() const {
   return {};
 }
 
+void Node::check_own_faults() {
+  using incidents::Kind;
+  if (phase_ > Phase::serving) return;
+  fault_check_.after(fault_check_interval);
+  std::vector<incidents::Incident> faults;
+  const auto add = [&](Kind kind, std::string_view subject, const std::string& evidence) {
+    if (!evidence.empty()) faults.push_back(make_incident(kind, subject, evidence));
+  };
+  if (limit_error_.empty()) add(Kind::not_ready, member_.name(), status().not_ready);
+  add(Kind::limit, reached_limit(), limit_error_);
+  add(Kind::disk, member_.name(), storage_fault());
+  add(Kind::clock, member_.name(), clock_error_);
+  incident_list.set(incidents::Source::node, std::move(faults));
+}
+
+void Node::report_incidents(ReportDone done) {
+  const ReportDone complete = [this, done = std::move(done)](incidents::Report report) {
+    report.now_us = context_.time().us;
+    if (const ViewStatus view = table(); !view.incomplete.empty())
+      report.incomplete = view.incomplete;
+    done(std::move(report));
+  };
+  fleet_ != nullptr ? fleet_->fetch_incidents(complete) : complete(incident_list.report());
+}
+
 // ---- leaving and stopping -----------------------------------------------------------------------
 
 void Node::drain(Instant until, std::function<void(const char* obstacle)> then) {
@@ -362,6 +394,8 @@ void Node::on_member(const events::Member& event) {
 }
 
 void Node::on_trace(const events::Trace& trace) {
+  if (trace.kind == TraceKind::clock_wrong)
+    clock_error_ = trace.number == 0 ? "" : member::trace_line(trace, member_.name()).text;
   if (trace.kind == TraceKind::member_refused) limit_check_.after({});
   if (trace.kind == TraceKind::alive_ignored) limit_check_.after(limit_check_interval);
 }

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "node/absences.h"
+#include "node/incidents/locator.h"
 #include "node/member/base/callback_list.h"
 #include "node/member/member.h"
 #include "node/own_tags.h"
@@ -38,6 +39,7 @@ struct Status {
 
 enum class Scope : std::uint8_t { fleet, cell };
 using Done = std::function<void(const Error&)>;
+using ReportDone = std::function<void(incidents::Report)>;
 
 // The other cells, for a node that is in one. The operations are those of Node.
 class Fleet {
@@ -57,6 +59,7 @@ class Fleet {
   virtual void force_leave(const std::string& name, bool prune, Done done) = 0;
   virtual member::QueryTicket send_query(const member::QueryParams& params,
                                          member::QueryCallbacks callbacks, Done asked) = 0;
+  virtual void fetch_incidents(ReportDone done) = 0;
   virtual void forget_query(member::QueryTicket ticket) = 0;
   virtual void request_keys(std::optional<member::KeyChange> change, const std::string& argument,
                             member::KeyManager::Done done) = 0;
@@ -136,6 +139,8 @@ class Node final : private member::Service {
   // Returns why a file is outdated, or "". The node stays ready, because peers hold the same data.
   std::string storage_fault() const;
   std::uint64_t storage_errors() const;
+  // Reports the incidents of this member and its cluster or fleet. Cells can take a few seconds.
+  void report_incidents(ReportDone done);
 
   // ---- operations
 
@@ -162,6 +167,8 @@ class Node final : private member::Service {
   Checkpoints* checkpoints() { return checkpoints_ ? &*checkpoints_ : nullptr; }
   SavedFile keyring_file, tags_file, kv_file, handlers_file;
   OwnTags tags;
+  incidents::List incident_list;  // the host may set incidents::Source::host
+  incidents::Locator locator;
   member::CallbackList<> ending_delivery;
   member::CallbackList<> closing;  // requests the last content of the files
 
@@ -172,6 +179,7 @@ class Node final : private member::Service {
   void on_trace(const events::Trace& trace) override;
   bool take(const events::User&) override { return false; }
   void sample_engine();
+  void check_own_faults();
   void start_snapshot(const Parts& parts);
   void advance_search(Search next);
   void on_join_update();
@@ -203,11 +211,12 @@ class Node final : private member::Service {
   std::vector<Done> awaiting_stop_;
   TableLimit table_limit_;
   Absences absences_;
-  std::string limit_error_, address_error_;
+  std::string limit_error_, address_error_, clock_error_;
   bool sampling_ = false, handed_over_ = false;
   member::Timer search_timeout_{context_, [this] { on_search_timeout(); }};
   member::Timer probe_check_{context_, [this] { check_while_waiting(); }};
   member::Timer stop_timeout_{context_, [this] { end(nullptr, member::Handover::unacked); }};
+  member::Timer fault_check_{context_, [this] { check_own_faults(); }};
   member::Timer limit_check_{context_, [this] { sample_engine(); }};
 };
 

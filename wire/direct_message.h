@@ -43,6 +43,7 @@ enum class DirectMessageKind : std::uint8_t {
   // See node/order/earlier_topics.h.
   earlier_topics_request = 40,
   earlier_topics = 41,
+  shared_paths = 42,  // see node/incidents/path_gossip.h
   // Cells; see node/fleet/messages.h.
   contacts_request = 64,
   contacts = 65,

@@ -43,6 +43,8 @@ enum class ChannelKind : std::uint32_t {
   cell_rows = 25,
   leave_witness = 26,
   staying = 27,
+  incidents = 28,
+  cell_incidents = 29,
 };
 
 class Channels;

@@ -13,16 +13,6 @@ bool FeedRow::valid() const {
   return in.ok();
 }
 
-std::optional<std::string_view> find_tag(std::string_view tags, std::string_view key) {
-  Reader in(as_bytes(tags), "tags");
-  for (std::uint64_t pairs = msgpack::read_map_header(in); pairs > 0 && in.ok(); --pairs) {
-    const bool found = msgpack::read_text(in) == key;
-    const std::string_view value = msgpack::read_text(in);
-    if (found && in.ok()) return value;
-  }
-  return std::nullopt;
-}
-
 std::optional<Contact> contact_of(const member::MemberView& row) {
   const auto gossip = read_message<Endpoint>(as_bytes(find_tag(row.tags, gossip_tag).value_or("")));
   if (!gossip) return std::nullopt;

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "node/member/mirror/mirror.h"
+#include "node/member/mirror/tag_text.h"
 #include "wire/direct_message.h"
 #include "wire/log_event.h"
 #include "wire/stamp.h"
@@ -19,8 +20,7 @@ inline constexpr const char* bridge_tag = "cell-bridge";
 inline constexpr const char* bridge_resigned = "isolated";  // it has lost the backbone or its cell
 inline constexpr const char* bridge_never = "never";        // not even if the cell has no other
 
-// Returns the value of `key` in MemberView::tags.
-std::optional<std::string_view> find_tag(std::string_view tags, std::string_view key);
+using member::find_tag;
 
 // A member of the backbone.
 struct Contact {

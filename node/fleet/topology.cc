@@ -7,6 +7,7 @@
 #include "core/swim/detect_time.h"
 #include "core/swim/tree_position.h"
 #include "core/swim/versions.h"
+#include "node/incidents/locator.h"
 #include "node/member/base/address_text.h"
 #include "node/member/base/go_text.h"
 #include "node/member/mirror/tag_text.h"
@@ -65,10 +66,8 @@ EngineOptions backbone_options(EngineOptions options, const FleetOptions& fleet)
   options.shards = 1;
   options.ungrouped = false;
   options.hosted = std::vector<HostedMember>();
-  // For BridgeExits.
-  options.traces = fleet.directory
-                       ? trace_bit(TraceKind::suspect_started) | trace_bit(TraceKind::process_ended)
-                       : 0;
+  options.traces = incidents::Locator::traces();
+  if (fleet.directory) options.traces |= trace_bit(TraceKind::suspect_started);  // for BridgeExits
   options.swim.streams = true;
   options.events = {};
   options.capacity.members_max = 65'536;

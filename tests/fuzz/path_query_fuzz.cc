@@ -1,4 +1,5 @@
 // Fuzzes the direct messages that every member answers.
+#include "node/incidents/path_gossip.h"
 #include "node/member/direct/path_responder.h"
 #include "node/member/direct/peer_standing.h"
 #include "tests/fuzz/round_trip.h"
@@ -7,7 +8,8 @@ namespace starling::member {
 namespace {
 
 void check_path_messages(Bytes input) {
-  check_round_trips<PathRequestMessage, PathReportMessage, StandingRequest, Standing>(input);
+  check_round_trips<PathRequestMessage, PathReportMessage, StandingRequest, Standing,
+                    incidents::SharedPaths>(input);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include "agent/inspect/decode/log_json.h"
 #include "agent/inspect/decode/serf_json.h"
 #include "node/fleet/messages.h"
+#include "node/incidents/path_gossip.h"
 #include "node/kv/kv_messages.h"
 #include "node/member/direct/path_responder.h"
 #include "node/member/direct/peer_standing.h"
@@ -247,8 +248,8 @@ void add_content(const ExtensionMessage& message, DescribedMessage& described) {
                   order::FailedResponse, order::TopicsRequest, order::TopicsResponse,
                   order::EarlierTopicsRequest, order::EarlierTopicsResponse, fleet::Contacts,
                   fleet::RollCallPing, fleet::RollCallAck, member::PathRequestMessage,
-                  member::PathReportMessage, member::StandingRequest, member::Standing>(
-          direct->content, shown))
+                  member::PathReportMessage, member::StandingRequest, member::Standing,
+                  incidents::SharedPaths>(direct->content, shown))
     shown["hex"] = to_hex(direct->content);
 }
 void add_content(const LivenessHello&, DescribedMessage&) {}

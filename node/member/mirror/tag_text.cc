@@ -3,6 +3,7 @@
 #include <array>
 
 #include "core/serf/tags.h"
+#include "wire/msgpack.h"
 
 namespace starling::member {
 
@@ -25,6 +26,16 @@ std::expected<std::string, std::string> metadata_of(const Tags& tags, std::uint8
   const auto meta = write_tags(views, protocol, buffer);
   if (!meta) return std::unexpected(std::string(to_text(meta.error())));
   return std::string(as_text(*meta));
+}
+
+std::optional<std::string_view> find_tag(std::string_view tags, std::string_view key) {
+  Reader in(as_bytes(tags), "tags");
+  for (std::uint64_t pairs = msgpack::read_map_header(in); pairs > 0 && in.ok(); --pairs) {
+    const bool found = msgpack::read_text(in) == key;
+    const std::string_view value = msgpack::read_text(in);
+    if (found && in.ok()) return value;
+  }
+  return std::nullopt;
 }
 
 }  // namespace starling::member

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <expected>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,5 +16,8 @@ std::expected<Tags, std::string> parse_tags(const std::vector<std::string>& pair
 // Returns the metadata that a member with Serf protocol version `protocol` advertises. The error is
 // "Encoded length of tags exceeds limit of 512 bytes".
 std::expected<std::string, std::string> metadata_of(const Tags& tags, std::uint8_t protocol);
+
+// Returns the value of `key` in MemberView::tags.
+std::optional<std::string_view> find_tag(std::string_view tags, std::string_view key);
 
 }  // namespace starling::member

@@ -41,6 +41,7 @@ struct FleetThatCountsAcks final : node::Fleet {
   bool removes_locally(std::string_view) override { return true; }
   bool announce_leave() override { return true; }
   void force_leave(const std::string&, bool, node::Done) override {}
+  void fetch_incidents(node::ReportDone) override {}
   void forget_query(member::QueryTicket) override {}
   void request_keys(std::optional<member::KeyChange>, const std::string&,
                     member::KeyManager::Done) override {}

@@ -1,0 +1,170 @@
+#include "node/fleet/incident_exchange.h"
+
+namespace starling::fleet {
+namespace {
+
+using incidents::Incident;
+using incidents::Report;
+using incidents::Source;
+
+constexpr Duration incident_step = std::chrono::milliseconds(250),
+                   incident_timeout = std::chrono::seconds(1);
+// A directory forgets a cell's incidents after three of these.
+constexpr Duration incident_refresh_interval = std::chrono::seconds(20);
+// A thousand cells with 16 failed hosts each take half of this, and are merged every 2 s.
+constexpr std::size_t cell_incidents_bytes_max = 4u << 20, reporting_cells_max = 4096;
+constexpr Duration merge_pause_per_byte = std::chrono::microseconds(1);
+
+bool is_local(const Incident& incident) {
+  return incidents::info_of(incidents::kind_named(incident.kind)).local;
+}
+
+}  // namespace
+
+IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roster& roster,
+                                   View& view, incidents::List& list)
+    : topology_(topology),
+      channels_(channels),
+      roster_(roster),
+      list_(list),
+      report_server_(channels, {.kind = ChannelKind::incidents,
+                                .calls_max = 64,
+                                .available = [this] { return topology_.has_backbone_table(); },
+                                .handler = [this](Bytes, const auto& reply) { serve(*reply); }}),
+      cell_server_(channels, {.kind = ChannelKind::cell_incidents,
+                              .available = [this] { return topology_.options().directory; },
+                              .handler = [this](Bytes request,
+                                                const auto& reply) { receive(request, *reply); }}) {
+  backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
+    locator_ = nullptr;
+    if (backbone == nullptr) return list_.set(Source::backbone, {});
+    locator_ = std::make_unique<incidents::Locator>(
+        *backbone, list_,
+        incidents::Locator::Options{.source = Source::backbone,
+                                    .seed = topology_.options().seed + 1});
+    if (!list_.report().open.empty()) publish_.after(incident_timeout);
+  });
+  changes_ = list.changes.add([this](const Incident&) {
+    if (locator_) publish_.at(published_at_ + incident_step);
+  });
+  failures_ = view.remote_changes.add([this](const events::Member& row, MemberStatus before) {
+    if (row.change == MemberEventKind::failed && member::is_live_status(before))
+      list_.add_failure(row.name, "reported from another cell");
+  });
+}
+
+void IncidentExchange::publish() {
+  CellIncidents own{topology_.options().cell, list_.open(Source::cluster)};
+  if (!locator_) return;
+  if (!own.open.empty()) publish_.after(incident_timeout);
+  if (!topology_.is_first_bridge()) return;
+  if (std::ranges::any_of(own.open, is_local))
+    own.open = {make_incident(incidents::Kind::cell_split, own.cell, own.open.front().summary)};
+  while (own.open.size() > Report::history_max ||
+         encode_fields(own).size() > Call::message_bytes_max) {
+    own.open.pop_back();
+    context_.log.refused("limit:fleet_incidents").warn("fleet: Too many incidents to send all");
+  }
+  const std::pair next(encode_fields(own), roster_.directories());
+  const Instant now = context_.host.now();
+  if (next == published_ && (own.open.empty() || now < published_at_ + incident_refresh_interval))
+    return;
+  published_ = next;
+  published_at_ = now;
+  publications_.clear();
+  const auto retry = [this](std::string_view error) {
+    if (error.empty()) return;
+    published_ = {};
+    publish_.after(incident_timeout);
+  };
+  for (const Endpoint& directory : next.second) {
+    publications_.emplace_back(channels_, Call::Options{.kind = ChannelKind::cell_incidents,
+                                                        .servers = {directory},
+                                                        .request = next.first,
+                                                        .on_end = retry});
+  }
+}
+
+void IncidentExchange::receive(Bytes request, Reply& reply) {
+  auto message = read_message<CellIncidents>(request);
+  if (!message || std::ranges::any_of(message->open, is_local))
+    return reply.finish("invalid request");
+  cells_.erase(message->cell);
+  std::size_t bytes = request.size();
+  for (const auto& [cell, received] : cells_) bytes += received.bytes;
+  if (cells_.size() == reporting_cells_max || bytes > cell_incidents_bytes_max) {
+    context_.log.refused("limit:fleet_incidents").warn("fleet: Too many cells have incidents");
+  } else if (message->cell != topology_.options().cell && !message->open.empty()) {
+    cells_[message->cell] = {std::move(message->open), context_.host.now(), request.size()};
+  }
+  merge_.after(incident_step + static_cast<int>(bytes) * merge_pause_per_byte);
+  reply.finish();
+}
+
+void IncidentExchange::merge_cells() {
+  std::erase_if(cells_, [now = context_.host.now()](const auto& entry) {
+    return now >= entry.second.at + 3 * incident_refresh_interval;
+  });
+  std::vector<Incident> all;
+  for (const auto& [cell, received] : cells_)
+    all.insert(all.end(), received.open.begin(), received.open.end());
+  list_.set(Source::other_cells, std::move(all));
+  if (!cells_.empty()) merge_.after(incident_refresh_interval);
+}
+
+// Each response is a report with a single entry, so that it fits in a message.
+void IncidentExchange::serve(Reply& reply) const {
+  const Report& own = list_.report();
+  const auto send = [&](const Report& part) { reply.send(encode_fields(part)); };
+  for (const Incident& incident : own.open) {
+    if (!is_local(incident)) send({.open = {incident}});
+  }
+  for (const Incident& incident : own.ended) {
+    if (!is_local(incident)) send({.ended = {incident}});
+  }
+  for (const incidents::Failure& failure : own.failures) send({.failures = {failure}});
+  reply.finish();
+}
+
+void IncidentExchange::fetch(Done done) {
+  if (topology_.options().directory) return done(list_.report());
+  waiting_.push_back(std::move(done));
+  if (!call_) ask(true);
+}
+
+// Without a directory, a bridge still has the incidents of the backbone.
+void IncidentExchange::ask(bool directories) {
+  const auto remote = std::make_shared<Report>();
+  if (!directories)
+    remote->incomplete = "no directory responds, so the hosts and racks of other cells are omitted";
+  const auto add = [remote](Bytes response) {
+    const Report part = read_message<Report>(response).value_or(Report{});
+    std::ranges::copy(part.open, std::back_inserter(remote->open));
+    std::ranges::copy(part.ended, std::back_inserter(remote->ended));
+    std::ranges::copy(part.failures, std::back_inserter(remote->failures));
+  };
+  const auto end = [=, this](std::string_view error) {
+    if (!error.empty() && directories) return ask(false);
+    if (!error.empty() && !locator_)
+      remote->incomplete = "no directory or bridge responds, so other cells are omitted";
+    finish(*remote);
+  };
+  call_ = std::make_unique<Call>(
+      channels_, Call::Options{.kind = ChannelKind::incidents,
+                               .servers = directories ? roster_.directories() : topology_.bridges(),
+                               .accept_timeout = incident_timeout,
+                               .response_timeout = incident_timeout,
+                               .on_response = add,
+                               .on_end = end});
+}
+
+void IncidentExchange::finish(Report remote) {
+  call_ = nullptr;
+  // The directory has the whole of an incident, and this member the cause of a failure in its cell.
+  Report own = list_.report();
+  std::swap(own.failures, remote.failures);
+  remote.merge(own);
+  for (const Done& done : std::exchange(waiting_, {})) done(remote);
+}
+
+}  // namespace starling::fleet

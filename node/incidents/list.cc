@@ -1,0 +1,86 @@
+#include "node/incidents/list.h"
+
+#include <algorithm>
+
+#include "node/member/base/go_text.h"
+
+namespace starling::incidents {
+namespace {
+
+auto same_as(const Incident& one) {
+  return [&one](const Incident& other) {
+    return one.kind == other.kind && one.subject == other.subject;
+  };
+}
+
+template <class Entry>
+void add_newest(std::vector<Entry>& history, Entry entry) {
+  if (history.size() == Report::history_max) history.pop_back();
+  history.insert(history.begin(), std::move(entry));
+}
+
+}  // namespace
+
+void List::set(Source source, std::vector<Incident> findings) {
+  if (findings.empty() && !findings_.contains(source)) return;
+  combine(findings);
+  const std::vector<Finding> earlier = std::move(findings_[source]);
+  findings_.erase(source);
+  const Instant now = context_.host.now();
+  for (Incident& incident : findings) {
+    // A sum continues its parts, and the other way round.
+    const auto known = std::ranges::find_if(earlier, [&](const Finding& old) {
+      return same_as(incident)(old.incident) ||
+             (old.incident.kind == incident.kind &&
+              (old.incident.subject == many_subjects || incident.subject == many_subjects));
+    });
+    Instant opens_at = now;
+    if (incident.started_us == 0) {
+      const bool is_new = known == earlier.end();
+      opens_at = is_new ? now + info_of(kind_named(incident.kind)).hold : known->opens_at;
+      incident.started_us = is_new ? context_.time().us : known->incident.started_us;
+    }
+    findings_[source].push_back({std::move(incident), opens_at});
+  }
+  update();
+}
+
+std::vector<Incident> List::open(Source source) const {
+  std::vector<Incident> open;
+  if (!findings_.contains(source)) return open;
+  for (const Finding& finding : findings_.at(source)) {
+    if (finding.opens_at <= context_.host.now()) open.push_back(finding.incident);
+  }
+  return open;
+}
+
+void List::update() {
+  std::vector<Incident> earlier = std::exchange(report_.open, {});
+  const Instant now = context_.host.now();
+  for (const auto& [source, findings] : findings_) {
+    for (const auto& [incident, opens_at] : findings)
+      opens_at <= now ? report_.open.push_back(incident) : update_.at(opens_at);
+  }
+  combine(report_.open);
+  for (const Incident& incident : report_.open) {
+    if (std::erase_if(earlier, same_as(incident)) > 0) continue;
+    context_.log.routine("incident")
+        .warn("agent: Incident started: kind={} subject={}", incident.kind,
+              member::go_quote(incident.subject));
+    changes.notify(incident);
+  }
+  for (Incident& incident : earlier) {
+    incident.ended_us = std::max(context_.time().us, incident.started_us + 1);
+    context_.log.routine("incident")
+        .info("agent: Incident ended: kind={} subject={}", incident.kind,
+              member::go_quote(incident.subject));
+    add_newest(report_.ended, incident);
+    changes.notify(incident);
+  }
+}
+
+void List::add_failure(std::string_view member, std::string cause) {
+  add_newest(report_.failures, Failure{std::string(member), std::move(cause), context_.time().us});
+}
+
+}  // namespace starling::incidents

@@ -1,0 +1,43 @@
+// List: the incidents of a member, with their history. It turns the current findings of each source
+// into starts and ends, and logs both. Control thread only.
+#pragma once
+
+#include "node/incidents/incident.h"
+#include "node/member/base/callback_list.h"
+#include "node/member/commands/timer.h"
+
+namespace starling::incidents {
+
+enum class Source : std::uint8_t { cluster, backbone, other_cells, node, host };
+
+class List {
+ public:
+  // `context` must outlive the list.
+  explicit List(member::Context& context) : context_(context) {}
+
+  // Replaces the findings of a source. One with a start time has already been held elsewhere.
+  void set(Source source, std::vector<Incident> findings);
+  void add_failure(std::string_view member, std::string cause);
+
+  // Report::now_us is not set.
+  const Report& report() const { return report_; }
+  // Returns the open incidents of one source.
+  std::vector<Incident> open(Source source) const;
+
+  // Reports the start and the end of each incident. A callback must not call set().
+  member::CallbackList<const Incident&> changes;
+
+ private:
+  struct Finding {
+    Incident incident;
+    Instant opens_at;
+  };
+  void update();
+
+  member::Context& context_;
+  std::map<Source, std::vector<Finding>> findings_;  // combine() bounds each
+  Report report_;
+  member::Timer update_{context_, [this] { update(); }};
+};
+
+}  // namespace starling::incidents

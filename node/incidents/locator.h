@@ -1,0 +1,70 @@
+// Locator: finds the incidents of one cluster, cell or backbone. It only reads the failure
+// detector's results, so it never changes a verdict.
+//
+// It does nothing until a member fails or a path is degraded. After each change it then reads the
+// member list in batches, and calls localize(). Control thread only.
+#pragma once
+
+#include "node/incidents/list.h"
+#include "node/incidents/path_gossip.h"
+
+namespace starling::incidents {
+
+inline constexpr std::string_view rack_tag = "rack";
+
+class Locator final : member::Service {
+ public:
+  struct Options {
+    // On the backbone, cells take the place of racks, and report their hosts themselves.
+    Source source = Source::cluster;
+    bool observes_all = false;  // members need no tag for a detection time
+    std::uint64_t seed = 0;
+  };
+  // The references must outlive the locator. Create it before the first poll of the member.
+  Locator(member::Member& member, List& list, Options options);
+  ~Locator() override { member_.detach(*this); }
+
+  // Returns the traces that the engine must report.
+  static TraceSet traces();
+  // Returns true if a suspect other than the member explains its degraded path from `observer`.
+  bool explains(std::string_view observer, std::string_view member) const;
+
+ private:
+  struct Census;
+
+  void on_member(const events::Member& event) override;
+  void on_trace(const events::Trace& trace) override;
+  bool take(const events::User&) override { return false; }
+  void track_left_cells(const events::Member& event);
+  void on_no_majority(std::string_view silent);
+  void on_verdict(const events::Trace& trace);
+  void on_response(std::string_view name);
+  void schedule();
+  void evaluate();
+  void conclude(const Census& census);
+  void describe(const Census& census, const Finding& finding, std::vector<Incident>& out) const;
+  Incident isolation(std::string_view evidence) const;
+  std::string_view own_cell() const;
+
+  member::Member& member_;
+  member::Context& context_ = member_.context();
+  List& list_;
+  const Options options_;
+  PathGossip gossip_{member_, options_.seed, [this] { schedule(); }};
+  // The peers that this member has lost without a majority. It is isolated while they are half of
+  // all hosts, or until the time below, which each failed probe extends.
+  std::set<std::string, std::less<>> silent_;
+  Instant no_majority_until_ = Instant::min();
+  Instant majority_at_ = Instant::min();  // the last verdict of this member that had one
+  bool isolated_ = false;
+  // The cells whose latest departure was a leave. Their failed bridges were replaced before that.
+  std::set<std::string, std::less<>> left_cells_;
+  std::map<std::string, std::string, std::less<>> causes_;  // of failures whose event follows
+  std::set<std::uint64_t> explained_;                       // by sample_key()
+  std::shared_ptr<Census> census_;                          // while the list is read
+  bool has_findings_ = false, changed_ = false;             // since that reading began
+  Instant next_evaluation_{};
+  member::Timer evaluate_{context_, [this] { evaluate(); }};
+};
+
+}  // namespace starling::incidents

@@ -1,0 +1,76 @@
+#include "node/fleet/incident_exchange.h"
+
+#include "tests/node/fleet/whole_fleet.h"
+#include "tests/node/incidents/site.h"
+#include "tests/support/field_table.h"
+
+namespace starling::fleet {
+namespace {
+
+using incidents::Titles;
+
+struct IncidentExchangeTest : WholeFleetTest {
+  incidents::Report report_at(std::size_t machine) {
+    std::optional<incidents::Report> result;
+    host(machine)->node.report_incidents([&](incidents::Report report) { result = report; });
+    within(5s, [&] { return result.has_value(); });
+    return result.value();
+  }
+  Titles open_at(std::size_t machine) { return titles_of(report_at(machine).open); }
+};
+
+TEST_F(IncidentExchangeTest, EveryMemberListsAFailedHostOnceUntilItReturns) {
+  ASSERT_TRUE(form("Aaaaabbb"));
+  for (const std::size_t victim : {5, 6, 7}) {
+    cut_power(victim);
+    run_for(2min);
+    for (const sim::NodeId node : world.running_nodes()) {
+      const incidents::Report report = report_at(index_of(node));
+      ASSERT_EQ(titles_of(report.open), Titles{"host-down " + sim::name_of(sim::node_id(victim))});
+      EXPECT_EQ(report.open[0].affected, 1u);
+      EXPECT_EQ(report.failures.size(), victim - 4);
+    }
+    boot(victim);
+    run_for(10s);
+    EXPECT_EQ(open_at(1), Titles{});
+  }
+}
+
+TEST_F(IncidentExchangeTest, BothSidesNameACellThatIsCutOff) {
+  ASSERT_TRUE(form("Aaabbbcc"));
+  cut_off(6);
+  run_for(3s);
+  EXPECT_EQ(open_at(4), Titles{"cell-down c"});
+  run_for(2min);
+  EXPECT_EQ(open_at(7), Titles{"cut-off c"});
+  EXPECT_TRUE(report_at(7).incomplete.starts_with("no directory responds"));
+  world.links().heal_all();
+  run_for(1min);
+  for (const std::size_t machine : {0, 4, 7}) EXPECT_EQ(open_at(machine), Titles{});
+}
+
+TEST(IncidentMessages, AreDocumented) {
+  EXPECT_EQ(
+      (test::missing_field_table<incidents::SharedPaths, incidents::SharedPath, CellIncidents,
+                                 incidents::Report, incidents::Incident, incidents::Failure>()),
+      "");
+}
+
+TEST_F(IncidentExchangeTest, LossOfHalfACellIsListedInOtherCells) {
+  ASSERT_TRUE(form("Aaabb"));
+  cut_power(4);
+  run_for(2min);
+  EXPECT_EQ(open_at(1), Titles{"cell-split b"});
+}
+
+TEST_F(IncidentExchangeTest, CellThatLeavesAfterACrashIsNotDown) {
+  ASSERT_TRUE(form("Aaabbb"));
+  crash(5);
+  run_for(1min);
+  for (const std::size_t machine : {3, 4}) exit(machine);
+  run_for(2min);
+  EXPECT_EQ(open_at(1), Titles{});
+}
+
+}  // namespace
+}  // namespace starling::fleet
