@@ -138,6 +138,16 @@ starling_request starling_explain(starling_node* node, const char* name) {
   });
 }
 
+starling_request starling_incidents(starling_node* node) {
+  return request(node, [&](starling_request id) {
+    node->inner().report_incidents([node, id](const incidents::Report& report) {
+      node->requests.complete(id, OwnedEvent{.fields = {.count = report.open.size()},
+                                             .payload = incidents::json_of(report)});
+    });
+    return STARLING_OK;
+  });
+}
+
 int starling_ready(starling_node* node) {
   return call_node(node, [&]() -> int {
     if (const int code = node->admit()) return code;

@@ -183,6 +183,13 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
                                   .cell = settings_.cell_serf ? "" : settings_.cell,
                                   .saves_cursors = true,
                                   .seed = random()});
+  incidents_ = node_->incident_list.changes.add([this](const incidents::Incident& incident) {
+    report({.fields = {.kind = incident.ended_us == 0 ? STARLING_INCIDENT_STARTED
+                                                      : STARLING_INCIDENT_ENDED},
+            .name = incident.kind,
+            .sender = incident.subject,
+            .payload = incidents::json_of(incident)});
+  });
   if (!options.plain_memberlist())
     node_->tags.restore(settings_.saved_tags.applied_to(settings_.tags), settings_.saved_tags, {});
   // A saved state needs no such wait if its completion follows the queued events.

@@ -146,6 +146,7 @@ class Node : public member::Host {
   std::optional<MemberList> members_;
   std::optional<member::Member> member_;
   std::optional<node::Node> node_;
+  member::CallbackHandle incidents_;
 
   std::shared_ptr<member::EventSender> broadcasts_;  // a Broadcasts
   std::size_t borrowed_bytes_ = 0;

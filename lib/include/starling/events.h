@@ -71,7 +71,12 @@ typedef enum {
      `sender` is set only if all of them were this member's own. */
   STARLING_OVERFLOW = 25,
   /* starling_ready() has become true for the first time. Reported once, and never dropped. */
-  STARLING_READY = 26
+  STARLING_READY = 26,
+  /* An incident has started or ended: `name` is its kind, `sender` its subject, and `payload` its
+     JSON. "isolated" starts before the peers that the node cannot reach are reported as failed,
+     except in memberlist mode, which has no quorum probes. */
+  STARLING_INCIDENT_STARTED = 27,
+  STARLING_INCIDENT_ENDED = 28
 } starling_event_kind;
 
 typedef enum {

@@ -134,6 +134,10 @@ STARLING_API starling_request starling_keys(starling_node* node, int operation, 
    Fails with STARLING_ENOTFOUND. */
 STARLING_API starling_request starling_explain(starling_node* node, const char* name);
 
+/* Requests the incidents of the node and its cluster or fleet, and the latest failures. The
+   completion's `payload` has the JSON of `starling status`, and `count` the open incidents. */
+STARLING_API starling_request starling_incidents(starling_node* node);
+
 /* Requests the counters of `starling info`. The completion's `pairs` have decimal values. */
 STARLING_API starling_request starling_counters(starling_node* node);
 

@@ -199,6 +199,7 @@ class Node {
     return detail::request(starling_keys(get(), operation, key.text));
   }
   Request explain(CString member) { return detail::request(starling_explain(get(), member.text)); }
+  Request incidents() { return detail::request(starling_incidents(get())); }
   Request counters() { return detail::request(starling_counters(get())); }
   Request save_state() { return detail::request(starling_save_state(get())); }
 

@@ -1,4 +1,5 @@
 """Copies the library's events, which are valid only until its next one, into Python objects."""
+import json
 from ctypes import string_at
 from dataclasses import dataclass
 
@@ -110,6 +111,8 @@ def event(raw: native.Event, memberlist: bool) -> events.Event | None:
             return events.Log(name, text(payload(raw)))
         case Kind.OVERFLOW:
             return events.Overflow(raw.count)
+        case Kind.INCIDENT_STARTED | Kind.INCIDENT_ENDED:
+            return events.Incident(**json.loads(payload(raw)))
         case Kind.READY:
             return events.Ready()
     return None

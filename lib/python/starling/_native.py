@@ -31,7 +31,7 @@ Kind = enum.IntEnum(
     """
     MEMBER_JOIN MEMBER_LEAVE MEMBER_FAILED MEMBER_UPDATE MEMBER_REAP MEMBER_SUSPECT MEMBER_REFUSED NAME_CONFLICT NAME_LOST
     COMPLETE USER_EVENT USER_EVENT_GAP MESSAGE QUERY QUERY_ACK QUERY_RESPONSE KEYS_CHANGED KV_SET KV_DELETED
-    ORDERED_EVENT ORDERED_GAP ORDERED_PROGRESS PEER_STATE LOG OVERFLOW READY""",
+    ORDERED_EVENT ORDERED_GAP ORDERED_PROGRESS PEER_STATE LOG OVERFLOW READY INCIDENT_STARTED INCIDENT_ENDED""",
 )
 
 
@@ -171,6 +171,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "keys": (c_int64, c_void_p, c_int, c_char_p),
     "explain": (c_int64, c_void_p, c_char_p),
     "ready": (c_int, c_void_p),
+    "incidents": (c_int64, c_void_p),
     "counters": (c_int64, c_void_p),
     "save_state": (c_int64, c_void_p),
     "kv_set": (c_int, c_void_p, c_char_p, c_char_p, c_size_t, c_uint64),

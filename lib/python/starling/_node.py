@@ -115,6 +115,7 @@ class Node(Reads):
     use_key = _blocking(Requests.use_key)
     remove_key = _blocking(Requests.remove_key)
     explain = _blocking(Requests.explain)
+    incidents = _blocking(Requests.incidents)
     counters = _blocking(Requests.counters)
     save_state = _blocking(Requests.save_state)
     kv_set = _blocking(Requests.kv_set)

@@ -1,5 +1,6 @@
 """The operations of a node. AsyncNode inherits the coroutines, and Node runs them with a waiter that blocks."""
 import ctypes
+import json
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from ctypes import POINTER, sizeof
@@ -12,7 +13,7 @@ from ._native import Kind, milliseconds, sized, string, strings
 from ._subscription import AsyncSubscription
 from ._waiters import Waiter, deadline_after
 from .errors import InvalidError, NotFoundError, NotReadyError, from_code
-from .events import Event, Member, Order, Publication, Query, QueryResult, Ready
+from .events import Event, Incident, IncidentReport, Member, Order, Publication, Query, QueryResult, Ready
 
 
 class Reads:
@@ -260,6 +261,12 @@ class Requests(Reads):
     async def explain(self, name: str) -> dict[str, str]:
         """Returns the node's view of a member, with the keys of starling_explain(). Raises NotFoundError."""
         return (await self._request("explain", name)).pairs
+
+    async def incidents(self) -> IncidentReport:
+        """Returns the incidents of the node and its cluster or fleet, as `starling status` lists them."""
+        report = json.loads((await self._request("incidents")).payload)
+        current, ended = ([Incident(**one) for one in report[key]] for key in ("open", "ended"))
+        return IncidentReport(current, ended, report["incomplete"])
 
     async def counters(self) -> dict[str, int]:
         """Returns the counters of `starling info`."""

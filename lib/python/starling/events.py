@@ -226,6 +226,30 @@ class Ready(Event):
 
 
 @dataclass(frozen=True)
+class Incident(Event):
+    """A fault has started, or has ended if `ended_us` is set. `members` names the first of the `affected` ones."""
+
+    kind: str
+    subject: str
+    severity: str
+    summary: str
+    evidence: str
+    members: list[str]
+    affected: int
+    started_us: int  # since 1970
+    ended_us: int
+
+
+@dataclass(frozen=True)
+class IncidentReport:
+    """The open incidents, worst first, and the last ones that have ended. `incomplete` explains why some may be missing."""
+
+    open: list[Incident]
+    ended: list[Incident]
+    incomplete: str
+
+
+@dataclass(frozen=True)
 class Delivery:
     """An item of a subscription: an `event`, a `gap`, or with neither only a new cursor."""
 

@@ -17,6 +17,17 @@ TEST_F(Cluster, ExplainShowsRttAndASuspicion) {
   EXPECT_EQ(known["state"] + " by " + known["accusers"], "suspect by a");
 }
 
+TEST_F(Cluster, IsolationIsAnEventAndInTheList) {
+  Program &a = start("a", 1), &b = start("b", 2);
+  join(b, 1);
+  run(5000);
+  EXPECT_TRUE(finish(a, starling_incidents(a.node)).text.contains("\"open\":[]"));
+  b.reached = false;
+  run(15000);
+  EXPECT_EQ(names(a, STARLING_INCIDENT_STARTED), std::set<std::string>{"isolated"});
+  EXPECT_TRUE(finish(a, starling_incidents(a.node)).text.contains("a is isolated"));
+}
+
 TEST_F(Cluster, RestoredNodeRejoinsWithItsKeysAndAHigherIncarnation) {
   const Options encrypted{{"encrypt_key", first_key}};
   Program &a = start("a", 1, encrypted), &b = start("b", 2, encrypted);
