@@ -304,12 +304,13 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   own["commands_denied"] = text(commands_denied());
   own["keys"] = text(member_.keys().keyring().keys().size());
   own["suspicions"] = text(engine.suspicions);
+  own["incidents"] = text(parts_.node.incident_list.report().open.size());
   own["paths_degraded"] = text(engine.paths_degraded);
   own["path_reports_dropped"] = text(parts_.history.degraded_paths().reports_dropped());
   own["stream_events_missed"] = text(backlogs_.missed_by_clients);
   parts_.add_stats(own);
   parts_.member_services.add_stats(own);
-  // The next three sections appear only when non-empty, so that the output usually has the same
+  // The next two sections appear only when non-empty, so that the output usually has the same
   // sections as Serf's.
   for (const auto& [name, suspicion] : parts_.history.suspicions(suspicions_shown_max)) {
     stats["suspicions"][std::string(name)] =
@@ -320,12 +321,6 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   for (const MemberHistory::HeartbeatGap& silence : parts_.history.silences(now)) {
     stats["missed_heartbeats"][silence.name] = fmt::format(
         "{:.0f} ms, {} s ago", in_seconds(silence.length) * 1000, age_text(now, silence.ended));
-  }
-  for (const DegradedPath& path : parts_.history.degraded_paths().list(now)) {
-    stats["degraded_paths"][path.member] =
-        fmt::format("state={} detection_in_effect_s={:.3f} since_s={}{}", to_text(path.state),
-                    in_seconds(path.detect_in_effect), age_text(now, path.since),
-                    path.relay.address.empty() ? "" : " relay=" + format_endpoint(path.relay));
   }
 #define COUNTER(name, help) own[#name] = text(engine.counters.name);
 #include "core/api/counters.def"
@@ -392,7 +387,9 @@ std::vector<ObserverPath> AgentBackend::paths_of(const Explanation& explanation,
 void AgentBackend::respond_with_paths(ExplainResponse explained, std::vector<ObserverPath> paths,
                                       ExplainDone done) {
   std::vector<Endpoint> relays;
-  for (const ObserverPath& path : paths) {
+  for (ObserverPath& path : paths) {
+    path.has_other_cause =
+        explained.member && parts_.node.locator.explains(path.observer, explained.member->name);
     if (path.report && !path.report->relay.address.empty()) relays.push_back(path.report->relay);
   }
   // A probe reaches the member and fails within about two intervals. The suspicion then runs for

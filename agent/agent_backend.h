@@ -77,6 +77,9 @@ class AgentBackend : public Backend {
   std::unique_ptr<ChunkSource> remote_members(const MembersFilteredRequest& request) override {
     return parts_.cells ? parts_.cells->remote_members(request) : nullptr;
   }
+  void list_incidents(IncidentsDone done) override {
+    parts_.node.report_incidents([done](const incidents::Report& report) { done(report, ""); });
+  }
   void cells(CellsDone done) override {
     parts_.cells ? parts_.cells->list(std::move(done)) : done({}, "");
   }

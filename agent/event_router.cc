@@ -32,6 +32,7 @@ std::string event_text(const HandlerEvent& event) {
       return "query: " + event.name;
     case HandlerEvent::Kind::gap:
       return event.position ? "gap in topic: " + event.position->topic : "gap";
+    case HandlerEvent::Kind::incident:
     case HandlerEvent::Kind::tentative:
     case HandlerEvent::Kind::voided:
       return std::string(event.kind_text()) + " event: " + event.name;
@@ -119,6 +120,13 @@ EventRouter::EventRouter(Parts parts)
                     parts_.log.info("agent: Received further user events: count={}", count);
                   }) {
   set_handlers(parts_.config.event_handlers);
+  incidents_ = parts_.node.incident_list.changes.add([this](const incidents::Incident& incident) {
+    handlers_.submit({.kind = HandlerEvent::Kind::incident,
+                      .name = incident.kind,
+                      .payload = incidents::json_of(incident),
+                      .subject = incident.subject,
+                      .ended = incident.ended_us != 0});
+  });
   if (parts_.node.checkpoints() != nullptr) start_checkpoints();
 }
 

@@ -135,6 +135,7 @@ class EventRouter {
   HandlerEvent user_event_;                 // reused, so that a user event needs no allocation
   BurstCounter user_metrics_, user_lines_;
   PathLog path_log_{parts_.loop, parts_.log};
+  CallbackHandle incidents_;
 };
 
 }  // namespace starling::agent

@@ -197,6 +197,7 @@ cli_sources = files(
   'cli/rpc_client.cc',
   'cli/rtt.cc',
   'cli/services.cc',
+  'cli/status.cc',
   'cli/tags.cc',
   'cli/top.cc',
   'cli/top_view.cc',

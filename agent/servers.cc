@@ -92,9 +92,13 @@ void Servers::on_stats(const starling::Stats& stats) {
   inputs.path_reports_dropped = parts_.history.degraded_paths().reports_dropped();
   inputs.metric_names_dropped = parts_.metrics.dropped();
   inputs.storage_errors = parts_.node.storage_errors();
-  limits_.check(EventLoop::now(), stats, inputs, parts_.node.reached_limit());
-  stats_history_.add(EventLoop::now(), stats);
+  const Instant now = EventLoop::now();
+  limits_.check(now, stats, inputs, parts_.node.reached_limit());
+  stats_history_.add(now, stats);
   discovery_->on_stats(stats);
+  std::vector<incidents::Incident> own = limits_.reached(now, parts_.node.reached_limit());
+  if (parts_.directories == nullptr || parts_.config.view == "all") discovery_->add_incidents(own);
+  parts_.node.incident_list.set(incidents::Source::host, std::move(own));
 }
 
 // Registers all HTTP routes, in the order in which GET /v1/ lists them.
@@ -165,6 +169,7 @@ void Servers::add_metrics() {
                        .shards = facts.shards,
                        .members_max = static_cast<std::uint64_t>(parts_.config.members_max),
                        .memory_reserved = facts.memory_reserved}) +
+                  incident_metrics(parts_.node.incident_list.report().open) +
                   path_metrics(parts_.history.degraded_paths(), EventLoop::now()) +
                   missed_event_metrics({.by_streams = parts_.backend.backlogs().missed_by_clients,
                                         .by_handlers = handlers.dropped}) +

@@ -22,6 +22,7 @@
 #include "agent/handlers/event.h"
 #include "agent/host/requests.h"
 #include "agent/status/explain_response.h"
+#include "node/incidents/incident.h"
 #include "node/member/commands/event_sender.h"
 #include "node/member/keys/key_change.h"
 #include "node/member/mirror/mirror.h"
@@ -42,6 +43,7 @@ class Backend {
   using KvDone = std::function<void(const KvResponse&, const Error& error)>;
   using BenchDone = std::function<void(const BenchResponse&, const std::string& error)>;
   using CellsDone = std::function<void(const CellsResponse&, const std::string& error)>;
+  using IncidentsDone = std::function<void(const incidents::Report&, const std::string& error)>;
   // The outcome is valid even when there is an error.
   using KeysDone = std::function<void(const KeyOutcome&, const Error& error)>;
 
@@ -109,6 +111,7 @@ class Backend {
 
   // Introspection.
   virtual void stats(StatsDone done) = 0;
+  virtual void list_incidents(IncidentsDone done) { done({}, "this agent locates no faults"); }
   virtual void coordinate(const CoordinateRequest& request, CoordinateDone done) = 0;
   // Explains why a member is in its current state. Fails for an unknown name.
   virtual void explain(const ExplainRequest& request, ExplainDone done) = 0;

@@ -153,6 +153,7 @@ Command reachability_command();
 Command render_command();
 Command rtt_command();
 Command services_command();
+Command status_command();
 Command tags_command();
 Command top_command();
 Command topics_command();

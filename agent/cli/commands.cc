@@ -56,6 +56,7 @@ std::vector<Command> all_commands() {
   commands.push_back(render_command());
   commands.push_back(rtt_command());
   commands.push_back(services_command());
+  commands.push_back(status_command());
   commands.push_back(tags_command());
   commands.push_back(top_command());
   commands.push_back(topics_command());

@@ -370,6 +370,13 @@ std::expected<CellsResponse, std::string> RpcClient::cells() {
   return response;
 }
 
+std::expected<incidents::Report, std::string> RpcClient::list_incidents() {
+  auto response = call_decoded<incidents::Report>("incidents", NoRequest{});
+  if (!response && response.error().text == "Unsupported command")
+    return std::unexpected("the agent locates no faults; it runs Serf or an older starling");
+  return response;
+}
+
 std::expected<Stats, std::string> RpcClient::stats() {
   return call_decoded<Stats>("stats", NoRequest{});
 }

@@ -19,6 +19,7 @@
 #include "agent/api/bench_requests.h"
 #include "agent/api/rpc/order_messages.h"
 #include "agent/status/explain_response.h"
+#include "node/incidents/incident.h"
 #include "node/member/keys/key_change.h"
 
 namespace starling::agent::cli {
@@ -64,6 +65,7 @@ class RpcClient {
   std::expected<Stats, std::string> stats();
   // May take several seconds if the backbone is down.
   std::expected<CellsResponse, std::string> cells();
+  std::expected<incidents::Report, std::string> list_incidents();
   std::expected<ExplainResponse, std::string> explain(const ExplainRequest& request);
   std::expected<EventTrace, std::string> trace_event(const TraceEventRequest& request);
   std::expected<KvResponse, Error> kv(const KvRequest& request);

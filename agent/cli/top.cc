@@ -171,8 +171,13 @@ int run_top(std::span<const std::string> arguments, Console& console) {
       cells.emplace(std::move(*second));
     }
     if (before) {
-      show(top_stats(json ? *stats : printable_stats(*stats), before,
-                     sampled_at - previous_sampled_at));
+      TopStats top = top_stats(json ? *stats : printable_stats(*stats), before,
+                               sampled_at - previous_sampled_at);
+      // An agent without the command would close the connection.
+      if ((*stats)["starling"].contains("incidents")) {
+        if (auto report = client->list_incidents()) top.report = std::move(*report);
+      }
+      show(std::move(top));
     }
     if (options.count && sample >= *options.count) return 0;
     before = std::move(*stats);

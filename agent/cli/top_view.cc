@@ -8,7 +8,6 @@
 
 #include "agent/base/humanize.h"
 #include "agent/cli/color.h"
-#include "agent/status/degraded_paths.h"
 #include "node/member/base/durations.h"
 #include "node/member/base/go_text.h"
 
@@ -37,18 +36,18 @@ std::string queue(std::uint64_t waiting, std::string_view what, std::uint64_t ag
   return text;
 }
 
-// The remaining paths are only counted, so that the sections below them stay on the screen.
-constexpr std::size_t top_paths_shown_max = 5;
+// The remaining incidents are only counted, so that the sections below them stay on the screen.
+constexpr std::size_t top_incidents_max = 4;
 
-std::span<const TopPath> top_paths_shown(const TopStats& top) {
-  return std::span(top.degraded_paths)
-      .first(std::min(top.degraded_paths.size(), top_paths_shown_max));
-}
-
-std::string top_path_text(const TopPath& path) {
-  return fmt::format("{}{} for {:.0f} s, detection time {}", path.state,
-                     path.relay.empty() ? "" : " via " + path.relay, in_seconds(path.age),
-                     detection_text(path.detect_in_effect));
+std::vector<std::string> top_incidents(const TopStats& top, bool colored) {
+  std::vector<std::string> lines;
+  if (!top.report) return lines;
+  const std::span open(top.report->open);
+  for (const incidents::Incident& one : open.first(std::min(open.size(), top_incidents_max)))
+    lines.push_back(incident_line(one, top.report->now_us, colored));
+  if (open.size() > lines.size())
+    lines.push_back(fmt::format("and {} more; run starling status", open.size() - lines.size()));
+  return lines;
 }
 
 // With these bounds, a fleet of any size takes at most seven lines.
@@ -112,6 +111,19 @@ std::string top_fleet_text(const TopCell& cell) {
 
 }  // namespace
 
+std::string elapsed_text(std::uint64_t from_us, std::uint64_t to_us) {
+  constexpr std::uint64_t elapsed_us_max = INT64_MAX / 2000;
+  return time_text(
+      std::chrono::microseconds(std::min(to_us - std::min(from_us, to_us), elapsed_us_max)));
+}
+
+std::string incident_line(const incidents::Incident& incident, std::uint64_t now_us, bool colored) {
+  const Color color = !colored ? Color::none : incident.is_critical() ? Color::red : Color::yellow;
+  return fmt::format("{}  {} ({}, {})", paint(fit_to_width(incident.severity(), 8), color),
+                     printable(incident.summary), printable(incident.kind),
+                     elapsed_text(incident.started_us, now_us));
+}
+
 std::string cell_totals_text(const CellTotals& totals, bool colored) {
   const std::string cells = grouped(totals.cells) + (totals.cells == 1 ? " cell" : " cells");
   const std::string members =
@@ -127,6 +139,7 @@ std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, boo
   };
   std::vector<std::string> lines;
   lines.push_back(fmt::format(" {}  {}", strong("starling top"), top.node));
+  for (const std::string& line : top_incidents(top, colored)) lines.push_back(" " + line);
   lines.push_back(top.warning.empty() ? "" : fmt::format(" {}", strong(top.warning)));
   if (!top.cell.name.empty()) add_fleet_rows(lines, top.cell, colored);
   lines.push_back(
@@ -172,17 +185,6 @@ std::vector<std::string> top_frame(const TopStats& top, const TopSize& size, boo
   for (const auto& [name, by] : top.suspected) {
     lines.push_back(fmt::format("   {} {}", fit_to_width(name, 24), by));
   }
-  if (top.paths_degraded > 0) {
-    const std::span<const TopPath> shown = top_paths_shown(top);
-    const std::uint64_t hidden = top.paths_degraded - shown.size();
-    lines.push_back(row(
-        "degraded", alarm(top.paths_degraded, top.paths_degraded == 1 ? "path" : "paths", colored) +
-                        " from this agent" +
-                        (hidden > 0 ? fmt::format(", {} not listed", grouped(hidden)) : "")));
-    for (const TopPath& path : shown) {
-      lines.push_back(fmt::format("   {} {}", fit_to_width(path.member, 24), top_path_text(path)));
-    }
-  }
   if (!top.missed_heartbeats.empty()) {
     lines.push_back(row("heartbeats", "longest gaps in the last 24 hours, by observed member"));
   }
@@ -207,10 +209,7 @@ std::string top_line(const TopStats& top) {
       top.packets_out, bytes_text(top.bytes_in), bytes_text(top.bytes_out),
       top.membership_queue + top.intent_queue + top.event_queue + top.query_queue);
   for (const auto& [name, by] : top.suspected) line += fmt::format("; suspected: {} {}", name, by);
-  if (top.paths_degraded > 0) line += fmt::format("; degraded paths: {}", top.paths_degraded);
-  for (const TopPath& path : top_paths_shown(top)) {
-    line += fmt::format("; degraded: {} {}", path.member, top_path_text(path));
-  }
+  for (const std::string& incident : top_incidents(top, false)) line += "; " + incident;
   if (!top.cell.name.empty()) line += "; fleet: " + top_fleet_text(top.cell);
   if (!top.warning.empty()) line += "; " + top.warning;
   return line;

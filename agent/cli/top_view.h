@@ -20,4 +20,9 @@ std::string top_line(const TopStats& top);
 // Returns text such as "3 cells (1 unreachable): 20 alive, 0 failed, 9 unreachable".
 std::string cell_totals_text(const CellTotals& totals, bool colored);
 
+// Formats the time between two cluster times, or zero if they are out of order.
+std::string elapsed_text(std::uint64_t from_us, std::uint64_t to_us);
+// Returns printable text such as "warning   Host a is down (host-down, 12.3 s)".
+std::string incident_line(const incidents::Incident& incident, std::uint64_t now_us, bool colored);
+
 }  // namespace starling::agent::cli

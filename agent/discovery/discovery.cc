@@ -113,6 +113,16 @@ bool Discovery::retains(std::string_view name) const {
   return row && contact_.retains(*row);
 }
 
+void Discovery::add_incidents(std::vector<incidents::Incident>& out) const {
+  if (!services_ || view().stale || !view().incomplete.empty()) return;
+  for (std::size_t added = 0; const auto& [name, service] : services_->all()) {
+    if (service.instances_up > 0 || service.instances == 0) continue;
+    out.push_back(make_incident(incidents::Kind::service_down, name,
+                                fmt::format("0 of {} instances are up", service.instances)));
+    if (++added > incidents::subjects_max) return;
+  }
+}
+
 std::string Discovery::metrics() const {
   const auto gauge = [](std::string_view name, std::string_view help, std::size_t value) {
     return fmt::format("# HELP {0} {1}\n# TYPE {0} gauge\n{0} {2}\n", name, help, value);

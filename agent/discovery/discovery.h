@@ -14,6 +14,7 @@
 #include "agent/discovery/service_checks.h"
 #include "agent/discovery/service_index.h"
 #include "agent/discovery/service_pages.h"
+#include "node/incidents/incident.h"
 
 namespace starling::agent {
 
@@ -50,6 +51,8 @@ class Discovery {
   void on_event(const Event& event) { contact_.apply(event); }
   void on_stats(const starling::Stats& stats);
   node::ViewStatus view() const;
+  // Appends the services that have no instance up, unless the member list is unreliable.
+  void add_incidents(std::vector<incidents::Incident>& out) const;
   // Returns whether the member `name` has failed and is still served; see ContactMonitor.
   bool retains(std::string_view name) const;
   // See ServiceChecks::update().

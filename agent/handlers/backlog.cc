@@ -69,6 +69,7 @@ void Backlog::set_state(State state) {
 void MissedCounts::add(const HandlerEvent& event) {
   const bool is_gap = event.kind == HandlerEvent::Kind::gap;
   if (is_gap && event.name == "*") return void(any_sender_ = true);
+  if (event.kind == HandlerEvent::Kind::incident) return add({.kind = HandlerEvent::Kind::member});
   counts_.at(std::to_underlying(is_gap ? event.missed_kind : event.kind)) +=
       is_gap ? event.missed : 1;
 }

@@ -135,6 +135,8 @@ std::string_view HandlerEvent::kind_text() const {
       return "query";
     case Kind::gap:
       return "gap";
+    case Kind::incident:
+      return "incident";
     case Kind::tentative:
       return "tentative";
     case Kind::voided:
@@ -158,6 +160,10 @@ std::vector<std::string> handler_environment(const HandlerEvent& event, const Ha
   } else if (event.kind == HandlerEvent::Kind::query) {
     variables.push_back("SERF_QUERY_NAME=" + event.name);
     variables.push_back("SERF_QUERY_LTIME=" + time);
+  } else if (event.kind == HandlerEvent::Kind::incident) {
+    variables.push_back("STARLING_INCIDENT=" + event.name);
+    variables.push_back("STARLING_SUBJECT=" + event.subject);
+    variables.emplace_back(event.ended ? "STARLING_STATE=ended" : "STARLING_STATE=started");
   }
   if (!event.signer.empty()) variables.push_back("STARLING_SIGNER=" + event.signer);
   if (event.missed > 0) {

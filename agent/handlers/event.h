@@ -47,7 +47,16 @@ struct HandlerEvent {
   // optimistic delivery, an event that awaits its sequencer is delivered as tentative and may
   // become void; only `optimistic` filters match those two kinds. Progress is not an event: it
   // reports only a consumer's new cursor.
-  enum class Kind : std::uint8_t { member, user, query, gap, tentative, voided, progress };
+  enum class Kind : std::uint8_t {
+    member,
+    user,
+    query,
+    gap,
+    incident,
+    tentative,
+    voided,
+    progress
+  };
   Kind kind = Kind::member;
 
   // member
@@ -77,6 +86,10 @@ struct HandlerEvent {
   // query: the agent's id for responding, and the response deadline
   std::uint64_t query = 0;
   Instant deadline{};
+
+  // incident: `name` is its kind, and `payload` its JSON
+  std::string subject = {};
+  bool ended = false;
 
   // Returns Serf's name ("member-join", "user", "query", ...), or the name of another kind.
   std::string_view kind_text() const;

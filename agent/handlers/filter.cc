@@ -10,20 +10,13 @@ namespace starling::agent {
 
 namespace {
 
-constexpr std::array<std::string_view, 11> kinds = {"member-join",
-                                                    "member-leave",
-                                                    "member-failed",
-                                                    "member-update",
-                                                    "member-reap",
-                                                    "user",
-                                                    "query",
-                                                    "ordered",
-                                                    "optimistic",
-                                                    "gap",
-                                                    "*"};
+constexpr std::array<std::string_view, 12> kinds = {
+    "member-join", "member-leave", "member-failed", "member-update", "member-reap", "user",
+    "query",       "ordered",      "optimistic",    "gap",           "incident",    "*"};
 
 EventFilter parse_one(std::string_view text) {
-  for (const std::string_view kind : {"user", "query", "ordered", "optimistic", "early", "kv"}) {
+  for (const std::string_view kind :
+       {"user", "query", "ordered", "optimistic", "early", "kv", "incident"}) {
     if (text.size() > kind.size() && text.starts_with(kind) && text[kind.size()] == ':') {
       return {std::string(kind), std::string(text.substr(kind.size() + 1))};
     }
@@ -60,7 +53,7 @@ bool EventFilter::matches(const HandlerEvent& event) const {
   }
   if (event.is_optimistic() || (event.position && event.position->already_delivered)) return false;
   if (event.kind == HandlerEvent::Kind::gap) return kind == "gap" && !event.position;
-  if (kind == "*") return true;
+  if (kind == "*") return event.kind != HandlerEvent::Kind::incident;  // Serf has no such event
   const bool named = event.kind != HandlerEvent::Kind::member;
   return kind == event.kind_text() && (name.empty() || (named && name == event.name));
 }

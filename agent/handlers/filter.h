@@ -18,6 +18,7 @@ namespace starling::agent {
 // - "gap": missed events. Streams receive the gaps of their other filters without it;
 // - "optimistic" or "optimistic:TOPIC": tentative and void events;
 // - streams only: "kv" or "kv:PREFIX", for changes of the KV store;
+// - handlers only: "incident" or "incident:KIND", for the start and the end of each;
 // - handlers only: a delayed member event such as "member-failed+30s" (delayed_events.h).
 struct EventFilter {
   std::string kind = "*";

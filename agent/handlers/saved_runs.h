@@ -23,7 +23,8 @@ struct SavedRun {
   static constexpr const char* label = "saved_run";
   static void fields(auto& self, auto&& field) {
     field("command", self.command, field::Sized{});
-    field("kind", self.kind, field::Number{.max = std::to_underlying(HandlerEvent::Kind::gap)});
+    field("kind", self.kind,
+          field::Number{.max = std::to_underlying(HandlerEvent::Kind::incident)});
     field("missed_kind", self.missed_kind,
           field::Number{.max = std::to_underlying(HandlerEvent::Kind::query)});
     field("missed", self.missed, field::Varint{});

@@ -184,7 +184,7 @@ void add_paths(ExplainResponse& result, const std::vector<ObserverPath>& paths,
   for (const ObserverPath& path : paths) {
     result.paths.push_back(path_section(path, swim_time));
     if (path.report && path.report->observed && path.report->state != PathState::healthy) {
-      degraded = true;
+      degraded |= !path.has_other_cause;
     }
   }
   if (result.member) result.member->degraded = degraded;

@@ -27,6 +27,7 @@ struct ObserverPath {
   std::string observer;
   std::optional<PathReport> report;  // nullopt if the observer has not responded
   std::string relay_name;            // empty if unknown
+  bool has_other_cause = false;      // see incidents::Locator::explains()
 };
 // Adds the paths and `degraded` to a result of explain() for a known member. `swim_time`
 // is the estimated time in which SWIM alone detects a failure. Does nothing if `paths` is empty.

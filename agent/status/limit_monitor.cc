@@ -23,6 +23,23 @@ void LimitMonitor::check(Instant now, const starling::Stats& stats, LimitInputs 
   }
 }
 
+std::vector<incidents::Incident> LimitMonitor::reached(Instant now,
+                                                       std::string_view lasting) const {
+  std::vector<incidents::Incident> all;
+  for (std::size_t i = 0; i < states_.size(); ++i) {
+    const LimitRow& row = limit_table()[i];
+    // The node reports a failing disk itself.
+    if (now >= states_[i].next_warning || row.name == lasting ||
+        row.counter == &LimitInputs::storage_errors)
+      continue;
+    all.push_back(
+        make_incident(incidents::Kind::limit, row.name,
+                      fmt::format("{}; {}{}", row.policy,
+                                  row.option.empty() ? "reduce the load" : "raise ", row.option)));
+  }
+  return all;
+}
+
 std::string LimitMonitor::metrics() const {
   std::string page =
       "# HELP starling_limit_reached_total Items dropped, evicted or refused at each limit.\n"

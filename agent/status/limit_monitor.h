@@ -8,6 +8,7 @@
 #include "agent/base/log/log.h"
 #include "agent/status/limit_table.h"
 #include "core/base/time.h"
+#include "node/incidents/incident.h"
 
 namespace starling::agent {
 
@@ -23,6 +24,9 @@ class LimitMonitor {
   // node::Node::reached_limit(), is repeated.
   void check(Instant now, const starling::Stats& stats, LimitInputs inputs,
              std::string_view lasting = {});
+  // Returns an incident for each limit, other than `lasting`, that was reached within the last
+  // warning_interval.
+  std::vector<incidents::Incident> reached(Instant now, std::string_view lasting) const;
   // Returns the series for /metrics, as of the last check.
   std::string metrics() const;
 

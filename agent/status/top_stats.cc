@@ -5,8 +5,6 @@
 #include <chrono>
 
 #include "agent/status/cell_report.h"
-#include "node/member/base/durations.h"
-#include "node/member/base/go_text.h"
 
 namespace starling::agent {
 namespace {
@@ -33,35 +31,6 @@ class Section {
  private:
   const Tags* values_ = nullptr;
 };
-
-// Parses a value of the section `degraded_paths`: key=value pairs, separated by spaces.
-TopPath top_path(const std::string& member, const std::string& text) {
-  TopPath path{.member = member};
-  for (const std::string& pair : split(text, ' ')) {
-    const std::size_t equals = pair.find('=');
-    if (equals == std::string::npos) continue;
-    const std::string key = pair.substr(0, equals), value = pair.substr(equals + 1);
-    const Duration time = parse_duration(value + "s").value_or(Duration{});
-    if (key == "state") path.state = value;
-    if (key == "relay") path.relay = value;
-    if (key == "detection_in_effect_s") path.detect_in_effect = time;
-    if (key == "since_s") path.age = time;
-  }
-  return path;
-}
-
-nlohmann::ordered_json top_paths_json(const std::vector<TopPath>& paths) {
-  nlohmann::ordered_json list = nlohmann::ordered_json::array();
-  for (const TopPath& path : paths) {
-    nlohmann::ordered_json item = {{"member", path.member},
-                                   {"state", path.state},
-                                   {"detection_in_effect_s", in_seconds(path.detect_in_effect)},
-                                   {"since_s", in_seconds(path.age)}};
-    if (!path.relay.empty()) item["relay"] = path.relay;
-    list.push_back(std::move(item));
-  }
-  return list;
-}
 
 }  // namespace
 
@@ -108,13 +77,7 @@ TopStats top_stats(const Stats& now, const std::optional<Stats>& before, Duratio
   if (const auto at = now.find("missed_heartbeats"); at != now.end()) {
     top.missed_heartbeats = at->second;
   }
-  if (const auto at = now.find("degraded_paths"); at != now.end()) {
-    for (const auto& [member, text] : at->second) {
-      top.degraded_paths.push_back(top_path(member, text));
-    }
-  }
-  top.paths_degraded =
-      std::max<std::uint64_t>(own.number("paths_degraded"), top.degraded_paths.size());
+  top.paths_degraded = own.number("paths_degraded");
   if (!before || elapsed <= Duration::zero()) return top;
   const Section earlier(*before, "starling");
   const auto per_second = [&](const char* key) {
@@ -173,13 +136,14 @@ nlohmann::ordered_json top_json(const TopStats& top) {
                                  {"suspected", top.suspected},
                                  {"missed_heartbeats", top.missed_heartbeats},
                                  {"paths_degraded", top.paths_degraded},
-                                 {"degraded_paths", top_paths_json(top.degraded_paths)},
                                  {"streams", top.streams},
                                  {"rpc_clients", top.rpc_clients},
                                  {"refutations", top.refutations},
                                  {"probes_failed", top.probes_failed},
                                  {"packets_dropped", top.packets_dropped},
                                  {"warning", top.warning}};
+  if (top.report)
+    json["incidents"] = nlohmann::ordered_json::parse(incidents::json_of(*top.report))["open"];
   const TopCell& cell = top.cell;
   if (cell.name.empty()) return json;
   json["cell"] = {{"name", cell.name}, {"bridge", cell.bridge}, {"directories", cell.directories}};

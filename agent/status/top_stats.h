@@ -15,16 +15,9 @@
 
 #include "agent/host/requests.h"
 #include "core/base/time.h"
+#include "node/incidents/incident.h"
 
 namespace starling::agent {
-
-// A degraded path from the agent to `member`.
-struct TopPath {
-  std::string member, state;
-  std::string relay;            // an address; empty unless the path is indirect
-  Duration detect_in_effect{};  // zero if only SWIM detects a failure
-  Duration age{};               // the time since the path stopped being healthy
-};
 
 // The agent's cell and the fleet. All other statistics describe only the agent's cell.
 struct TopCell {
@@ -51,8 +44,8 @@ struct TopStats {
   Tags suspected;
   // The longest heartbeat gap of the last day by member name: "480 ms, 12.000 s ago".
   Tags missed_heartbeats;
-  std::uint64_t paths_degraded = 0;     // at least degraded_paths.size()
-  std::vector<TopPath> degraded_paths;  // truncated if there are many
+  std::uint64_t paths_degraded = 0;
+  std::optional<incidents::Report> report;  // top_stats() does not set it
   std::uint64_t streams = 0, rpc_clients = 0;
   std::uint64_t refutations = 0, probes_failed = 0, packets_dropped = 0;
   std::uint64_t syncs_equal = 0, syncs_completed = 0, syncs_failed = 0;

@@ -125,7 +125,7 @@ def watch(agents, key, since, verb, seconds):
     return delays
 
 
-def run_cli(agent, *words):
+def run_cli(agent, *words, exit_status=0):
     """Prints a command, runs it against an agent, and prints its output."""
     print(paint("2", f"   $ starling {' '.join(words)}"), flush=True)
     done = subprocess.run(
@@ -139,7 +139,7 @@ def run_cli(agent, *words):
         for status, color in (("alive", "32"), ("failed", "31"), ("left", "33")):
             line = re.sub(rf"(?<=\s){status}(?=\s)", paint(color, status), line)
         print(f"   {line}")
-    if done.returncode != 0:
+    if done.returncode != exit_status:
         raise SystemExit(f"demo: starling {words[0]} failed")
 
 
@@ -247,6 +247,9 @@ def run_demo(agents):
         "all agents to see the leave",
     )
     run_cli(first, "members")
+
+    headline("List the incidents")
+    run_cli(first, "status", exit_status=2)
 
     headline("Summary")
     print(f"   Cluster formed                    {converged:6.3f} s")

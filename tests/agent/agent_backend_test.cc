@@ -142,19 +142,6 @@ TEST(AgentBackend, LeaveClusterDoesNotStopAgent) {
   EXPECT_EQ(f.ends, 0);
 }
 
-TEST(AgentBackend, StatsListDegradedPaths) {
-  BackendFixture f("a");
-  f.history.apply({.at = EventLoop::now(),
-                   .what = degraded_trace("b", PathState::indirect, std::chrono::seconds(2))});
-  std::optional<Stats> stats;
-  f.service.stats([&](const Stats& result) { stats = result; });
-  ASSERT_TRUE(f.run_until([&] { return stats.has_value(); }));
-  const std::string path = (*stats)["degraded_paths"]["b"];
-  EXPECT_TRUE(path.starts_with("state=indirect detection_in_effect_s=2.000 since_s=")) << path;
-  EXPECT_TRUE(path.ends_with(" relay=127.0.0.3:7946")) << path;
-  EXPECT_EQ((*stats)["starling"]["paths_degraded"], "0") << "the engine's count";
-}
-
 TEST(AgentBackend, ExplainAsksObserversOnlyForMemberWithDetectionTime) {
   BackendFixture a("a"), b("b");
   const auto both_until = [&](auto done) {

@@ -120,7 +120,7 @@ def page_shows_failure_without_reload(stage):
         )
     take_screenshots(stage, page, "alive")
     hostile.kill()
-    expect_headline(stage, page, f"{HOSTILE} has failed.", 40)
+    expect_headline(stage, page, f"Host {HOSTILE} is down.", 40)
     expect_equal(
         page.run("document.querySelector('#tiles .s4 b').textContent"), HOSTILE, "the cell of the failed member"
     )
@@ -170,7 +170,6 @@ def page_updates_while_cluster_grows(stage):
     page = browser_for(stage).page()
     page.open(address)
     expect_headline(stage, page, "one is the only member.", 20)
-    expect(page.wait("axes.length"), "the page never computed the axes of the distance plot")
     pid_file = stage.directory / "pid"
 
     def start_west():
@@ -187,16 +186,10 @@ def page_updates_while_cluster_grows(stage):
         stage.started("starling", zone, join=[one], args=[f"-host-members={file}"], handle="")
     expect_headline(stage, page, "All 33 members are alive.", 30)
     expect(page.wait("ready && groups.includes('west')"), "zones that were added later are not shown as groups")
-    expect(
-        page.wait("distances().then(() => near.some((one) => one.angle !== 0))", every=0.5),
-        "all members have the same angle in the distance plot",
-    )
     expect(page.wait("past.length"), "the page has no history")
     west.kill()
-    expect_headline(stage, page, "No live members in west.", 20)
-    page.run("failures = []; renderStatus()")  # simulate a page that is opened after the failure
-    expect_equal(page.run(HEADLINE), "No live members in west.", "the headline of a page opened after the failure")
-    page.run("failures = [[now(), 15]]")
+    expect_headline(stage, page, "is down.", 20)
+    expect(page.wait("report.open.length === 1 && report.open[0].affected === 15"), "the failures are not one incident")
     take_screenshots(stage, page, "outage")
     start_west()
     expect_headline(stage, page, "All 33 members are alive.", 30)
@@ -210,6 +203,9 @@ def page_prompts_until_token_is_correct(stage):
     page.open(start_fake_agent(stage, 5, token="right"))
     for token in ("wrong", "right"):
         expect(page.wait("document.getElementById('token-dialog').open"), "the page does not ask for a token")
+        expect_equal(
+            "is wrong" in page.run("$('token-dialog').textContent"), token == "right", "the error in the dialog"
+        )
         page.run(
             f"document.querySelector('#token-dialog input').value = {token!r}; document.querySelector('#token-dialog form').requestSubmit()"
         )

@@ -114,6 +114,7 @@ def cells_display_in_page(stage):
 
     directory.kill()
     expect_headline(stage, page, "Both members in cell eu-1 are alive.", 60)
+    expect_text(stage, page, "#more", "incidents is incomplete")
     expect_text(stage, page, "#fallback", "no directory is available")
     page.picture(stage.directory / "fallback.png")
     directory.start([web])
@@ -122,10 +123,10 @@ def cells_display_in_page(stage):
 
     for agent in lost:
         agent.pause()
-    expect_headline(stage, page, "Cell us-1 is unreachable.", 60)
+    expect_headline(stage, page, "Zone us is down.", 60)
     expect_text(stage, page, "#counts", "4alive2failed")
     expect_text(stage, page, "#tiles .s4", "db-1")
-    expect_text(stage, page, "title", "1 cell unreachable")
+    expect_text(stage, page, "title", "Zone us is down")
     take_screenshots(stage, page, "unreachable")
     expect_equal(unnamed_controls(page), [], "controls without a name")
     expect_equal([error for error in page.errors if "Failed to load resource" not in error], [], "errors in the page")
@@ -137,7 +138,7 @@ def cells_display_of_thousand_cells(stage):
     address = start_fake_agent(stage, 1_000_000, "cells")
     page = browser_for(stage).page()
     page.open(address)
-    expect_headline(stage, page, "3 cells are unreachable.", 60)
+    expect_text(stage, page, "#fleet-totals", "3 unreachable")
     expect_equal(page.run("$('zones').querySelectorAll('button').length"), 1000, "cells in the panel")
     expect_text(stage, page, "#zones button", "c999 · unreachable")
     expect(page.run("$('zones').scrollHeight <= $('zones').clientHeight"), "the panel scrolls")

@@ -221,19 +221,6 @@ class Cluster:
             ],
         }
 
-    def coordinates(self, sample):
-        members = [
-            {"name": self.name(0), "tags": {}, "vector": [0.0] * 8, "error": 0.1, "adjustment": 0.0, "height": 0.00005}
-        ]
-        for row in self.rng.sample(range(1, self.members), min(sample, self.members - 1)):
-            milliseconds, angle = (
-                ZONE_POSITIONS[ZONES[self.group[row]]] if self.by == "zone" else (0.3 + 0.2 * row, 2.1 * row)
-            )
-            distance, angle = milliseconds * self.rng.lognormvariate(0, 0.12), angle + self.rng.gauss(0, 0.09)
-            vector = [distance / 1000 * math.cos(angle), distance / 1000 * math.sin(angle)] + [0.0] * 6
-            members.append({**members[0], "name": self.name(row), "tags": self.info(row)["tags"], "vector": vector})
-        return {"coordinates": members}
-
     def stats(self):
         return {
             "health_score": 0,
@@ -280,8 +267,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         elif url.path.startswith("/v1/members/"):
             row = cluster.row(urllib.parse.unquote(url.path.removeprefix("/v1/members/")))
             self.respond({"error": "no such member"}, status=404) if row is None else self.respond(cluster.explain(row))
-        elif url.path == "/v1/coordinates":
-            self.respond(cluster.coordinates(int(parameters["sample"])))
+        elif url.path == "/v1/incidents":
+            self.respond({"open": [], "ended": [], "failures": [], "incomplete": "", "now_us": 0})
         elif url.path in ("/v1/cells", "/v1/history", "/v1/suspicions"):
             self.respond(getattr(cluster, url.path.removeprefix("/v1/"))())
         elif url.path == "/v1/services":
@@ -302,7 +289,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def members(self, parameters):
         cluster, left = self.cluster, int(parameters.get("limit", 1000))
-        name, status = re.compile(parameters.get("name", ".*")), re.compile(parameters.get("status", ".*"))
+        name, status = re.compile(f".*{re.escape(parameters.get('search', ''))}.*"), re.compile(
+            parameters.get("status", ".*")
+        )
         for row in range(int(parameters.get("from", 0)), cluster.members):
             if not left:
                 return

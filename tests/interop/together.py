@@ -322,7 +322,7 @@ def together_among_gateways(stage):
     record_time(f"{len(record.acknowledged())} ordered events everywhere in")
 
     sender.kill()
-    expect_headline(stage, page, "sender has failed.", 10)
+    expect_headline(stage, page, "Host sender is down.", 10)
     record_time("a crash shown in")
     page.picture(stage.directory / "gateways.png")
     expect_clean(page, address)

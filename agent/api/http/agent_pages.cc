@@ -56,6 +56,8 @@ void AgentPages::add_to(HttpRoutes& routes) {
                   (this->*handler)(request, done);
                 }});
   };
+  add("/v1/incidents", "Lists the incidents, worst first, and the latest failures.",
+      &AgentPages::list_incidents);
   add("/v1/cells", "Lists the zones and cells of the fleet.", &AgentPages::cells);
   add("/v1/agent", "Returns the agent's name, addresses, version and tags.", &AgentPages::agent);
   routes.add({.method = "GET",
@@ -104,6 +106,13 @@ void AgentPages::agent(const HttpRequest&, const HttpDone& done) const {
                            {"encrypted", text("serf", "encrypted") == "true"},
                            {"keys", std::atoi(text("starling", "keys").c_str())}}) +
                   "\n"});
+  });
+}
+
+void AgentPages::list_incidents(const HttpRequest&, const HttpDone& done) const {
+  parts_.backend.list_incidents([done](const incidents::Report& report, const std::string& error) {
+    done(error.empty() ? HttpResponse{.body = incidents::json_of(report) + "\n"}
+                       : http_busy(error));
   });
 }
 

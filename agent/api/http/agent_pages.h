@@ -1,7 +1,7 @@
 // HTTP routes for the agent itself: identity, statistics, their history, suspicions, network
 // coordinates and its list of cells.
 //
-// Only /v1/cells sends packets. Owned by Servers; control thread only.
+// Only /v1/cells and /v1/incidents send packets. Owned by Servers; control thread only.
 #pragma once
 
 #include <functional>
@@ -46,6 +46,7 @@ class AgentPages {
 
  private:
   void agent(const HttpRequest& request, const HttpDone& done) const;
+  void list_incidents(const HttpRequest& request, const HttpDone& done) const;
   void cells(const HttpRequest& request, const HttpDone& done) const;
   void history(const HttpRequest& request, const HttpDone& done) const;
   void suspicions(const HttpRequest& request, const HttpDone& done) const;

@@ -3,7 +3,8 @@
 // In `?status=alive&name=web-.*&tag=role=web`, the values are anchored regular expressions, as in
 // Serf; `tag` may be repeated. `&from=ROW` starts at that row of the MembersMirror. The cursor
 // takes no snapshot: a member that exists throughout is visited exactly once, and other members may
-// be missed. Control thread only.
+// be missed. `?search=TEXT` needs that text in the name, the address or a KEY=VALUE, in any case.
+// Control thread only.
 #pragma once
 
 #include <expected>
@@ -35,13 +36,15 @@ class MemberCursor {
   // Applies the filter to one member, for change notifications.
   bool accepts(const MemberView& member) {
     filter_.clear_cache();
-    return filter_.matches(member);
+    return matches(member);
   }
 
  private:
   MemberCursor(MemberFilter filter, const MembersMirror& members, std::uint32_t row)
       : filter_(std::move(filter)), members_(&members), walk_(row) {}
+  bool matches(const MemberView& member);
 
+  std::string search_;  // in lower case
   MemberFilter filter_;
   const MembersMirror* members_;
   MembersMirror::Walk walk_;
@@ -55,7 +58,7 @@ bool MemberCursor::visit_batch(Visit&& visit) {
   for (std::size_t rows = 0; rows < batch_rows && keep_going; ++rows) {
     if (rows > 0 && EventLoop::now() > until) break;  // one match may take milliseconds
     const auto visit_if_matching = [&](const MemberView& member) {
-      if (filter_.matches(member)) keep_going = visit(member);
+      if (matches(member)) keep_going = visit(member);
     };
     if (!members_->visit_more(walk_, 1, visit_if_matching)) return false;
   }

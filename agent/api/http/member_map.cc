@@ -28,6 +28,15 @@ constexpr unsigned status_bits = 3;
 constexpr std::array<std::string_view, 9> default_group_tags{
     "zone", "az", "dc", "datacenter", "region", "site", "rack", "role", "kind"};
 
+// A made-up tag with both values.
+constexpr std::string_view zone_and_rack = "zone/rack";
+
+std::string map_group(std::string_view tags, std::string_view by) {
+  if (by != zone_and_rack) return std::string(tag_in(tags, by));
+  const std::string_view zone = tag_in(tags, "zone"), rack = tag_in(tags, "rack");
+  return fmt::format("{}{}{}", zone, zone.empty() || rack.empty() ? "" : "/", rack);
+}
+
 std::string json_list(const std::vector<std::string>& texts) {
   std::string list = "[";
   for (const std::string& text : texts) {
@@ -66,7 +75,10 @@ bool MemberMap::send_initial_batch() {
 void MemberMap::sample_tags() {
   const bool more =
       parts_.members.visit_more(walk_, sample_batch_rows, [&](const MemberView& member) {
-        for (auto& [key, value] : decode_tags(member.tags)) {
+        Tags tags = decode_tags(member.tags);
+        if (tags.contains("zone") && tags.contains("rack"))
+          tags.emplace(zone_and_rack, map_group(member.tags, zone_and_rack));
+        for (auto& [key, value] : tags) {
           std::set<std::string>& values = seen_[key];
           if (values.size() <= values_seen_max) values.insert(std::move(value));
         }
@@ -82,6 +94,9 @@ void MemberMap::sample_tags() {
 
 void MemberMap::choose_tag() {
   by_.emplace();
+  if (const auto racks = seen_.find(zone_and_rack);
+      racks != seen_.end() && racks->second.size() <= groups_max)
+    return void(by_ = zone_and_rack);
   if (parts_.members.size() < grouped_min) return;
   const auto divides = [&](std::string_view tag) {
     const auto seen = seen_.find(tag);
@@ -94,7 +109,7 @@ void MemberMap::choose_tag() {
 void MemberMap::count_groups() {
   const bool more = !by_->empty() && parts_.members.visit_more(
                                          walk_, count_batch_rows, [&](const MemberView& member) {
-                                           const std::string_view value = tag_in(member.tags, *by_);
+                                           const std::string value = map_group(member.tags, *by_);
                                            const auto at = sizes_.find(value);
                                            if (at != sizes_.end()) {
                                              ++at->second;
@@ -162,7 +177,7 @@ std::uint8_t MemberMap::byte_of(std::uint32_t row, const MemberView& member) con
   if (is_live_status(member.status) && suspected_.contains(row)) status = suspected;
   unsigned group = 0;
   if (!by_->empty()) {
-    const auto at = groups_.find(tag_in(member.tags, *by_));
+    const auto at = groups_.find(map_group(member.tags, *by_));
     group = at != groups_.end() ? at->second : static_cast<unsigned>(groups_.size());
   }
   return static_cast<std::uint8_t>(group << status_bits | status);

@@ -225,6 +225,18 @@ std::string metrics_page(const starling::Stats& stats, const MemberChanges& chan
   return page;
 }
 
+std::string incident_metrics(std::span<const incidents::Incident> open) {
+  std::string page;
+  append_series(page, "starling_incident", "gauge",
+                "An open incident, by kind, subject and severity. The value is always 1.");
+  for (const incidents::Incident& one : open) {
+    page += fmt::format("starling_incident{{kind=\"{}\",subject=\"{}\",severity=\"{}\"}} 1\n",
+                        untrusted_label_value(one.kind), untrusted_label_value(one.subject),
+                        one.severity());
+  }
+  return page;
+}
+
 std::string path_metrics(const DegradedPaths& paths, Instant now) {
   const std::vector<DegradedPath> current = paths.list(now);
   std::string page;

@@ -17,6 +17,7 @@
 #include "core/api/counters.h"
 #include "core/serf/member_event.h"
 #include "io/transport.h"
+#include "node/incidents/incident.h"
 
 namespace starling::agent {
 
@@ -35,6 +36,7 @@ struct MetricsProperties {
 
 std::string metrics_page(const starling::Stats& stats, const MemberChanges& changes,
                          const MetricsProperties& facts);
+std::string incident_metrics(std::span<const incidents::Incident> open);
 // Returns the series of each degraded path, for at most DegradedPaths::paths_max members.
 std::string path_metrics(const DegradedPaths& paths, Instant now);
 // The events that reached this agent but not one of its consumers.

@@ -1,11 +1,12 @@
 // The RPC body and the JSON of an ExplainResponse. Both use the field names as keys, and omit
-// optional fields that are not set.
+// optional fields that are not set. So does the RPC body of an incidents::Report.
 #pragma once
 
 #include <nlohmann/json.hpp>
 
 #include "agent/api/rpc/fields.h"
 #include "agent/status/explain_response.h"
+#include "node/incidents/incident.h"
 
 namespace starling::agent {
 
@@ -41,6 +42,11 @@ FORM(ExplainedIntent, FIELD(kind), FIELD(time));
 FORM(ExplainedEntry, FIELD(ago_s), FIELD(message));
 FORM(ExplainResponse, FIELD(member), FIELD(host), FIELD(suspicion), FIELD(probe), FIELD(detection),
      FIELD(paths), FIELD(death), FIELD(intent), FIELD(history), FIELD(history_dropped));
+FORM(incidents::Incident, FIELD(kind), FIELD(subject), FIELD(summary), FIELD(evidence),
+     FIELD(members), FIELD(affected), FIELD(started_us), FIELD(ended_us));
+FORM(incidents::Failure, FIELD(member), FIELD(cause), FIELD(at_us));
+FORM(incidents::Report, FIELD(open), FIELD(ended), FIELD(failures), FIELD(incomplete),
+     FIELD(now_us));
 #undef FORM
 #undef FIELD
 

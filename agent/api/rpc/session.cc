@@ -96,7 +96,7 @@ struct RpcSession::Command {
 };
 
 std::span<const RpcSession::Command> RpcSession::all_commands() {
-  static constexpr std::array<Command, 35> commands{{
+  static constexpr std::array<Command, 36> commands{{
       Command::with_body<&RpcSession::handshake>("handshake"),
       Command::with_body<&RpcSession::auth>("auth"),
       {"event", true, [](RpcSession& session, std::string_view body) { session.event(body); }},
@@ -120,6 +120,7 @@ std::span<const RpcSession::Command> RpcSession::all_commands() {
       Command::with_body<&Backend::unhost_member>("unhost-member"),
       Command::with_body<&Backend::change_member_tags>("member-tags"),
       Command::bare<&RpcSession::cells>("cells").answered(),
+      Command::bare<&RpcSession::list_incidents>("incidents").answered(),
       Command::bare<&RpcSession::hosted>("hosted").answered(),
       Command::with_body<&RpcSession::change_keys>("install-key").answered(),
       Command::with_body<&RpcSession::change_keys>("use-key").answered(),
@@ -362,6 +363,10 @@ void RpcSession::change_keys(const KeyRequestBody& request) {
 
 void RpcSession::cells() {
   backend_.cells(answer());
+}
+
+void RpcSession::list_incidents() {
+  backend_.list_incidents(answer());
 }
 
 void RpcSession::list_keys() {

@@ -232,6 +232,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   bool begin_remote_list(const MembersFilteredRequest& request);
   void continue_remote_list();
   void cells();
+  void list_incidents();
   void hosted();
   void join(const JoinRequest& request);
   void leave();

@@ -36,7 +36,7 @@ std::optional<order::Subscription> covering_subscription(std::span<const EventFi
 
 std::string RpcStreams::open(std::uint64_t stream, std::vector<EventFilter> filters) {
   const auto is_valid = [](const EventFilter& filter) {
-    return filter.valid() || filter.kind == "kv";
+    return (filter.valid() && filter.kind != "incident") || filter.kind == "kv";
   };
   if (filters.size() > stream_filters_max || !std::ranges::all_of(filters, is_valid)) {
     return "Invalid event filter";
@@ -169,6 +169,7 @@ void RpcStreams::show(Stream& stream, const HandlerEvent& event, bool coalesce) 
         return append(
             out, MissedRecord{event.name, event.missed, std::string(event.missed_kind_text())});
       case HandlerEvent::Kind::user:
+      case HandlerEvent::Kind::incident:
       case HandlerEvent::Kind::tentative:
       case HandlerEvent::Kind::voided:
       case HandlerEvent::Kind::progress:

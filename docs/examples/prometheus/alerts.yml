@@ -2,6 +2,20 @@
 groups:
   - name: starling
     rules:
+      # All agents report the same incident, except for their own limits.
+      - alert: StarlingIncident
+        expr: max by (job, kind, subject, severity) (starling_incident{kind!="limit"}) or starling_incident{kind="limit"}
+        for: 1m
+        annotations:
+          summary: "{{ $labels.kind }}: {{ $labels.subject }}"
+          action: Run starling status for the evidence and the affected members.
+
+      # The members of a flat cluster, or of each cell.
+      - record: starling:alive_members
+        expr: >
+          starling_members{status="alive"} * on (job, instance) group_left (cell) starling_cell_info
+          or on (job, instance) starling_members{status="alive"}
+
       - alert: StarlingGossipBacklog
         expr: max by (instance) (starling_queue_age_seconds) > 5
         for: 2m
@@ -11,20 +25,12 @@ groups:
 
       - alert: StarlingViewsDiffer
         expr: >
-          max(starling_members{status="alive"}) - min(starling_members{status="alive"})
-          > clamp_min(0.01 * max(starling_members{status="alive"}), 2)
+          max by (cell) (starling:alive_members) - min by (cell) (starling:alive_members)
+          > clamp_min(0.01 * max by (cell) (starling:alive_members), 2)
         for: 5m
         annotations:
           summary: "the number of alive members differs between agents by {{ $value }}"
           action: Some agents are not receiving updates. Compare starling members on the agents with the highest and the lowest count.
-
-      - alert: StarlingPartition
-        expr: >
-          sum by (instance) (delta(starling_members{status="failed"}[5m]))
-          > 0.2 * sum by (instance) (starling_members{status=~"alive|failed"})
-        annotations:
-          summary: "{{ $labels.instance }} has lost {{ $value }} members, more than a fifth, within five minutes"
-          action: A network or site is down, or this agent is partitioned. Check an agent on each side before you restart anything.
 
       - alert: StarlingNodeUnhealthy
         expr: starling_health_score >= 2
@@ -54,13 +60,6 @@ groups:
           summary: "{{ $labels.instance }} has a full or nearly full member table"
           action: Restart the agent with a larger -members-max. While the table is full, the agent does not see new members.
 
-      - alert: StarlingKvNotReady
-        expr: starling_kv_ready == 0
-        for: 5m
-        annotations:
-          summary: "{{ $labels.instance }} refuses KV reads"
-          action: The agent has not joined its cluster. Check its join addresses and its log.
-
       - alert: StarlingKvFull
         expr: >
           starling_kv_keys > 0.9 * starling_kv_keys_max or starling_kv_bytes > 0.9 * starling_kv_bytes_max
@@ -69,12 +68,6 @@ groups:
           summary: "{{ $labels.instance }} has a full or nearly full KV store"
           action: Delete keys, give them a TTL, or raise kv_keys_max and kv_bytes_max on all agents.
 
-      - alert: StarlingKvFileErrors
-        expr: increase(starling_kv_file_errors_total[5m]) > 0
-        annotations:
-          summary: "{{ $labels.instance }} cannot write its KV file"
-          action: Check the path and the free space. A restart of the whole cluster would lose recent writes.
-
       - alert: StarlingMembersFlap
         expr: >
           increase(starling_member_flaps_total[1h])
@@ -82,13 +75,6 @@ groups:
         annotations:
           summary: "{{ $value | humanize }} members failed and recovered within the last hour, as seen by {{ $labels.instance }}"
           action: Check for overloaded hosts and packet loss. Run starling explain NAME to see the history of a flapping member.
-
-      - alert: StarlingPathDegraded
-        expr: starling_paths_degraded > 0
-        for: 5m
-        annotations:
-          summary: "{{ $labels.instance }} observes {{ $value }} members over degraded paths"
-          action: The members stay alive, but their failure may be detected late. Run starling top on this agent to list them, and starling explain NAME for the cause.
 
       - alert: StarlingDiscoveryStale
         expr: starling_discovery_stale == 1

@@ -6,22 +6,11 @@ tests:
   - interval: 1m
     name: KV alerts fire only for the affected agent
     input_series:
-      - {series: 'starling_kv_ready{instance="a"}', values: "0x20"}
-      - {series: 'starling_kv_ready{instance="b"}', values: "1x20"}
       - {series: 'starling_kv_keys{instance="a"}', values: "95x20"}
       - {series: 'starling_kv_keys{instance="b"}', values: "50x20"}
       - {series: 'starling_kv_keys_max{instance="a"}', values: "100x20"}
       - {series: 'starling_kv_keys_max{instance="b"}', values: "100x20"}
-      - {series: 'starling_kv_file_errors_total{instance="a"}', values: "0+1x20"}
-      - {series: 'starling_kv_file_errors_total{instance="b"}', values: "3x20"}
     alert_rule_test:
-      - eval_time: 10m
-        alertname: StarlingKvNotReady
-        exp_alerts:
-          - exp_labels: {instance: a}
-            exp_annotations:
-              summary: a refuses KV reads
-              action: The agent has not joined its cluster. Check its join addresses and its log.
       - eval_time: 10m
         alertname: StarlingKvFull
         exp_alerts:
@@ -29,13 +18,6 @@ tests:
             exp_annotations:
               summary: a has a full or nearly full KV store
               action: Delete keys, give them a TTL, or raise kv_keys_max and kv_bytes_max on all agents.
-      - eval_time: 10m
-        alertname: StarlingKvFileErrors
-        exp_alerts:
-          - exp_labels: {instance: a}
-            exp_annotations:
-              summary: a cannot write its KV file
-              action: Check the path and the free space. A restart of the whole cluster would lose recent writes.
 
   - interval: 1m
     name: a healthy cluster fires no alerts
@@ -49,18 +31,15 @@ tests:
       - {series: 'starling_refutations_total{job="starling", instance="a"}', values: "0 0 1 1 1x56"}
       - {series: 'starling_packets_decrypt_failed_total{job="starling", instance="a"}', values: "7x60"}
       - {series: 'starling_member_flaps_total{job="starling", instance="a"}', values: "0 1 2 3x57"}
-      - {series: 'starling_paths_degraded{job="starling", instance="a"}', values: "0x47 1 1 1 0x10"}
       - {series: 'starling_members_refused_total{job="starling", instance="a"}', values: "0x60"}
     alert_rule_test:
       - {eval_time: 50m, alertname: StarlingGossipBacklog, exp_alerts: []}
       - {eval_time: 50m, alertname: StarlingViewsDiffer, exp_alerts: []}
-      - {eval_time: 50m, alertname: StarlingPartition, exp_alerts: []}
       - {eval_time: 50m, alertname: StarlingNodeUnhealthy, exp_alerts: []}
       - {eval_time: 10m, alertname: StarlingNodeOftenSuspected, exp_alerts: []}
       - {eval_time: 50m, alertname: StarlingKeysDiffer, exp_alerts: []}
       - {eval_time: 50m, alertname: StarlingTableIsFull, exp_alerts: []}
       - {eval_time: 50m, alertname: StarlingMembersFlap, exp_alerts: []}
-      - {eval_time: 50m, alertname: StarlingPathDegraded, exp_alerts: []}
 
   - interval: 1m
     name: an unhealthy cluster fires every alert
@@ -75,7 +54,6 @@ tests:
       - {series: 'starling_refutations_total{job="starling", instance="a"}', values: "0+1x60"}
       - {series: 'starling_packets_decrypt_failed_total{job="starling", instance="a"}', values: "0+5x60"}
       - {series: 'starling_member_flaps_total{job="starling", instance="a"}', values: "0+2x60"}
-      - {series: 'starling_paths_degraded{job="starling", instance="a"}', values: "0x10 2x50"}
     alert_rule_test:
       - eval_time: 20m
         alertname: StarlingGossipBacklog
@@ -90,13 +68,6 @@ tests:
           - exp_annotations:
               summary: "the number of alive members differs between agents by 300"
               action: Some agents are not receiving updates. Compare starling members on the agents with the highest and the lowest count.
-      - eval_time: 13m
-        alertname: StarlingPartition
-        exp_alerts:
-          - exp_labels: {instance: a}
-            exp_annotations:
-              summary: a has lost 300 members, more than a fifth, within five minutes
-              action: A network or site is down, or this agent is partitioned. Check an agent on each side before you restart anything.
       - eval_time: 20m
         alertname: StarlingNodeUnhealthy
         exp_alerts:
@@ -132,13 +103,6 @@ tests:
             exp_annotations:
               summary: 100 members failed and recovered within the last hour, as seen by a
               action: Check for overloaded hosts and packet loss. Run starling explain NAME to see the history of a flapping member.
-      - eval_time: 20m
-        alertname: StarlingPathDegraded
-        exp_alerts:
-          - exp_labels: {job: starling, instance: a}
-            exp_annotations:
-              summary: a observes 2 members over degraded paths
-              action: The members stay alive, but their failure may be detected late. Run starling top on this agent to list them, and starling explain NAME for the cause.
 
   - interval: 1m
     name: a failover and a short backlog fire no ordering alerts

@@ -35,7 +35,7 @@ const std::map<std::string, ArgumentList>& rpc_commands() {
       {"members", {}},        {"monitor", {}},       {"query", {"uptime"}}, {"reachability", {}},
       {"rtt", {"x"}},         {"tags", {}},          {"top", {}},           {"topics", {}},
       {"trace", {}},          {"unhost", {"x"}},     {"check", {"x"}},      {"services", {}},
-      {"cells", {}},
+      {"cells", {}},          {"status", {}},
   };
   return all;
 }

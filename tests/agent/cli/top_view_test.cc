@@ -90,25 +90,6 @@ TEST(TopView, FormatsSummaryLineAndJson) {
   EXPECT_EQ(json["suspected"]["x"], "2.000 s, by b, c");
 }
 
-TEST(TopView, ListsDegradedPathsAndCountsTheRest) {
-  Stats now = top_view_sample(130, 9000);
-  EXPECT_FALSE(top_line(top_stats(now, Stats{}, 1s)).contains("degraded"));
-  now["starling"]["paths_degraded"] = "70";
-  now["degraded_paths"] = {
-      {"b", "state=indirect detection_in_effect_s=1.500 since_s=12.000 relay=127.0.0.3:7946"},
-      {"c", "state=tcp-only detection_in_effect_s=0.000 since_s=3.000"}};
-  const TopStats top = top_stats(now, Stats{}, 1s);
-  std::string text;
-  for (const std::string& line : top_frame(top, {.columns = 100, .rows = 40}, false)) {
-    text += line + "\n";
-  }
-  EXPECT_TRUE(text.contains("70 paths from this agent, 68 not listed\n")) << text;
-  EXPECT_TRUE(text.contains(" indirect via 127.0.0.3:7946 for 12 s, detection time 1.5s\n"))
-      << text;
-  EXPECT_TRUE(top_line(top).contains("; degraded paths: 70; "));
-  EXPECT_TRUE(top_line(top).ends_with("; degraded: c tcp-only for 3 s, detection time SWIM"));
-}
-
 TEST(TopView, ThousandCellsTakeSevenLinesWithUnreachableFirst) {
   CellsResponse list;
   for (unsigned i = 0; i < 1000; ++i)

@@ -45,18 +45,5 @@ TEST(TopStats, MissingValuesCountAsZero) {
   EXPECT_EQ(top_json(top)["members"]["alive"], 0);
 }
 
-TEST(TopStats, DegradedPathsBecomeTypedJson) {
-  Stats now = counted(0, 0);
-  now["degraded_paths"] = {
-      {"b", "state=indirect detection_in_effect_s=1.500 since_s=12.000 relay=[::1]:7946"},
-      {"c", "since_s=soon unknown"}};
-  const auto json = top_json(top_stats(now, std::nullopt, Duration{}));
-  EXPECT_EQ(json["paths_degraded"], 2);
-  EXPECT_EQ(json["degraded_paths"][0].dump(),
-            R"({"member":"b","state":"indirect","detection_in_effect_s":1.5,"since_s":12.0,)"
-            R"("relay":"[::1]:7946"})");
-  EXPECT_EQ(json["degraded_paths"][1]["since_s"], 0.0);
-}
-
 }  // namespace
 }  // namespace starling::agent

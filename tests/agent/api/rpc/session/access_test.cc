@@ -9,9 +9,9 @@ namespace {
 
 TEST(RpcSessionAccess, EveryCommandIsClassifiedAndReadersRunOnlyReads) {
   const std::set<std::string_view> reads{
-      "handshake", "auth",   "members", "members-filtered", "hosted",  "stream",      "follow",
-      "stop",      "topics", "stats",   "get-coordinate",   "explain", "trace-event", "kv",
-      "cells"};
+      "handshake", "auth",     "members", "members-filtered", "hosted",  "stream",      "follow",
+      "stop",      "topics",   "stats",   "get-coordinate",   "explain", "trace-event", "kv",
+      "cells",     "incidents"};
   for (const std::string_view name : RpcSession::command_names()) {
     SCOPED_TRACE(name);
     ASSERT_TRUE(listed_privilege("rpc", name));
