@@ -725,7 +725,13 @@ void Topology::repair_backbone() {
   const auto living = static_cast<std::uint32_t>(backbone_->mirror().living());
   if (living <= 2 * bridges_per_cell) {  // the backbone may consist of this cell alone
     for (const Contact& contact : contacts_) {
-      if (!lists_alive(*backbone_, contact.name)) request_contacts(contact.gossip);
+      // One that has left may run again, outside the fleet.
+      const auto lists_left = [&](member::Member& cluster) {
+        return cluster.mirror().find(contact.name).value_or(member::MemberView{}).status ==
+               MemberStatus::left;
+      };
+      if (!lists_alive(*backbone_, contact.name) && !lists_left(*backbone_) && !lists_left(cell_))
+        request_contacts(contact.gossip);
     }
   }
   if (living <= 1) {
