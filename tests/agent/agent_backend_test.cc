@@ -2,7 +2,6 @@
 
 #include "io/storage/state_files.h"
 #include "tests/agent/service_fixture.h"
-#include "tests/node/member/path_trace.h"
 #include "tests/support/temporary_directory.h"
 
 namespace starling::agent {

@@ -37,10 +37,6 @@ ZONES = (
 )
 ROLES = ("web", "db", "cache", "edge", "queue")
 HOSTILE = "<img src=x onerror=alert(1)>"
-# Zone -> (distance from the local member in milliseconds, angle in radians).
-ZONE_POSITIONS = dict(
-    zip(ZONES, ((112, 2.5), (113, 2.6), (0.6, 0.3), (1.1, 0.4), (18, 1.4), (19, 1.5), (84, 4.0), (86, 4.1), (141, 5.1)))
-)
 ROWS_PER_BATCH = 49152
 
 
@@ -370,7 +366,7 @@ def take_screenshots(directory):
         ) as browser:
             page = browser.page(width=1280, height=800, scale=1.5, dark=dark)
             page.open(server.address)
-            page.wait("typeof ready !== 'undefined' && ready && near.length && past.length")
+            page.wait("typeof ready !== 'undefined' && ready && past.length")
             failed_row = cluster.states.index(FAILED)
             for row, state in ((failed_row, ALIVE), (failed_row, FAILED), (cluster.rng.randrange(members), LEFT)):
                 cluster.change(row, state)
