@@ -43,8 +43,9 @@ Cost cost_of_changes(WorldOptions options, std::size_t changes) {
     const Instant changed = world.now();
     received = 0;
     EXPECT_TRUE(world.set_meta(NodeId{static_cast<std::uint16_t>(i)}));
-    EXPECT_TRUE(
-        world.run_until(changed + seconds(30), [&] { return received + 1 >= options.nodes; }));
+    // Serf's gossip occasionally misses a member, which then waits for a push/pull (60 s here).
+    const Duration limit = seconds(options.serf_share == 1 ? 90 : 30);
+    EXPECT_TRUE(world.run_until(changed + limit, [&] { return received + 1 >= options.nodes; }));
     times.push_back(world.now() - changed);
     world.run_until(changed + seconds(5));
   }
