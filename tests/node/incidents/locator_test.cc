@@ -5,7 +5,7 @@
 namespace starling::incidents {
 namespace {
 
-// These variables turn the tests into the measurements of docs/guides/incidents.md.
+// These variables turn the tests into measurements at other sizes.
 std::size_t setting_or(const char* name, std::size_t fallback) {
   return std::getenv(name) != nullptr ? std::stoul(std::getenv(name)) : fallback;
 }
