@@ -21,11 +21,11 @@ LeaveAnnouncement::LeaveAnnouncement(Channels& channels, const std::string& name
   }
 }
 
-LeaveNotices::LeaveNotices(Channels& channels, member::MembersMirror& rows, OnReturn on_return)
+LeaveNotices::LeaveNotices(Channels& channels, member::MembersMirror& rows, OnNotice on_notice)
     : channels_(channels),
       host_(channels.context().host),
       rows_(rows),
-      on_return_(std::move(on_return)),
+      on_notice_(std::move(on_notice)),
       server_(channels,
               {.kind = ChannelKind::leave_notice,
                .handler = [this](Bytes request, const auto& reply) { serve(request, *reply); }}),
@@ -40,18 +40,33 @@ bool LeaveNotices::has(const Endpoint& process) const {
   return notices_.contains(process);
 }
 
-void LeaveNotices::on_alive(const member::MemberView& row) {
+bool LeaveNotices::accept(const member::MemberView& row) {
   const auto found = notices_.find(row.endpoint);
-  if (found == notices_.end() || found->second.name != row.name) return;
-  // A leave cannot be canceled, so only a new process stays.
-  const auto end = [this, found](std::string_view error) {
-    if (error.empty()) on_return_(notices_.extract(found).mapped().name);
+  if (found == notices_.end() || found->second.name != row.name) return false;
+  return found->second.accepted = true;
+}
+
+bool LeaveNotices::overrules(const member::MemberView& row, std::function<void()> on_return) {
+  const auto found = notices_.find(row.endpoint);
+  if (found == notices_.end() || found->second.name != row.name || !found->second.accepted)
+    return false;
+  Notice& notice = found->second;
+  notice.inquiry = nullptr;
+  notice.accepted = member::is_live_status(row.status);
+  if (row.status != MemberStatus::alive)
+    return notice.accepted || row.status == MemberStatus::failed;
+  // A leave cannot be canceled, so only a new process accepts this call.
+  const auto end = [&notice, on_return](std::string_view) {
+    notice.inquiry = nullptr;
+    on_return();
   };
-  found->second.inquiry =
-      std::make_unique<Call>(channels_, Call::Options{.kind = ChannelKind::staying,
-                                                      .servers = {row.endpoint},
-                                                      .request = found->second.name,
-                                                      .on_end = end});
+  notice.inquiry = std::make_unique<Call>(channels_, Call::Options{.kind = ChannelKind::staying,
+                                                                   .servers = {row.endpoint},
+                                                                   .request = notice.name,
+                                                                   .accept_timeout = inquiry_time,
+                                                                   .response_timeout = inquiry_time,
+                                                                   .on_end = end});
+  return true;
 }
 
 void LeaveNotices::serve(Bytes request, Reply& reply) {
@@ -60,11 +75,12 @@ void LeaveNotices::serve(Bytes request, Reply& reply) {
   if (!row || row->endpoint != notice->second) return reply.finish("unknown member");
   notices_[row->endpoint] = {notice->first, host_.now()};
   reply.finish();
+  on_notice_(notice->first);
 }
 
 void LeaveNotices::expire() {
   std::erase_if(notices_, [now = host_.now()](const auto& entry) {
-    return now >= entry.second.received_at + lifetime;
+    return !entry.second.inquiry && now >= entry.second.received_at + lifetime;
   });
   expire_.after(lifetime);
 }
@@ -79,11 +95,12 @@ LeaveWitnesses::LeaveWitnesses(Channels& channels, member::Member& cell)
                                                  ? ""
                                                  : "no leave is known");
                              }}),
-      staying_server_(
-          channels,
-          {.kind = ChannelKind::staying, .handler = [&cell](Bytes name, const auto& reply) {
-             reply->finish(as_text(name) == cell.name() && cell.stays() ? "" : "departing");
-           }}) {}
+      staying_server_(channels, {.kind = ChannelKind::staying,
+                                 .available = [&cell] { return cell.stays(); },
+                                 .handler =
+                                     [&cell](Bytes name, const auto& reply) {
+                                       if (as_text(name) == cell.name()) reply->finish();
+                                     }}) {}
 
 void LeaveWitnesses::ask(std::string_view name, std::vector<Endpoint> peers,
                          std::function<void(bool left)> done) {

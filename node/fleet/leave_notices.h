@@ -1,7 +1,7 @@
 // LeaveNotices: tells the directories of a member's leave without its bridges.
 //
-// If a whole cell leaves, its feeds end before its last members do. A directory reports a member
-// that it no longer finds as left only if it has this evidence. Control thread only.
+// If a whole cell leaves, its feeds end before its last members do. A directory without a feed
+// reports a leave on this evidence alone. Control thread only.
 #pragma once
 
 #include "node/fleet/calls.h"
@@ -35,21 +35,28 @@ class LeaveNotices {
   // replacement of the cell's bridges.
   static constexpr Duration lifetime = std::chrono::minutes(1);
 
-  using OnReturn = std::function<void(std::string_view name)>;
-  // Accepts only the members of `rows`. `on_return` receives a member that has restarted since its
-  // notice, although `rows` has reported no join. The references must outlive this object.
-  LeaveNotices(Channels& channels, member::MembersMirror& rows, OnReturn on_return);
+  // A feed that lists a silent member as alive for this long overrules its notice.
+  static constexpr Duration inquiry_time = std::chrono::seconds(30);
+
+  using OnNotice = std::function<void(std::string_view name)>;
+  // Accepts only the members of `rows`. The references must outlive this object.
+  LeaveNotices(Channels& channels, member::MembersMirror& rows, OnNotice on_notice);
 
   // Returns true if the process at this gossip address has announced its leave since it last
   // joined. The notice also covers the members that it hosts.
   bool has(const Endpoint& process) const;
-  // Reports that a feed lists the member as alive. If it has sent a notice, asks whether it stays.
-  void on_alive(const member::MemberView& row);
+  bool empty() const { return notices_.empty(); }
+  // Returns true if this member has sent a notice, and records that the caller lists it as left.
+  bool accept(const member::MemberView& row);
+  // Returns true if a feed's row may precede an accepted notice. If that row is alive, calls
+  // `on_return` once the member has restarted, unless a later row arrives first.
+  bool overrules(const member::MemberView& row, std::function<void()> on_return);
 
  private:
   struct Notice {
     std::string name;
     Instant received_at;
+    bool accepted = false;  // until a feed has reported the departure
     std::unique_ptr<Call> inquiry = {};
   };
 
@@ -59,7 +66,7 @@ class LeaveNotices {
   Channels& channels_;
   member::Host& host_;
   member::MembersMirror& rows_;
-  const OnReturn on_return_;
+  const OnNotice on_notice_;
   std::map<Endpoint, Notice> notices_;
   CallServer server_;
   member::Timer expire_;

@@ -109,7 +109,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
     if (complete() && !majority_.yields())
       directory_server_->accept(std::move(channel), subscribers_max);
   });
-  notices_.emplace(channels, *rows_, std::bind_front(&View::report_restart, this));
+  notices_.emplace(channels, *rows_, std::bind_front(&View::on_notice, this));
   exits_.emplace(topology, [this] { connect_.after({}); });
   const auto judge = [this](Bytes cell, const std::shared_ptr<Reply>& reply) {
     const auto feed = feeds_.find(as_text(cell));
@@ -373,6 +373,7 @@ void View::call_roll(Feed& feed) {
   feed.state_at = context_.host.now();
   feed.roll_call = std::make_unique<RollCall>(roll_calls_, std::move(options));
   probe_.after(feed_probe_delay);
+  accept_notices(feed);
 }
 
 // A directory that has started since a cell fell silent takes its rows from another directory. The
@@ -507,7 +508,7 @@ void View::connect(Feed& feed, const Endpoint& server) {
 void View::disconnect(Feed& feed, Duration retry_delay) {
   feed.channel = nullptr;
   std::erase(waiting_, &feed);
-  feed.current = false;
+  if (std::exchange(feed.current, false)) accept_notices(feed);
   stale_ = true;
   feed.retry_at = context_.host.now() + retry_delay;
 }
@@ -568,7 +569,7 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
     if (feed.cell.empty() && row.status != MemberStatus::failed) outdated_.emplace(row.name);
     return;
   }
-  if (notices_ && row.status == MemberStatus::alive) notices_->on_alive(row);
+  if (yields_to_notice(feed, row)) return;
   apply({&feed, feed.attempts, row.retained, row.age_ms == FeedRow::age_unknown}, row);
 }
 
@@ -616,15 +617,37 @@ void View::review_missing_rows(Feed& feed) {
   }
 }
 
-// Handlers must see a leave and a return, also if no feed has carried them.
-void View::report_restart(std::string_view name) {
-  if (!is_remote(name) || hidden_.contains(name)) return;
+void View::on_notice(std::string_view name) {
+  if (!is_remote(name)) return;
   const std::uint32_t index = *rows_->row_of(name);
-  if (row_at(index).status != MemberStatus::alive) return;
-  depart(index, RowKind::left);
-  member::MemberView row = row_at(index);
-  row.status = MemberStatus::alive;
-  apply(sources_[index], row);
+  const Feed& feed = *sources_[index].feed;
+  if (!feed.current || feed.live_bridges().empty()) accept_notice(index);
+}
+
+void View::accept_notice(std::uint32_t index) {
+  const member::MemberView row = row_at(index);
+  if (member::is_live_status(row.status) && !hidden_.contains(row.name) && notices_->accept(row))
+    depart(index, RowKind::left);
+}
+
+void View::accept_notices(const Feed& feed) {
+  if (!notices_ || notices_->empty()) return;
+  for (const std::uint32_t index : feed.rows) accept_notice(index);
+}
+
+bool View::yields_to_notice(Feed& feed, const FeedRow& row) {
+  if (!notices_ || !notices_->has(row.endpoint)) return false;
+  const auto index = rows_->row_of(row.name);
+  if (!index || sources_[*index].feed != &feed) return false;
+  // Handlers must see a leave and a return, also if the feed has skipped the leave.
+  if (row.status == MemberStatus::alive) accept_notice(*index);
+  return notices_->overrules(
+      row, [this, cell = std::string(feed.cell), attempt = feed.attempts, held = encode_row(row)] {
+        const auto source = feeds_.find(cell);
+        const auto alive = read_message<FeedRow>(as_bytes(held));
+        if (alive && source != feeds_.end() && source->second.attempts == attempt)
+          apply({&source->second, attempt}, *alive);
+      });
 }
 
 bool View::is_leaving(const member::MemberView& row) const {

@@ -150,7 +150,12 @@ class View {
   void expire_rows(Feed& feed, CellState state, bool confirmed);
   void expire_hidden_rows(const Feed& feed);
   void review_missing_rows(Feed& feed);
-  void report_restart(std::string_view name);
+  void on_notice(std::string_view name);
+  // Lists a member as left if it has sent a notice.
+  void accept_notice(std::uint32_t index);
+  void accept_notices(const Feed& feed);
+  // Returns true if the member's notice overrules `row`, for now or for good.
+  bool yields_to_notice(Feed& feed, const FeedRow& row);
   bool is_leaving(const member::MemberView& row) const;
   void depart(std::uint32_t index, RowKind kind = RowKind::unknown);
   void check_duplicate(const member::MemberView& listed, const member::MemberView& rival);

@@ -91,8 +91,7 @@ TEST_F(WholeFleetTest, SnapshotAfterAnUnseenLeaveReportsTheLeaveAndTheReturn) {
   announce();
   run_for(3s);
   reload();
-  EXPECT_TRUE(changes.empty()) << "a slow leave is no restart";
-  announce();
+  EXPECT_EQ(changes, std::vector{MemberEventKind::leave}) << "a slow leave is no restart";
   boot(4);
   run_for(200ms);
   reload();
@@ -109,6 +108,17 @@ TEST_F(WholeFleetTest, InquiriesBeyondTheLimitEndAtOnce) {
   }
   EXPECT_EQ(ended, 1u);
   EXPECT_TRUE(within(10s, [&] { return ended == 1025; }));
+}
+
+TEST_F(WholeFleetTest, LeaveIsReportedAtOnceWhileItsCellHasNoFeed) {
+  ASSERT_TRUE(form("Aabbbb"));
+  std::size_t last = 2;
+  while (fleet_at(last).topology.backbone() != nullptr) ++last;
+  for (std::size_t machine = 2; machine < 6; ++machine) {
+    if (machine != last) crash(machine);
+  }
+  begin_exit(last, node::Exit::leave, [](const Error&) {});
+  EXPECT_TRUE(within(300ms, [&] { return status_at(1, last) == MemberStatus::left; }));
 }
 
 }  // namespace
