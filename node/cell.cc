@@ -86,10 +86,10 @@ Cell::Cell(Node& node, const EngineOptions& engine, const fleet::FleetOptions& o
 // The contacts are a random sample, so only a wider sample is saved before the interval ends.
 void Cell::save_contacts() {
   save_contacts_.after(std::chrono::seconds(2));
-  // The last member of a fleet must not wait for its former peers at its next start.
+  // As in a flat cluster, the next run does not wait for peers that have left or failed.
   const member::Member* const backbone = fleet.topology.backbone();
   if (joined_fleet_ && backbone != nullptr && fleet.topology.connected() &&
-      backbone->without_ack() == member::Handover::no_peer) {
+      backbone->without_ack() != member::Handover::unacked) {
     cells_saved_ = 0;
     node_.snapshot()->set_contacts("");
     return;

@@ -181,15 +181,17 @@ TEST(Cell, CellThatLeavesDuringAnOutageReportsItsWrites) {
 }
 
 TEST(Cell, LastMemberOfAFleetIsReadyAfterARestart) {
-  NodeCluster cluster;
-  cluster.start(0, in_zone("east", {"n000"}));
-  cluster.start(1, in_zone("west", {"n000"}));
-  ASSERT_TRUE(cluster.all_ready());
-  cluster.run_for(10s);
-  cluster.exit(1);
-  cluster.run_for(10s);
-  cluster.start(0, in_zone("east", {"n000"}));
-  EXPECT_TRUE(cluster.all_ready());
+  for (const bool crashes : {false, true}) {
+    NodeCluster cluster;
+    cluster.start(0, in_zone("east", {"n000"}));
+    cluster.start(1, in_zone("west", {"n000"}));
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.run_for(10s);
+    crashes ? cluster.crash(1) : void(cluster.exit(1));
+    cluster.run_for(10s);
+    cluster.start(0, in_zone("east", {"n000"}));
+    EXPECT_TRUE(cluster.all_ready()) << crashes;
+  }
 }
 
 TEST(Cell, CutOffCellThatLeavesInTurnDeliversOrReportsItsWrites) {
