@@ -123,8 +123,10 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   const auto confirm = [this](Bytes request, const std::shared_ptr<Reply>& reply) {
     const auto cells = read_message<std::vector<std::string>>(request);
     const auto is_confirmed = [this](const std::string& cell) {
-      return feeds_.contains(cell) && feeds_.at(cell).loaded &&
-             feeds_.at(cell).loss == Loss::by_majority;
+      if (!feeds_.contains(cell) || !feeds_.at(cell).loaded) return false;
+      // A member that has exited is on neither side, so it breaks a tie.
+      const Feed& feed = feeds_.at(cell);
+      return feed.loss == Loss::by_majority || (feed.loss == Loss::by_exit && feed.tied);
     };
     reply->finish(cells && std::ranges::all_of(*cells, is_confirmed) ? "" : "unconfirmed");
   };
@@ -302,7 +304,7 @@ void View::connect_feeds() {
   const Instant now = context_.host.now();
   update_status();
   if (directory && retained_rows_ > 0) {
-    if (!has_majority(now - Channels::timeout, true)) minority_at_ = now;
+    if (compare_with_half(now - Channels::timeout, true) <= 0) minority_at_ = now;
     if (rows_->living() <= 1) alone_at_ = now;
   }
   for (auto entry = feeds_.begin(); entry != feeds_.end();) {
@@ -415,7 +417,7 @@ void View::serve_rows(Bytes cell, Reply& reply) {
   reply.finish();
 }
 
-// Collects the evidence for has_majority() while a cell ignores its roll call.
+// Collects the evidence for compare_with_half() while a cell ignores its roll call.
 void View::probe_feeds() {
   Instant since = Instant::min();
   for (const auto& [cell, feed] : feeds_) {
@@ -427,14 +429,14 @@ void View::probe_feeds() {
   }
 }
 
-bool View::has_majority(Instant since, bool reaches_cell) const {
+std::strong_ordering View::compare_with_half(Instant since, bool reaches_cell) const {
   std::size_t all = topology_.cell().mirror().living(), heard = reaches_cell ? all : 1;
   for (const auto& [cell, feed] : feeds_) {
     const std::size_t members = feed.weight + missing_members(feed);
     all += members;
     if (feed.heard_at >= since && feed.state == CellState::live) heard += members;
   }
-  return 2 * heard > all;
+  return 2 * heard <=> all;
 }
 
 View::CellState View::next_state(const Feed& feed) const {
@@ -461,7 +463,9 @@ bool View::expire_cell(Feed& feed) {
     feed.loss = Loss::by_exit;
   const CellState state = next_state(feed);
   if (std::exchange(feed.state, state) == state) return false;
-  const bool confirmed = has_majority(feed.state_at, majority_.reached_at() >= feed.state_at);
+  const auto heard = compare_with_half(feed.state_at, majority_.reached_at() >= feed.state_at);
+  const bool confirmed = heard > 0;
+  if (state == CellState::retained) feed.tied = heard == 0;
   if (state == CellState::retained && confirmed && (feed.weight > 0 || !feed.loaded))
     feed.loss = Loss::by_majority;
   if (state == CellState::retained && feed.weight > 0) {

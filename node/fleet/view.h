@@ -93,6 +93,7 @@ class View {
     std::vector<Endpoint> present;    // at the last roll call; they replace the bridges
     std::size_t weight = 0;           // its live and retained rows
     bool forgotten = false;           // its last bridge was an inherited row, and has not left
+    bool tied = false;                // exactly half of the fleet responded when it failed
     bool loaded = false;              // a snapshot has ended at some time
     bool current = false;             // the snapshot of `channel` has ended
     bool refused = false;             // a row of `channel` exceeded FleetOptions::rows_max
@@ -141,8 +142,8 @@ class View {
   std::size_t missing_members(const Feed& feed) const;
   void judge_missing(const MissingRow& row, const FeedServer::Respond& respond);
   void probe_feeds();
-  // Returns true if the cells that were heard since then have most members of the fleet.
-  bool has_majority(Instant since, bool reaches_cell) const;
+  // Compares the members of the cells that were heard since then with half of the fleet.
+  std::strong_ordering compare_with_half(Instant since, bool reaches_cell) const;
   CellState next_state(const Feed& feed) const;
   // Advances the state of a cell without live bridges. Returns true if it has changed.
   bool expire_cell(Feed& feed);
