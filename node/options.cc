@@ -14,10 +14,8 @@ namespace {
 
 // Validates a detection time. Unlike a time in a peer's tag, which is clamped, an out-of-range time
 // in the local configuration is an error.
-std::optional<std::string> validate_detect_option(std::string_view flag, std::string& text) {
-  // "off" exists because an empty value would not override an earlier file.
-  if (text == "off") text.clear();
-  if (text.empty()) return std::nullopt;
+std::optional<std::string> validate_detect_option(std::string_view flag, const std::string& text) {
+  if (text.empty() || text == "off") return std::nullopt;
   const std::string time = text.substr(0, text.find(','));
   const auto within = member::parse_duration(time);
   const bool possible =
@@ -92,6 +90,8 @@ std::optional<std::string> bounds_error(std::string_view key, Bounds bounds,
 
 std::optional<std::string> normalize(Options& config, std::vector<std::string>& warnings) {
   if (auto error = validate_detect_option("-detect", config.detect)) return error;
+  // An empty value would not override an earlier file.
+  if (config.detect_others == "off") config.detect_others.clear();
   if (auto error = validate_detect_option("-detect-others", config.detect_others)) return error;
   for (const std::string& tag : config.detect_exempt) {
     if (!tag.contains('=') || tag.starts_with('='))
@@ -142,6 +142,9 @@ std::expected<EngineOptions, std::string> engine_options(const Options& config, 
   options.swim.dead_node_reclaim_time = config.dead_node_reclaim_time;
   options.swim.streams = !config.disable_streams;
   options.swim.detect_others = detect_time_from(config.detect_others).value_or(DetectTime());
+  // A silence of five probe intervals is also the least that fails a member in Serf.
+  options.swim.detect_default.within = std::clamp<Duration>(
+      10 * options.swim.probe_interval, std::chrono::seconds(10), DetectTime::within_max);
   options.swim.detect_exempt = config.detect_exempt;
   options.capacity.members_max = static_cast<std::uint32_t>(config.members_max);
   options.capacity.streams_max = static_cast<std::uint32_t>(config.streams_max);

@@ -165,8 +165,9 @@ inline constexpr auto all_options = std::to_array<Option>({
             "Target time for the cluster to detect this member's\n"
             "failure, 20ms to 1m. Sets the tag 'detect'. Pauses shorter\n"
             "than half this time are tolerated. Append ',dry-run' to\n"
-            "only log and count detections. 'off' overrides a value\n"
-            "from a file. Default: off; 1s with an etcd journal."},
+            "only log and count detections. 'off' leaves only SWIM.\n"
+            "Default: 10s without a tag, which also detects a crash in\n"
+            "milliseconds; 50s with -profile wan; 1s with an etcd journal."},
            TakesEffect::at_reload),
     shared("detect_others", {"detect-others", "1s",
                              "Detection time for members that this agent observes and\n"

@@ -49,7 +49,7 @@ EngineOptions effective_options(EngineOptions options) {
   options.versions.delegate_max = options.memberlist.delegate_max;
   options.versions.delegate_current = options.memberlist.delegate_current;
   options.ungrouped = options.swim.digests = options.swim.confirm_suspicions = false;
-  options.swim.detect_others = {};
+  options.swim.detect_others = options.swim.detect_default = {};
   SerfOptions& serf = options.serf;
   serf.coordinates = false;
   serf.reconnect_interval = serf.queue_check_interval = Duration::zero();

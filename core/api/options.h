@@ -81,9 +81,11 @@ struct SwimOptions {
   // members; the node learns of those by gossip.
   bool streams = true;
 
-  // Detection time applied to members that do not set their own (core/detector/heartbeat.h). If
-  // unset, only SWIM probes detect their failure.
+  // Detection time applied to members that do not set their own (core/detector/heartbeat.h).
   DetectTime detect_others;
+  // Without detect_others, this applies to the starling nodes that have no `detect` tag. It omits
+  // Serf members and hosted members.
+  DetectTime detect_default;
   // Tags as "key=value". This node uses only SWIM probes for a member that has any of these tags,
   // even if the member sets its own detection time or shares the address of a failed member.
   std::vector<std::string> detect_exempt;

@@ -246,8 +246,13 @@ void retry_probe_later(HeartbeatTarget& row, Instant now) {
 DetectTime detect_time(const ShardState& shard, Slot slot) {
   if (shard.options.plain_memberlist()) return {};  // the metadata does not hold tags
   if (is_detect_exempt(shard.members.meta(slot), shard.options.swim.detect_exempt)) return {};
-  const DetectTime own = detect_time_of(shard.members.meta(slot));
-  return own ? own : shard.options.swim.detect_others;
+  const SwimOptions& swim = shard.options.swim;
+  // A dry run for the other members must not end the default detection.
+  const bool has_default = !swim.detect_others.is_enforced() &&
+                           (shard.members.versions(slot).abilities & ability_heartbeats) != 0;
+  const DetectTime own =
+      detect_time_of(shard.members.meta(slot), has_default ? swim.detect_default : DetectTime());
+  return own ? own : swim.detect_others;
 }
 
 void start_heartbeats(DetectorState& detector, Instant now, HeartbeatTarget& row, bool sooner) {

@@ -21,7 +21,7 @@
 
 namespace starling {
 
-// Returns a member's detection time: the value in its tag, or else the detect_others option.
+// Returns a member's detection time: the value in its tag, or else one of SwimOptions.
 // A member that matches the detect_exempt option has none.
 DetectTime detect_time(const ShardState& shard, Slot slot);
 

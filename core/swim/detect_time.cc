@@ -65,8 +65,8 @@ std::optional<DetectTime> detect_time_from(std::string_view text) {
   return time;
 }
 
-DetectTime detect_time_of(Bytes meta) {
-  DetectTime time;
+DetectTime detect_time_of(Bytes meta, DetectTime untagged) {
+  DetectTime time = untagged;
   for_each_tag(meta, [&](const Tag& tag) {
     if (tag.key == detect_tag) time = detect_time_from(tag.value).value_or(DetectTime{});
   });

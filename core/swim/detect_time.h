@@ -1,9 +1,9 @@
 // DetectTime: the target time for the cluster to detect a member's failure.
 //
 // A member sets it in its own `detect` tag, for example "1s" or "500ms". With the suffix
-// ",dry-run", heartbeat failures are only counted and logged. Without the tag, only memberlist's
-// probes detect the failure. This file has the value type and its parsers; detector/heartbeat.h
-// acts on the value.
+// ",dry-run", heartbeat failures are only counted and logged. With the value "off", only
+// memberlist's probes detect the failure. This file has the value type and its parsers;
+// detector/heartbeat.h acts on the value.
 #pragma once
 
 #include <optional>
@@ -35,9 +35,9 @@ struct DetectTime {
 // Parses a Go-style duration with units from "ns" to "m", optionally followed by ",dry-run".
 // Returns nullopt if the text is invalid or the duration is zero.
 std::optional<DetectTime> detect_time_from(std::string_view text);
-// Returns the detection time in a member's metadata, or an empty value if the tag is absent or
-// invalid.
-DetectTime detect_time_of(Bytes meta);
+// Returns the detection time in a member's metadata, `untagged` if the tag is absent, or an empty
+// value if it is "off" or invalid.
+DetectTime detect_time_of(Bytes meta, DetectTime untagged = {});
 // Returns true if a member's metadata has any of the tags in `exempt`, each given as "key=value".
 bool is_detect_exempt(Bytes meta, std::span<const std::string> exempt);
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "core/swim/detect_time.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::fleet {
@@ -92,12 +91,11 @@ void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string req
     finish_step(id);
   };
   member::Member& own = topology_.cell();
-  const bool detects = find_tag(own.mirror().find(own.name())->tags, detect_tag).has_value();
   fan_out.roll_calls.emplace_back(
       roll_calls_,
       RollCall::Options{.cell = cell.name,
                         .agents = cell.candidates,
-                        .interval = detects ? RollCall::fast_interval : RollCall::slow_interval,
+                        .interval = RollCall::interval_for(own.mirror().find(own.name())->tags),
                         .done = done});
 }
 

@@ -35,6 +35,12 @@ RollCall::RollCall(RollCalls& calls, Options options)
   timer_.after({});
 }
 
+Duration RollCall::interval_for(std::string_view tags) {
+  const auto time = detect_time_from(find_tag(tags, detect_tag).value_or(""));
+  return time && time->is_enforced() ? std::clamp(time->within / 10, fast_interval, slow_interval)
+                                     : slow_interval;
+}
+
 void RollCall::on_ack(std::size_t index) {
   if (index >= options_.agents.size() || std::ranges::count(present_, options_.agents[index]) > 0)
     return;

@@ -33,9 +33,10 @@ class RollCall {
   // Each round sends twice as many pings as the one before, and the last only waits.
   static constexpr unsigned rounds = 6;
   static constexpr std::size_t agents_max = 31;
-  // Members without a detection time may pause for as long as SWIM allows.
   static constexpr Duration fast_interval = std::chrono::milliseconds(200),
                             slow_interval = std::chrono::seconds(1);
+  // Returns the interval that outlasts the pauses that a member with these tags may have.
+  static Duration interval_for(std::string_view tags);
 
   struct Options {
     std::string cell;

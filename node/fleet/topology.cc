@@ -601,7 +601,8 @@ member::Tags Topology::backbone_tags() {
   if (minority_ || (merge_has_failed() && !has_cell_table()))
     tags[minority_tag] = encode_fields(minority_.value_or(0));
   for (const auto& [key, value] : member::decode_tags(cell_.mirror().find(cell_.name())->tags)) {
-    if (key == detect_tag || key.starts_with(order::sequencer_tag)) tags[key] = value;
+    if ((key == detect_tag && value != "off") || key.starts_with(order::sequencer_tag))
+      tags[key] = value;
   }
   auto summary = read_message<CellSummary>(as_bytes(summary_)).value_or(CellSummary{});
   while (!summary.successors.empty() && !member::metadata_of(tags, Versions().delegate_max)) {

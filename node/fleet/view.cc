@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "core/swim/detect_time.h"
 #include "node/fleet/table_check.h"
 #include "node/member/base/address_text.h"
 
@@ -364,14 +363,13 @@ void View::call_roll(Feed& feed) {
     if (const auto row = topology_.backbone()->mirror().find(name))
       std::ranges::copy(summary_of(*row).successors, std::back_inserter(options.agents));
   }
-  bool detects = feed.weight == 0;
+  if (feed.weight > 0) options.interval = RollCall::slow_interval;
   for (const std::uint32_t index : feed.rows) {
     const member::MemberView row = row_at(index);
     if (!sources_[index].weighs || is_serf_member(row)) continue;
     options.agents.push_back(row.endpoint);
-    detects = detects || find_tag(row.tags, detect_tag);
+    options.interval = std::min(options.interval, RollCall::interval_for(row.tags));
   }
-  if (!detects) options.interval = RollCall::slow_interval;
   feed.state_at = context_.host.now();
   feed.roll_call = std::make_unique<RollCall>(roll_calls_, std::move(options));
   probe_.after(feed_probe_delay);

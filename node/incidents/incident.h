@@ -51,6 +51,9 @@ struct Incident {
   std::uint64_t started_us = 0, ended_us = 0;  // cluster time since 1970; 0 while it lasts
 
   bool is_critical() const { return kind_named(kind) <= Kind::not_ready; }
+  bool is_about_failed_hosts() const {
+    return kind_named(kind) == Kind::host_down || kind_named(kind) == Kind::rack_down;
+  }
   std::string_view severity() const { return is_critical() ? "critical" : "warning"; }
 
   bool valid() const;

@@ -21,7 +21,7 @@ void add_newest(std::vector<Entry>& history, Entry entry) {
 
 }  // namespace
 
-void List::set(Source source, std::vector<Incident> findings) {
+void List::set(Source source, std::vector<Incident> findings, int patience) {
   if (findings.empty() && !findings_.contains(source)) return;
   combine(findings);
   const std::vector<Finding> earlier = std::move(findings_[source]);
@@ -37,7 +37,9 @@ void List::set(Source source, std::vector<Incident> findings) {
     Instant opens_at = now;
     if (incident.started_us == 0) {
       const bool is_new = known == earlier.end();
-      opens_at = is_new ? now + info_of(kind_named(incident.kind)).hold : known->opens_at;
+      const Duration hold = info_of(kind_named(incident.kind)).hold *
+                            (incident.is_about_failed_hosts() ? patience : 1);
+      opens_at = is_new ? now + hold : known->opens_at;
       incident.started_us = is_new ? context_.time().us : known->incident.started_us;
     }
     findings_[source].push_back({std::move(incident), opens_at});

@@ -16,7 +16,8 @@ class List {
   explicit List(member::Context& context) : context_(context) {}
 
   // Replaces the findings of a source. One with a start time has already been held elsewhere.
-  void set(Source source, std::vector<Incident> findings);
+  // `patience` multiplies the hold time of a host or rack that is down.
+  void set(Source source, std::vector<Incident> findings, int patience = 1);
   void add_failure(std::string_view member, std::string cause);
 
   // Report::now_us is not set.

@@ -16,6 +16,8 @@ using member::format_text;
 constexpr Duration evaluation_interval = 200ms, pause_per_row = 1us, pause_per_host = 30us;
 // In a minority, at least every second probe fails.
 constexpr Duration no_majority_lifetime = 3 * path_report_interval;
+// The hosts of a rack fail further apart if their detection time is longer.
+constexpr Duration spread_per_hold = 3s;
 constexpr Duration majority_lifetime = 10s;
 constexpr std::size_t left_cells_max = 4096, paths_named_max = 4;
 
@@ -38,6 +40,7 @@ struct Locator::Census {
   std::vector<std::uint32_t> rows, members;  // of each host: its own row, and the number of all
   std::map<Endpoint, std::size_t> failed;    // the members at one address are one host
   Groups zones, racks;
+  Duration slowest{};  // the longest detection time of a failed host that has a zone or rack
   std::size_t responding = 0;  // the live hosts that are not in `silent_`
 
   void add(const member::MemberView& row, const Locator& locator) {
@@ -60,6 +63,12 @@ struct Locator::Census {
     const bool by_cell = locator.options_.source == Source::backbone;
     const std::string_view zone = tag(zone_tag), rack = tag(by_cell ? "cell" : rack_tag);
     if (members[index] > 1) rows[index] = *locator.member_.mirror().row_of(row.name);
+    const SwimOptions& swim = locator.member_.engine().options().swim;
+    const bool observes = (row.versions.abilities & ability_heartbeats) != 0;
+    DetectTime time = detect_time_from(tag(detect_tag)).value_or(swim.detect_others);
+    if (!time.is_enforced() && observes && tag(detect_tag).empty()) time = swim.detect_default;
+    if (has_failed && !(zone.empty() && rack.empty()))
+      slowest = std::max(slowest, time.is_enforced() ? time.within : 30 * swim.probe_interval);
     hosts[index] = {
         .id = host_id(row.name),
         // A cell is only a part of its zone.
@@ -68,8 +77,8 @@ struct Locator::Census {
                     ? racks.number_of(rack)
                     : racks.number_of(format_text("{}/{}", zone, rack)),
         .failed = has_failed,
-        .observes = (row.versions.abilities & ability_heartbeats) != 0,
-        .observed = locator.options_.observes_all || detect_time_from(tag(detect_tag))};
+        .observes = observes,
+        .observed = static_cast<bool>(time)};
   }
 };
 
@@ -245,7 +254,8 @@ void Locator::conclude(const Census& census) {
       isolated_ && !silent_.empty() && (lacks_majority || silent_.size() >= census.responding);
   has_findings_ = isolated_ || !census.failed.empty() || !paths.empty();
   if (isolated_) incidents = {isolation(lost_zones)};
-  list_.set(options_.source, std::move(incidents));
+  list_.set(options_.source, std::move(incidents),
+            static_cast<int>(census.slowest / spread_per_hold) + 1);
 }
 
 bool Locator::explains(std::string_view observer, std::string_view member) const {

@@ -17,7 +17,6 @@ class Locator final : member::Service {
   struct Options {
     // On the backbone, cells take the place of racks, and report their hosts themselves.
     Source source = Source::cluster;
-    bool observes_all = false;  // members need no tag for a detection time
     std::uint64_t seed = 0;
   };
   // The references must outlive the locator. Create it before the first poll of the member.

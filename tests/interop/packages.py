@@ -258,16 +258,16 @@ def packages_install_upgrade_and_purge(stage):
         def has_tag():
             members = json.loads(machine.do("starling members -format=json -rpc-addr=127.0.0.2:7373"))["members"]
             seen = [member["tags"]["detect"] for member in members if "detect" in member["tags"]]
-            return seen == [value], seen
+            return seen == ([value] if value else []), seen
 
         stage.wait(f"the packaged agent has detect={value}", has_tag, 10)
 
     # README.Debian's instructions for switching to dry-run mode and back.
-    expect_detect_tag("1s")
+    expect_detect_tag(None)
     machine.do(block_after("dry-run mode:"))
     expect_detect_tag("1s,dry-run")
     machine.do(block_after("To restore the default:"))
-    expect_detect_tag("1s")
+    expect_detect_tag(None)
 
     pid = machine.show("MainPID")
     machine.do(f"kill -STOP {pid}")

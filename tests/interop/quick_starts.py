@@ -59,7 +59,7 @@ def data_center_example_detects_crash(stage):
         server.start()
         servers.append(server)
     stage.expect_all_alive(servers)
-    expect_equal(servers[0].members()["two"]["tags"], {"detect": "1s", "role": "web", "zone": "east"}, "tags")
+    expect_equal(servers[0].members()["two"]["tags"], {"role": "web", "zone": "east"}, "tags")
     page = stage.run([*names.prefix, "curl", "-s", "--fail", "http://127.0.0.12:7380/v1/members"])
     expect_equal(
         sorted(member["name"] for member in json.loads(page.stdout)["members"]),

@@ -1,5 +1,6 @@
 node_tests = files(
   'cell_test.cc',
+  'defaults_test.cc',
   'fleet/bridge_exits_test.cc',
   'fleet/calls_test.cc',
   'fleet/cell_list_test.cc',

@@ -230,7 +230,7 @@ TEST(Config, LaterFileTurnsDetectionOff) {
   directory.write("local.json", R"({"detect": "off", "detect_others": "off"})");
   const auto loaded = load({"-config-dir", directory.path("")});
   ASSERT_TRUE(loaded);
-  EXPECT_EQ(own_tags(loaded->config), Tags{});
+  EXPECT_EQ(own_tags(loaded->config), (Tags{{"detect", "off"}}));
   EXPECT_EQ(loaded->config.detect_others, "");
 }
 

@@ -96,7 +96,8 @@ TEST(Locator, RollingRestartCausesNoIncident) {
 }
 
 TEST(Locator, IsolationPrecedesEveryFailureAndEndsWithTheOutage) {
-  for (const auto& [members, detect] : {std::pair(2u, "1s"), {6, "1s"}, {6, ""}, {18, "1s"}}) {
+  for (const auto& [members, detect] :
+       {std::pair(2u, "1s"), {6, "1s"}, {6, ""}, {6, "off"}, {18, "1s"}}) {
     for (const Duration outage : {3s, 100s}) {
       SCOPED_TRACE(
           member::format_text("{} members, detect={}, {} s", members, detect, outage / 1s));
@@ -108,7 +109,7 @@ TEST(Locator, IsolationPrecedesEveryFailureAndEndsWithTheOutage) {
           });
       site.separate(site.only(1), std::not_fn(site.only(1)));
       site.run_for(2s);
-      EXPECT_EQ(site.open_at(1).contains("isolated n001"), !site.detect.empty());
+      EXPECT_EQ(site.open_at(1).contains("isolated n001"), site.detect == "1s");
       site.run_for(outage - 2s);
       EXPECT_EQ(titles_of(site.list_at(1).report().ended), Titles{});
       site.world.links().heal_all();
@@ -158,11 +159,22 @@ TEST(Locator, ShortFailureIsInTheHistory) {
 }
 
 TEST(Locator, MassFailureWithoutHeartbeatsIsolatesNoSurvivor) {
-  RackedSite site(setting_or("STARLING_INCIDENT_MEMBERS", 60), 1, "");
+  RackedSite site(setting_or("STARLING_INCIDENT_MEMBERS", 60), 1, "off");
   site.stop(site.zone(0), true);
   site.run_for(1min);
   EXPECT_EQ(site.anywhere(), Titles{"zone-down z0"});
   for (const std::string& title : site.anywhere(true)) EXPECT_FALSE(title.starts_with("isolated"));
+}
+
+TEST(Locator, RackOrZoneIsOneIncidentWithSlowDetection) {
+  for (const char* detect : {"", "off"}) {
+    for (std::uint64_t seed = 1; seed <= setting_or("STARLING_INCIDENT_SEEDS", 2); ++seed) {
+      RackedSite site(setting_or("STARLING_INCIDENT_MEMBERS", 18), seed, detect);
+      const std::string expected = inject(site, seed % 2 == 0 ? "rack-down" : "zone-down", seed);
+      site.run_for(1min);
+      EXPECT_EQ(site.anywhere(true), Titles{expected}) << detect << seed;
+    }
+  }
 }
 
 }  // namespace
