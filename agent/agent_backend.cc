@@ -306,7 +306,6 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
   own["suspicions"] = text(engine.suspicions);
   own["incidents"] = text(parts_.node.incident_list.report().open.size());
   own["paths_degraded"] = text(engine.paths_degraded);
-  own["path_reports_dropped"] = text(parts_.history.degraded_paths().reports_dropped());
   own["stream_events_missed"] = text(backlogs_.missed_by_clients);
   parts_.add_stats(own);
   parts_.member_services.add_stats(own);

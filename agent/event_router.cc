@@ -356,7 +356,6 @@ void EventRouter::take(Instant, const events::Query& event) {
 }
 
 void EventRouter::on_member(const events::Member& event, bool was_failed) {
-  if (!is_live_status(event.status)) path_log_.forget(event.name);
   if (!event.change) return;
   if (const Log::Limited log = parts_.log.routine("member-event"); log.admitted()) {
     if (const auto line = member_line(event, was_failed)) log.write(line->level, line->text);
@@ -412,8 +411,6 @@ Duration EventRouter::coalesce_delay(const events::Member& event, bool was_faile
 
 void EventRouter::take(Instant, const events::Trace& event) {
   if (event.kind == TraceKind::query_for_others) return count_query(event.name);
-  if (event.kind == TraceKind::path_degraded) return path_log_.on_degraded(event);
-  if (event.kind == TraceKind::path_recovered) return path_log_.on_recovered(event.name);
   const Log::Limited log = parts_.log.limited(to_text(event.kind), lines_per_second(event.kind));
   if (!log.admitted()) return;
   TraceLine line = trace_line(event, parts_.config.node_name);

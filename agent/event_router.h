@@ -21,7 +21,6 @@
 #include "agent/status/burst_counter.h"
 #include "agent/status/history.h"
 #include "agent/status/metrics.h"
-#include "agent/status/path_log.h"
 #include "core/swim/detect_time.h"
 #include "node/member/mirror/mirror.h"
 #include "node/member/query/query_manager.h"
@@ -134,7 +133,6 @@ class EventRouter {
   std::vector<std::uint64_t> interrupted_;  // see EventHandlers::skip_interrupted()
   HandlerEvent user_event_;                 // reused, so that a user event needs no allocation
   BurstCounter user_metrics_, user_lines_;
-  PathLog path_log_{parts_.loop, parts_.log};
   CallbackHandle incidents_;
 };
 

@@ -89,7 +89,6 @@ void Servers::on_stats(const starling::Stats& stats) {
   LimitInputs inputs;
   inputs.kv_tombstones_evicted = parts_.kv.replica().map().tombstones_evicted();
   inputs.kv_writes_refused = parts_.kv.replica().counters().writes_refused;
-  inputs.path_reports_dropped = parts_.history.degraded_paths().reports_dropped();
   inputs.metric_names_dropped = parts_.metrics.dropped();
   inputs.storage_errors = parts_.node.storage_errors();
   const Instant now = EventLoop::now();
@@ -170,7 +169,6 @@ void Servers::add_metrics() {
                        .members_max = static_cast<std::uint64_t>(parts_.config.members_max),
                        .memory_reserved = facts.memory_reserved}) +
                   incident_metrics(parts_.node.incident_list.report().open) +
-                  path_metrics(parts_.history.degraded_paths(), EventLoop::now()) +
                   missed_event_metrics({.by_streams = parts_.backend.backlogs().missed_by_clients,
                                         .by_handlers = handlers.dropped}) +
                   connection_metrics({.rpc = parts_.rpc_closed(),

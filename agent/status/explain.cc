@@ -6,12 +6,30 @@
 #include <fmt/format.h>
 
 #include "agent/base/dns/addresses.h"
-#include "agent/status/degraded_paths.h"
 #include "core/base/hash.h"
 #include "node/member/base/durations.h"
+#include "node/member/log/trace_log.h"
 
 namespace starling::agent {
 namespace {
+
+std::string_view path_description(PathState state) {
+  switch (state) {
+    case PathState::healthy:
+      return "the member acks heartbeats directly";
+    case PathState::lossy:
+      return "many heartbeats need a retry";
+    case PathState::slow:
+      return "a long round trip or a recent pause has raised the detection time";
+    case PathState::indirect:
+      return "the member acks only pings that another member relays";
+    case PathState::tcp_only:
+      return "the member acks only pings over TCP";
+    case PathState::unreachable:
+      return "the member acks no ping, and the observer does not reach a majority";
+  }
+  return "";
+}
 
 std::string_view state_text(MemberState state) {
   switch (state) {

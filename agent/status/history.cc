@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "node/member/log/trace_log.h"
+
 namespace starling::agent {
 namespace {
 
@@ -119,9 +121,8 @@ void MemberHistory::apply(const Event& event) {
   if (const auto* trace = event.as<events::Trace>()) return on_trace(event.at, *trace);
   const auto* const member = event.as<events::Member>();
   if (member == nullptr) return;
-  if (member->status == MemberStatus::failed || member->status == MemberStatus::left) {
-    degraded_paths_.remove(member->name);
-  }
+  if (member->status == MemberStatus::failed || member->status == MemberStatus::left)
+    touch(member->name).path.clear();
   if (member->change) {
     add_history_entry(touch(member->name), event.at, change_text(*member->change));
   } else if (member->status == MemberStatus::leaving) {
@@ -183,13 +184,13 @@ void MemberHistory::on_trace(Instant at, const events::Trace& trace) {
     case TraceKind::dry_run_failure:
       return record_heartbeat_gap(at, trace);
     case TraceKind::path_degraded:
-      if (!degraded_paths_.report(at, trace)) return;
+      if (std::exchange(touch(trace.name).path, trace.text) == trace.text) return;
       return add_history_entry(
           touch(trace.name), at,
           fmt::format("path from this agent degraded: {}, detection time {}", trace.text,
                       detection_text(Duration(static_cast<std::int64_t>(trace.number)))));
     case TraceKind::path_recovered:
-      if (!degraded_paths_.remove(trace.name)) return;
+      if (std::exchange(touch(trace.name).path, {}).empty()) return;
       return add_history_entry(touch(trace.name), at,
                                "path from this agent recovered, or is no longer observed");
     case TraceKind::host_failed:

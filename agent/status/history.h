@@ -16,7 +16,8 @@
 #include <unordered_map>
 #include <vector>
 
-#include "agent/status/degraded_paths.h"
+#include "agent/base/member_names.h"
+#include "core/api/detection.h"
 #include "core/api/events.h"
 
 namespace starling::agent {
@@ -51,6 +52,7 @@ class MemberHistory {
     std::deque<HistoryEntry> entries;  // oldest first
     std::uint64_t dropped = 0;         // number of older entries discarded
     std::optional<Probe> probe;
+    std::string path;  // the state of the path from this agent, while it is degraded
     std::optional<Suspicion> suspicion;  // the active suspicion
     std::optional<Death> death;          // the last death; cleared when the member is alive again
   };
@@ -76,8 +78,6 @@ class MemberHistory {
   // and silences_max in total.
   std::vector<HeartbeatGap> silences(Instant now) const;
 
-  const DegradedPaths& degraded_paths() const { return degraded_paths_; }
-
  private:
   struct Entry {
     Member member;
@@ -98,7 +98,6 @@ class MemberHistory {
   Instant hour_{};                // start of the newest hour
   std::list<std::string> names_;  // LRU order, most recent first
   std::unordered_map<std::string, Entry, Hash, std::equal_to<>> members_;
-  DegradedPaths degraded_paths_;
 };
 
 }  // namespace starling::agent

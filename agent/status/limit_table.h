@@ -17,7 +17,6 @@ struct LimitInputs : Counters {
   std::uint64_t broadcasts_dropped = 0;
   std::uint64_t kv_tombstones_evicted = 0;
   std::uint64_t kv_writes_refused = 0;
-  std::uint64_t path_reports_dropped = 0;
   std::uint64_t metric_names_dropped = 0;
   std::uint64_t storage_errors = 0;
 };

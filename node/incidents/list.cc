@@ -66,9 +66,11 @@ void List::update() {
   combine(report_.open);
   for (const Incident& incident : report_.open) {
     if (std::erase_if(earlier, same_as(incident)) > 0) continue;
+    const bool is_local = info_of(kind_named(incident.kind)).local;  // its cause has its own line
     context_.log.routine("incident")
-        .warn("agent: Incident started: kind={} subject={}", incident.kind,
-              member::go_quote(incident.subject));
+        .warn("agent: Incident started: kind={} subject={}{}", incident.kind,
+              member::go_quote(incident.subject),
+              is_local ? "" : " evidence=" + member::go_quote(incident.evidence));
     changes.notify(incident);
   }
   for (Incident& incident : earlier) {

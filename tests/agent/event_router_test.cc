@@ -192,24 +192,11 @@ TEST(EventRouter, TraceLogLinesAreRateLimited) {
   EXPECT_LT(f.log.ring().size(), before + 100);
 }
 
-TEST(EventRouter, LogsDegradedPathOnceAndAgainAfterMemberHasFailed) {
+TEST(EventRouter, DegradedPathIsNoWarningAboutItsMember) {
   EventRouterFixture f;
-  const auto warnings = [&] {
-    return std::ranges::count_if(f.log.ring(), [](const LogLine& line) {
-      return line.text.contains("[WARN] memberlist: Path degraded: member=b");
-    });
-  };
-  const Event degraded{.what = degraded_trace("b", PathState::lossy, 1s)};
   f.route({.what = joined("b")});
-  f.route(degraded);
-  f.route(degraded);
-  EXPECT_EQ(warnings(), 1);
-  f.route({.what = events::Trace{.kind = TraceKind::path_recovered, .name = "b"}});
-  f.route({.what = member_event("b", MemberStatus::failed, MemberEventKind::failed)});
-  EXPECT_FALSE(f.logged("no longer degraded"));
-  f.route({.what = joined("b")});
-  f.route(degraded);
-  EXPECT_EQ(warnings(), 2);
+  f.route({.what = degraded_trace("b", PathState::lossy, 1s)});
+  EXPECT_FALSE(f.logged("[WARN]"));
 }
 
 TEST(EventRouter, BurstIsLoggedAsOneSumAndBenchmarkEventsAreNotDelivered) {

@@ -237,29 +237,6 @@ std::string incident_metrics(std::span<const incidents::Incident> open) {
   return page;
 }
 
-std::string path_metrics(const DegradedPaths& paths, Instant now) {
-  const std::vector<DegradedPath> current = paths.list(now);
-  std::string page;
-  append_series(page, "starling_path_degraded", "gauge",
-                "A degraded path from this agent, by member and state. The value is always 1.");
-  for (const DegradedPath& path : current) {
-    fmt::format_to(std::back_inserter(page),
-                   "starling_path_degraded{{member=\"{}\",state=\"{}\"}} 1\n",
-                   untrusted_label_value(path.member), to_text(path.state));
-  }
-  Family times =
-      family(page, "starling_path_detection_seconds", "member", "gauge",
-             "Detection time in effect on a degraded path. Absent if only SWIM detects a failure.");
-  for (const DegradedPath& path : current) {
-    if (path.detect_in_effect == Duration::zero()) continue;
-    times.with(untrusted_label_value(path.member), in_seconds(path.detect_in_effect));
-  }
-  append_scalar(page, "starling_path_reports_dropped_total", "counter",
-                "Reports of degraded paths not recorded because the table of paths was full.",
-                static_cast<double>(paths.reports_dropped()));
-  return page;
-}
-
 std::string missed_event_metrics(const MissedEvents& missed) {
   std::string page;
   append_scalar(page, "starling_stream_events_missed_total", "counter",

@@ -2,8 +2,8 @@
 //
 // Every line of core/api/counters.def becomes a series `starling_NAME_total` with that line's help
 // text, so a new counter needs no code here. Nanosecond sums become summaries in seconds, and probe
-// durations become a histogram. Only path_metrics() puts member names in labels. The page is built
-// from the latest reading, so a scrape puts no load on the shards. Pure functions.
+// durations become a histogram. Only incident_metrics() puts member names in labels. The page is
+// built from the latest reading, so a scrape puts no load on the shards. Pure functions.
 #pragma once
 
 #include <array>
@@ -12,7 +12,6 @@
 #include <string_view>
 
 #include "agent/host/requests.h"
-#include "agent/status/degraded_paths.h"
 #include "agent/status/metrics.h"
 #include "core/api/counters.h"
 #include "core/serf/member_event.h"
@@ -37,8 +36,6 @@ struct MetricsProperties {
 std::string metrics_page(const starling::Stats& stats, const MemberChanges& changes,
                          const MetricsProperties& facts);
 std::string incident_metrics(std::span<const incidents::Incident> open);
-// Returns the series of each degraded path, for at most DegradedPaths::paths_max members.
-std::string path_metrics(const DegradedPaths& paths, Instant now);
 // The events that reached this agent but not one of its consumers.
 struct MissedEvents {
   std::uint64_t by_streams = 0, by_handlers = 0;

@@ -182,9 +182,9 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
                           trace.name,
                           format_duration(Duration(static_cast<std::int64_t>(trace.number))))};
     case TraceKind::path_degraded:
-      return {warn, degraded_path_text(trace, remote)};
+      return {debug, degraded_path_text(trace, remote)};
     case TraceKind::path_recovered:
-      return {info, format_text("memberlist: Path no longer degraded: member={}", trace.name)};
+      return {debug, format_text("memberlist: Path no longer degraded: member={}", trace.name)};
     case TraceKind::refuted:
       if (!trace.text.empty()) {
         return {warn, format_text("memberlist: Refuting a {} message (from: {})", trace.text,

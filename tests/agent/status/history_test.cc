@@ -115,9 +115,7 @@ TEST(MemberHistory, RecordsPathChangesButNotRepeatedReports) {
   history.apply({.what = degraded_trace("b", PathState::lossy, 1s)});
   history.apply({.what = degraded_trace("b", PathState::lossy, 1s)});
   history.apply({.what = degraded_trace("b", PathState::tcp_only, 0s)});
-  EXPECT_EQ(history.degraded_paths().list(Instant{}).size(), 1U);
   history.apply(trace(TraceKind::path_recovered, "b"));
-  EXPECT_TRUE(history.degraded_paths().list(Instant{}).empty());
   const auto& entries = history.find("b")->entries;
   ASSERT_EQ(entries.size(), 3U);
   EXPECT_EQ(entries[0].text, "path from this agent degraded: lossy, detection time 1s");
@@ -131,7 +129,6 @@ TEST(MemberHistory, FailureRemovesDegradedPathWithoutRecoveryEntry) {
   history.apply(
       {.what = events::Member{
            .change = MemberEventKind::failed, .status = MemberStatus::failed, .name = "b"}});
-  EXPECT_TRUE(history.degraded_paths().list(Instant{}).empty());
   history.apply(trace(TraceKind::path_recovered, "b"));
   EXPECT_EQ(history.find("b")->entries.back().text, "failed");
 }

@@ -123,16 +123,6 @@ TEST(MetricsPage, ReportsDegradedPaths) {
   starling::Stats stats;
   stats.paths_degraded = 2;
   EXPECT_TRUE(has_line(metrics_page(stats, {}, {}), "starling_paths_degraded 2"));
-  DegradedPaths paths;
-  paths.report(Instant{}, degraded_trace("b", PathState::slow, 1500ms));
-  paths.report(Instant{}, degraded_trace("c\xff", PathState::tcp_only, 0s));
-  const std::string page = path_metrics(paths, Instant{});
-  EXPECT_TRUE(has_line(page, R"(starling_path_degraded{member="b",state="slow"} 1)")) << page;
-  EXPECT_TRUE(has_line(page, R"(starling_path_degraded{member="c\\xff",state="tcp-only"} 1)"));
-  EXPECT_TRUE(has_line(page, R"(starling_path_detection_seconds{member="b"} 1.5)"));
-  EXPECT_FALSE(page.contains("starling_path_detection_seconds{member=\"c"));
-  EXPECT_TRUE(has_line(page, "starling_path_reports_dropped_total 0"));
-  EXPECT_FALSE(path_metrics(paths, Instant{} + DegradedPaths::expiry).contains("member=\""));
 }
 
 }  // namespace
