@@ -15,7 +15,10 @@ ContactMonitor::ContactMonitor(MembersMirror& members, const Endpoint& own, Dura
       retains_remote_(std::move(retains_remote)) {
   subscription_ = members.changes().add([this](const MembersMirror::Change& change) {
     const events::Member& member = change.event;
-    if (member.change) suspected_.erase(change.row);
+    if (member.change) {
+      suspected_.erase(change.row);
+      unreachable_.erase(change.row);
+    }
     if (member.status == MemberStatus::failed && member.change != MemberEventKind::reap) return;
     // A leave shows that this agent is not isolated. Forget the earlier failures, which could
     // otherwise outnumber the remaining peers and be mistaken for a loss of contact.
@@ -52,6 +55,11 @@ void ContactMonitor::on_trace(Instant now, const events::Trace& trace) {
     case TraceKind::probe_failed:
       if (std::ssize(failed_probes_) < failed_probes_min)
         failed_probes_.insert(members_.find(trace.name)->endpoint);
+      return;
+    case TraceKind::path_degraded:
+    case TraceKind::path_recovered:
+      unreachable_.erase(*row);
+      if (trace.text == to_text(PathState::unreachable)) unreachable_[*row] = now;
       return;
     case TraceKind::suspect_started:
       suspected_[*row] = now;
@@ -92,7 +100,7 @@ void ContactMonitor::confirm_failure(Instant now, Row row) {
 void ContactMonitor::tick(Instant now, std::size_t hosted) {
   hosted_ = hosted;
   const Instant oldest = now - recent_probes * interval_;
-  for (auto* table : {&suspected_, &confirmed_, &unconfirmed_})
+  for (auto* table : {&suspected_, &unreachable_, &confirmed_, &unconfirmed_})
     std::erase_if(*table, [&](const auto& entry) { return entry.second < oldest; });
   if (!contact_lost_ || last_ack_ < oldest) minority_since_ = now;
   if (now - minority_since_ >= minority_probes * interval_) release_all();
@@ -133,7 +141,8 @@ void ContactMonitor::evaluate(Instant now, bool periodic) {
   contact_lost_ =
       silent > 0 &&
       (probes_fail || (2 * silent > peers && (scan ? most_addresses_are_silent() : contact_lost_)));
-  if (silent == 0) no_quorum_until_ = {};
+  contact_lost_ |= probes_fail && !unreachable_.empty();
+  if (silent == 0 && unreachable_.empty()) no_quorum_until_ = {};
   if (contact_lost_) last_lost_ = now;
   // Also retain members that fail after contact returns: their suspicions may date from the outage.
   if (!stale()) return;

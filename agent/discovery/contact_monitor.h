@@ -63,6 +63,7 @@ class ContactMonitor {
   std::size_t hosted_ = 1;
   // Each value is the time of the observation.
   std::map<Row, Instant> suspected_;
+  std::map<Row, Instant> unreachable_;  // observed members with that PathState
   std::map<Row, Instant> confirmed_;    // by a majority or a process exit; the member event follows
   std::map<Row, Instant> unconfirmed_;  // recently failed, and not retained
   std::set<Row> retained_;

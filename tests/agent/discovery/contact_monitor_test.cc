@@ -142,5 +142,18 @@ TEST_F(ContactMonitorTest, LastingMinorityIsAccepted) {
   EXPECT_FALSE(contact.stale());
 }
 
+TEST_F(ContactMonitorTest, HeartbeatsWithoutAMajorityAreLostContactBeforeAnySuspicion) {
+  start(5);
+  trace(TraceKind::path_degraded, 0, {.text = to_text(PathState::unreachable)});
+  pass(1);
+  EXPECT_FALSE(contact.stale());
+  trace(TraceKind::quorum_result, 0, {.text = to_text(QuorumResult::no_majority)});
+  pass(1);
+  EXPECT_TRUE(contact.stale());
+  trace(TraceKind::path_recovered, 0);
+  pass(1, 0);
+  EXPECT_FALSE(contact.stale());
+}
+
 }  // namespace
 }  // namespace starling::agent
