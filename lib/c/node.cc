@@ -388,6 +388,7 @@ TraceSet Node::wanted_traces() const {
                                    reply_received, reply_relayed, sync_ended}) {
     traces &= ~trace_bit(frequent);
   }
+  if (settings_.engine.plain_memberlist()) traces |= trace_bit(probe_acked);  // for the locator
   return traces;
 }
 

@@ -19,7 +19,7 @@ constexpr Duration no_majority_lifetime = 3 * path_report_interval;
 // The hosts of a rack fail further apart if their detection time is longer.
 constexpr Duration spread_per_hold = 3s;
 constexpr Duration majority_lifetime = 10s;
-constexpr std::size_t left_cells_max = 4096, paths_named_max = 4;
+constexpr std::size_t left_cells_max = 4096, paths_named_max = 4, unanswered_max = 5;
 
 // Numbers the values of a tag. The empty value is 0.
 struct Groups {
@@ -141,7 +141,12 @@ void Locator::on_trace(const events::Trace& trace) {
     case TraceKind::suspect_timed_out:
       if (now < no_majority_until_) on_no_majority(trace.name);
       return note("it did not refute a suspicion");
+    case TraceKind::probe_acked:
+    case TraceKind::probe_stream_acked:
+      if (member_.engine().options().plain_memberlist()) on_plain_probe(trace.name, true);
+      return;
     case TraceKind::probe_failed:
+      if (member_.engine().options().plain_memberlist()) on_plain_probe(trace.name, false);
       if (now < no_majority_until_) no_majority_until_ = now + no_majority_lifetime;
       return;
     case TraceKind::process_ended:
@@ -169,6 +174,18 @@ void Locator::on_no_majority(std::string_view silent) {
   no_majority_until_ = context_.host.now() + no_majority_lifetime;
   if (!std::exchange(isolated_, true)) list_.set(options_.source, {isolation("")});
   schedule();
+}
+
+// Memberlist mode has no quorum probes.
+void Locator::on_plain_probe(std::string_view name, bool acked) {
+  if (acked) {
+    unanswered_.clear();
+    no_majority_until_ = Instant::min();
+    return isolated_ ? schedule() : void();
+  }
+  if (unanswered_.size() < unanswered_max) unanswered_.emplace(name);
+  if (unanswered_.size() >= std::min(unanswered_max, member_.mirror().living() - 1))
+    on_no_majority(name);
 }
 
 void Locator::on_verdict(const events::Trace& trace) {

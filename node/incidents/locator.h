@@ -36,6 +36,7 @@ class Locator final : member::Service {
   bool take(const events::User&) override { return false; }
   void track_left_cells(const events::Member& event);
   void on_no_majority(std::string_view silent);
+  void on_plain_probe(std::string_view name, bool acked);
   void on_verdict(const events::Trace& trace);
   void on_response(std::string_view name);
   void schedule();
@@ -55,6 +56,7 @@ class Locator final : member::Service {
   std::set<std::string, std::less<>> silent_;
   Instant no_majority_until_ = Instant::min();
   Instant majority_at_ = Instant::min();  // the last verdict of this member that had one
+  std::set<std::string> unanswered_;      // in memberlist mode, the peers probed since the last ack
   bool isolated_ = false;
   // The cells whose latest departure was a leave. Their failed bridges were replaced before that.
   std::set<std::string, std::less<>> left_cells_;

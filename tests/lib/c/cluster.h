@@ -168,6 +168,7 @@ class Cluster : public testing::Test {
     for (const auto& [each, bytes] : ops) {
       const End end{port, each.stream};
       if (each.action == STARLING_STREAM_CONNECT) {
+        if (!program.reached || !programs_.at(each.to.port).reached) continue;
         const End other{each.to.port, (1u << 31) + ++accepted_};
         peers_[end] = other;
         peers_[other] = end;

@@ -26,5 +26,19 @@ TEST_F(Cluster, MemberlistModeExchangesMetadataBroadcastsAndState) {
   EXPECT_EQ(broadcast(a, "x"), STARLING_EUNSUPPORTED);
 }
 
+TEST_F(Cluster, MemberlistModeTellsIsolationFromOneFailure) {
+  const Options plain{{"protocol", "memberlist"}};
+  Program &a = start("a", 1, plain), &b = start("b", 2, plain), &c = start("c", 3, plain),
+          &d = start("d", 4, plain);
+  for (Program* each : {&b, &c, &d}) join(*each, 1);
+  run(5000);
+  d.reached = false;
+  run(30'000);
+  EXPECT_EQ(names(a, STARLING_INCIDENT_STARTED), std::set<std::string>{"host-down"});
+  b.reached = c.reached = false;
+  for (int step = 0; step < 600 && all(a, STARLING_MEMBER_FAILED).size() < 2; ++step) run(100);
+  EXPECT_TRUE(names(a, STARLING_INCIDENT_STARTED).contains("isolated"));
+}
+
 }  // namespace
 }  // namespace starling::test
