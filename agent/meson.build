@@ -126,8 +126,6 @@ agent_sources = files(
   'status/event_trace.cc',
   'status/explain.cc',
   'status/history.cc',
-  'status/limit_monitor.cc',
-  'status/limit_table.cc',
   'status/meter.cc',
   'status/metrics.cc',
   'status/name_search.cc',

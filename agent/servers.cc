@@ -86,13 +86,15 @@ std::expected<std::unique_ptr<Servers>, std::string> Servers::open(const Parts& 
 }
 
 void Servers::on_stats(const starling::Stats& stats) {
-  LimitInputs inputs;
+  node::LimitInputs inputs;
   inputs.kv_tombstones_evicted = parts_.kv.replica().map().tombstones_evicted();
   inputs.kv_writes_refused = parts_.kv.replica().counters().writes_refused;
   inputs.metric_names_dropped = parts_.metrics.dropped();
   inputs.storage_errors = parts_.node.storage_errors();
   const Instant now = EventLoop::now();
-  limits_.check(now, stats, inputs, parts_.node.reached_limit());
+  for (const std::string& warning :
+       limits_.check(now, stats, inputs, parts_.log.limit_counts(), parts_.node.reached_limit()))
+    parts_.log.warn("{}", warning);
   stats_history_.add(now, stats);
   discovery_->on_stats(stats);
   std::vector<incidents::Incident> own = limits_.reached(now, parts_.node.reached_limit());

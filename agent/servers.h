@@ -27,10 +27,10 @@
 #include "agent/status/accusations.h"
 #include "agent/status/health.h"
 #include "agent/status/history.h"
-#include "agent/status/limit_monitor.h"
 #include "agent/status/metrics.h"
 #include "agent/status/stats_history.h"
 #include "io/transport.h"
+#include "node/limits/monitor.h"
 
 namespace starling::agent {
 
@@ -93,7 +93,7 @@ class Servers {
   std::expected<void, std::string> open_http();
 
   const Parts parts_;
-  LimitMonitor limits_{parts_.log};
+  node::LimitMonitor limits_;
   StatsHistory stats_history_;
   Accusations accusations_;
   MemberChanges changes_;

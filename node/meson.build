@@ -5,6 +5,8 @@ node_sources = files(
   'incidents/localize.cc',
   'incidents/locator.cc',
   'incidents/path_gossip.cc',
+  'limits/monitor.cc',
+  'limits/table.cc',
   'kv/kv_file_format.cc',
   'kv/kv_messages.cc',
   'kv/kv_replica.cc',

@@ -36,7 +36,13 @@ Discovery::Discovery(const Parts& parts)
               {}) {
   const Config& config = parts.config;
   MembersMirror& members = parts.backend.members();
-  if (config.http_addr.empty() && config.view != "all") return;
+  if (config.http_addr.empty() && config.view != "all") {
+    service_tags_ = members.changes().add([this](const MembersMirror::Change& change) {
+      saw_service_tag_ =
+          saw_service_tag_ || as_text(change.event.meta).contains(service_tag_prefix);
+    });
+    return;
+  }
   services_.emplace(members, index_options(config, contact_));
   pages_.emplace(members, *services_, [this] { return view(); });
 }
@@ -94,6 +100,8 @@ void Discovery::add_to(HttpRoutes& routes) {
 
 void Discovery::on_stats(const starling::Stats& stats) {
   contact_.tick(EventLoop::now(), stats.hosted_alive);
+  if (saw_service_tag_ && !services_ && parts_.config.cell.empty())
+    services_.emplace(parts_.backend.members(), index_options(parts_.config, contact_));
   if (std::exchange(logged_stale_, contact_.stale()) == contact_.stale()) return;
   Log& log = parts_.backend.log();
   if (!logged_stale_) return log.info("agent: Discovery is current again");

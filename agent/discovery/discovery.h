@@ -68,7 +68,7 @@ class Discovery {
   const Parts parts_;
   ContactMonitor contact_;
   bool logged_stale_ = false;
-  // Created only for DNS, HTTP or a directory.
+  // Created for DNS, HTTP or a directory, or once a member has a service tag.
   std::optional<ServiceIndex> services_;
   std::optional<ServicePages> pages_;
   std::optional<DnsAnswers> answers_;
@@ -76,7 +76,8 @@ class Discovery {
   std::unique_ptr<DnsServer> dns_;
   std::string dns_address_;  // as configured; empty while dns_ is null
   ServiceChecks checks_;
-  CallbackHandle own_tags_;
+  bool saw_service_tag_ = false;
+  CallbackHandle own_tags_, service_tags_;
 };
 
 }  // namespace starling::agent

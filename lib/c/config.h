@@ -7,6 +7,7 @@
 #include "lib/c/base.h"
 #include "lib/c/options.h"
 #include "lib/c/saved_state.h"
+#include "node/limits/table.h"
 
 namespace starling::capi {
 
@@ -27,6 +28,7 @@ struct Callbacks {
 class OptionalService {
  public:
   virtual ~OptionalService() = default;
+  virtual node::LimitInputs limit_inputs() { return {}; }
   virtual void add_counters(Pairs&) const {}
 };
 class Node;

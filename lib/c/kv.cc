@@ -19,6 +19,12 @@ struct Store final : OptionalService {
   explicit Store(Node& node)
       : service(node.inner(), {.on_change = std::bind_front(report_change, &node)},
                 std::exchange(node.saved_kv, std::nullopt), node.random()) {}
+  node::LimitInputs limit_inputs() override {
+    node::LimitInputs inputs;
+    inputs.kv_tombstones_evicted = service.replica().map().tombstones_evicted();
+    inputs.kv_writes_refused = service.replica().counters().writes_refused;
+    return inputs;
+  }
   void add_counters(Pairs& pairs) const override {
     for (const auto& [name, value] : service.counters())
       pairs.emplace_back(name, std::to_string(value));

@@ -30,6 +30,8 @@ bool ask_admission(void* context, const Applicant& applicant) {
 static_assert(std::to_underlying(StampKind::fifo) == STARLING_ORDER_FIFO &&
               std::to_underlying(StampKind::time) == STARLING_ORDER_TIME);
 
+constexpr Duration limit_check_interval = std::chrono::seconds(2);
+
 OwnedEvent gap_event(const events::Gap& gap) {
   return {.fields = {.kind = STARLING_USER_EVENT_GAP, .count = gap.count},
           .sender = std::string(gap.name)};
@@ -183,6 +185,7 @@ Result<void> Node::create(starling_config& config, MutableBytes memory) {
                                   .cell = settings_.cell_serf ? "" : settings_.cell,
                                   .saves_cursors = true,
                                   .seed = random()});
+  check_limits();
   incidents_ = node_->incident_list.changes.add([this](const incidents::Incident& incident) {
     report({.fields = {.kind = incident.ended_us == 0 ? STARLING_INCIDENT_STARTED
                                                       : STARLING_INCIDENT_ENDED},
@@ -360,7 +363,22 @@ member::TagCompiler Node::tag_compiler() {
 
 // ---- log lines ----------------------------------------------------------------------------------
 
+void Node::check_limits() {
+  member_->context().timers.after(limit_check_interval, [this] {
+    member_->commands().request_stats([this](const Stats* stats) {
+      if (stopped_ || !node_) return;
+      if (stats != nullptr)
+        limits_.check(now(), *stats, kv ? kv->limit_inputs() : node::LimitInputs{}, limit_counts_);
+      node_->incident_list.set(incidents::Source::host,
+                               limits_.reached(now(), node_->reached_limit()));
+      check_limits();
+    });
+  });
+}
+
 bool Node::admit_log(std::string_view log_kind, unsigned lines_per_second) {
+  if (constexpr std::string_view prefix = "limit:"; log_kind.starts_with(prefix))
+    ++limit_counts_[log_kind.substr(prefix.size())].times;
   return log_limiter_.admit(log_kind, now(), lines_per_second);
 }
 

@@ -11,6 +11,7 @@
 #include "lib/c/member_list.h"
 #include "lib/c/open_requests.h"
 #include "node/kv/kv_file_format.h"
+#include "node/limits/monitor.h"
 #include "node/member/log/limiter.h"
 #include "node/node.h"
 
@@ -126,6 +127,7 @@ class Node : public member::Host {
   void on_keyring(const Keyring& keyring) override;
   member::TagCompiler tag_compiler() override;
 
+  void check_limits();  // periodically
   TraceSet wanted_traces() const;
   void on_trace(const events::Trace& trace);
   void on_user_event(const events::User& user);
@@ -141,6 +143,8 @@ class Node : public member::Host {
   const unsigned generation_ = fork_generation();
   std::optional<Keystream> random_;
   member::LogLimiter log_limiter_{[this] { log_suppressed_later(); }};
+  node::LimitCounts limit_counts_;
+  node::LimitMonitor limits_;
   io::MappedMemory mapping_;
   std::optional<Engine> engine_;
   std::optional<MemberList> members_;

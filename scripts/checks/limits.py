@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks docs/reference/limits.md against agent/status/limit_table.cc. --write regenerates the page's first table.
+"""Checks docs/reference/limits.md against node/limits/table.cc. --write regenerates the page's first table.
 
 Also fails if the page omits a size option or a drop counter, or if the table and the code that reports to it differ.
 """
@@ -17,7 +17,7 @@ def read(path):
 
 
 def table_rows():
-    source = re.sub(r'"\s+"', "", read("agent/status/limit_table.cc"))
+    source = re.sub(r'"\s+"', "", read("node/limits/table.cc"))
     return [
         {key: text or word for key, text, word in re.findall(r'\.(\w+) =\s+(?:"([^"]*)"|(?:&\w+::)?(\w+))', row)}
         for row in re.findall(r"\{\.name.*?\}", source, re.S)

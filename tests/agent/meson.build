@@ -174,8 +174,6 @@ agent_tests = files(
   'status/explain_test.cc',
   'status/health_test.cc',
   'status/history_test.cc',
-  'status/limit_monitor_test.cc',
-  'status/limit_table_test.cc',
   'status/meter_test.cc',
   'status/metrics_test.cc',
   'status/name_search_test.cc',

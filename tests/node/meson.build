@@ -72,6 +72,8 @@ node_tests = files(
   'member/services/kv_service_test.cc',
   'member/services/order_policy_test.cc',
   'member/services/order_service_test.cc',
+  'limits/monitor_test.cc',
+  'limits/table_test.cc',
   'links_test.cc',
   'node_test.cc',
   'order/api_test.cc',

@@ -19,6 +19,7 @@
 #include <fmt/format.h>
 
 #include "agent/base/member_names.h"
+#include "node/limits/table.h"
 #include "node/member/log/level.h"
 #include "node/member/log/limiter.h"
 
@@ -100,13 +101,11 @@ class Log {
   // suppressed.
   void limit_by(LogLimiter* limiter) { limiter_ = limiter; }
 
-  // Counts that the limit `name` of agent/status/limit_table.cc was reached. `name` must be a
+  // Counts that the limit `name` of node/limits/table.cc was reached. `name` must be a
   // static string. LimitMonitor logs the warning, with the latest `detail` ("key=value" or empty).
   void count_limit(std::string_view name, std::string detail = {}, std::uint64_t times = 1);
-  struct LimitCount {
-    std::uint64_t times = 0;
-    std::string detail;
-  };
+  using LimitCount = node::LimitCount;
+  const node::LimitCounts& limit_counts() const { return limit_counts_; }
   // Returns the total of count_limit() for `name`.
   LimitCount limit_count(std::string_view name) const;
 
@@ -125,7 +124,7 @@ class Log {
 
  private:
   LogLimiter* limiter_ = nullptr;
-  std::map<std::string_view, LimitCount> limit_counts_;
+  node::LimitCounts limit_counts_;
   LogLevel threshold_;
   Sink sink_;
   bool gate_open_ = false;

@@ -26,5 +26,15 @@ TEST_F(Cluster, KvWritesReplicateAndExpire) {
   EXPECT_EQ(starling_kv_get(a.node, "k/1", nullptr, 0), STARLING_ENOTFOUND);
 }
 
+TEST_F(Cluster, FullKvStoreIsAnIncident) {
+  const Config small = config("a", 1, {{"kv_keys_max", "1"}});
+  starling_config_enable_kv(small.get());
+  Program& a = start(1, small);
+  ASSERT_EQ(starling_kv_set(a.node, "1", "v", 1, 0), STARLING_OK);
+  ASSERT_NE(starling_kv_set(a.node, "2", "v", 1, 0), STARLING_OK);
+  run(3000);
+  EXPECT_EQ(names(a, STARLING_INCIDENT_STARTED), std::set<std::string>{"limit"});
+}
+
 }  // namespace
 }  // namespace starling::test

@@ -1,10 +1,10 @@
-#include "agent/status/limit_table.h"
+#include "node/limits/table.h"
 
 #include <gtest/gtest.h>
 
 #include <set>
 
-namespace starling::agent {
+namespace starling::node {
 namespace {
 
 TEST(LimitTable, NamesAreUniqueAndReadinessErrorsNameAnOption) {
@@ -16,4 +16,4 @@ TEST(LimitTable, NamesAreUniqueAndReadinessErrorsNameAnOption) {
 }
 
 }  // namespace
-}  // namespace starling::agent
+}  // namespace starling::node

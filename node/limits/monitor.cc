@@ -1,26 +1,32 @@
-#include "agent/status/limit_monitor.h"
+#include "node/limits/monitor.h"
 
 #include <utility>
 
-namespace starling::agent {
+#include "node/member/base/format.h"
 
-void LimitMonitor::check(Instant now, const starling::Stats& stats, LimitInputs inputs,
-                         std::string_view lasting) {
+namespace starling::node {
+
+std::vector<std::string> LimitMonitor::check(Instant now, const starling::Stats& stats,
+                                             LimitInputs inputs, const LimitCounts& counts,
+                                             std::string_view lasting) {
   static_cast<Counters&>(inputs) = stats.counters;
   inputs.broadcasts_dropped = stats.broadcasts_dropped;
+  std::vector<std::string> warnings;
   for (std::size_t i = 0; i < states_.size(); ++i) {
     const LimitRow& row = limit_table()[i];
     State& state = states_[i];
-    const Log::LimitCount reported = log_.limit_count(row.name);
+    const LimitCount reported = counts.contains(row.name) ? counts.at(row.name) : LimitCount();
     const std::uint64_t total = state.total =
         row.counter != nullptr ? inputs.*row.counter : reported.times;
     if (now < state.next_warning || (total == state.logged && row.name != lasting)) continue;
     state.next_warning = now + warning_interval;
-    log_.warn("agent: Limit reached: limit={} count={}{}{} policy=\"{}\"; {}{}", row.name,
-              total - std::exchange(state.logged, total), reported.detail.empty() ? "" : " ",
-              reported.detail, row.policy, row.option.empty() ? "reduce the load" : "raise ",
-              row.option);
+    warnings.push_back(
+        member::format_text("agent: Limit reached: limit={} count={}{}{} policy=\"{}\"; {}{}",
+                            row.name, total - std::exchange(state.logged, total),
+                            reported.detail.empty() ? "" : " ", reported.detail, row.policy,
+                            row.option.empty() ? "reduce the load" : "raise ", row.option));
   }
+  return warnings;
 }
 
 std::vector<incidents::Incident> LimitMonitor::reached(Instant now,
@@ -32,10 +38,10 @@ std::vector<incidents::Incident> LimitMonitor::reached(Instant now,
     if (now >= states_[i].next_warning || row.name == lasting ||
         row.counter == &LimitInputs::storage_errors)
       continue;
-    all.push_back(
-        make_incident(incidents::Kind::limit, row.name,
-                      fmt::format("{}; {}{}", row.policy,
-                                  row.option.empty() ? "reduce the load" : "raise ", row.option)));
+    all.push_back(make_incident(
+        incidents::Kind::limit, row.name,
+        member::format_text("{}; {}{}", row.policy,
+                            row.option.empty() ? "reduce the load" : "raise ", row.option)));
   }
   return all;
 }
@@ -45,10 +51,10 @@ std::string LimitMonitor::metrics() const {
       "# HELP starling_limit_reached_total Items dropped, evicted or refused at each limit.\n"
       "# TYPE starling_limit_reached_total counter\n";
   for (std::size_t i = 0; i < states_.size(); ++i) {
-    page += fmt::format("starling_limit_reached_total{{limit=\"{}\"}} {}\n", limit_table()[i].name,
-                        states_[i].total);
+    page += "starling_limit_reached_total{limit=\"" + std::string(limit_table()[i].name) + "\"} " +
+            std::to_string(states_[i].total) + "\n";
   }
   return page;
 }
 
-}  // namespace starling::agent
+}  // namespace starling::node

@@ -1,6 +1,6 @@
-#include "agent/status/limit_table.h"
+#include "node/limits/table.h"
 
-namespace starling::agent {
+namespace starling::node {
 
 std::span<const LimitRow> limit_table() {
   static constexpr LimitRow rows[] = {
@@ -205,4 +205,4 @@ std::span<const LimitRow> limit_table() {
   return rows;
 }
 
-}  // namespace starling::agent
+}  // namespace starling::node

@@ -1,29 +1,25 @@
-// LimitMonitor turns the counts of limit_table() into warnings and metrics.
+// LimitMonitor turns the counts of limit_table() into warnings, incidents and metrics.
 // Control thread only.
 #pragma once
 
 #include <string>
 #include <vector>
 
-#include "agent/base/log/log.h"
-#include "agent/status/limit_table.h"
 #include "core/base/time.h"
 #include "node/incidents/incident.h"
+#include "node/limits/table.h"
 
-namespace starling::agent {
+namespace starling::node {
 
 class LimitMonitor {
  public:
   static constexpr Duration warning_interval = std::chrono::minutes(1);  // per limit
 
-  // `log` must outlive the monitor.
-  explicit LimitMonitor(Log& log) : log_(log) {}
-
-  // Logs the warnings that are due. Call once per second. The engine's totals in `inputs` are
-  // replaced with those of `stats`. The warning of the limit `lasting`, from
+  // Returns the warnings that are due. Call every second or two. The engine's totals in `inputs`
+  // are replaced with those of `stats`. The warning of the limit `lasting`, from
   // node::Node::reached_limit(), is repeated.
-  void check(Instant now, const starling::Stats& stats, LimitInputs inputs,
-             std::string_view lasting = {});
+  std::vector<std::string> check(Instant now, const starling::Stats& stats, LimitInputs inputs,
+                                 const LimitCounts& counts, std::string_view lasting = {});
   // Returns an incident for each limit, other than `lasting`, that was reached within the last
   // warning_interval.
   std::vector<incidents::Incident> reached(Instant now, std::string_view lasting) const;
@@ -36,8 +32,7 @@ class LimitMonitor {
     Instant next_warning = Instant::min();
   };
 
-  Log& log_;
   std::vector<State> states_ = std::vector<State>(limit_table().size());
 };
 
-}  // namespace starling::agent
+}  // namespace starling::node
