@@ -77,8 +77,8 @@ class Cell final : private Fleet {
   Node& node_;
   member::Context& context_ = node_.member().context();
   const IsOwn is_own_;
-  fleet::IncidentExchange incidents_{fleet.topology, fleet.channels, fleet.roster, fleet.view,
-                                     node_.incident_list};
+  fleet::IncidentExchange incidents_{fleet.topology, fleet.channels,      fleet.roster,
+                                     fleet.view,     node_.incident_list, node_.locator};
   std::list<std::unique_ptr<fleet::Call>> placements_;
   std::optional<fleet::LeaveAnnouncement> leave_;
   std::list<fleet::RollCall> seed_roll_calls_;

@@ -15,6 +15,10 @@ constexpr Duration incident_refresh_interval = std::chrono::seconds(20);
 constexpr std::size_t cell_incidents_bytes_max = 4u << 20, reporting_cells_max = 4096;
 constexpr Duration merge_pause_per_byte = std::chrono::microseconds(1);
 
+bool is_cut_off(const Incident& incident) {
+  return incidents::kind_named(incident.kind) == incidents::Kind::cut_off;
+}
+
 bool is_local(const Incident& incident) {
   return incidents::info_of(incidents::kind_named(incident.kind)).local;
 }
@@ -22,11 +26,13 @@ bool is_local(const Incident& incident) {
 }  // namespace
 
 IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roster& roster,
-                                   View& view, incidents::List& list)
+                                   View& view, incidents::List& list,
+                                   incidents::Locator& cell_locator)
     : topology_(topology),
       channels_(channels),
       roster_(roster),
       list_(list),
+      cell_locator_(cell_locator),
       report_server_(channels, {.kind = ChannelKind::incidents,
                                 .calls_max = 64,
                                 .available = [this] { return topology_.has_backbone_table(); },
@@ -44,13 +50,40 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
                                     .seed = topology_.options().seed + 1});
     if (!list_.report().open.empty()) publish_.after(incident_timeout);
   });
-  changes_ = list.changes.add([this](const Incident&) {
+  cell_locator.on_cut_off = std::bind_front(&IncidentExchange::on_cut_off, this);
+  changes_ = list.changes.add([this](const Incident& incident) {
+    if (locator_ && is_cut_off(incident)) share_.after({});
     if (locator_) publish_.at(published_at_ + incident_step);
   });
   failures_ = view.remote_changes.add([this](const events::Member& row, MemberStatus before) {
     if (row.change == MemberEventKind::failed && member::is_live_status(before))
       list_.add_failure(row.name, "reported from another cell");
   });
+}
+
+IncidentExchange::~IncidentExchange() {
+  cell_locator_.on_cut_off = [](auto) {};
+}
+
+void IncidentExchange::share_cut_off() {
+  cell_locator_.share_cut_off(std::ranges::any_of(list_.open(Source::backbone), is_cut_off));
+  if (locator_ && std::ranges::any_of(list_.report().open, is_cut_off))
+    share_.after(incident_timeout);
+}
+
+// One bridge may only have a blocked port.
+void IncidentExchange::on_cut_off(std::span<const Endpoint> reporters) {
+  const std::vector<Endpoint> bridges =
+      reporters.empty() ? std::vector<Endpoint>() : topology_.bridges();
+  const auto count = std::ranges::count_if(
+      bridges, [&](const Endpoint& bridge) { return std::ranges::count(reporters, bridge) > 0; });
+  if (2 * count <= std::ssize(bridges)) return list_.set(Source::bridges, {});
+  Incident incident =
+      make_incident(incidents::Kind::cut_off, topology_.options().cell,
+                    member::format_text("{} of {} bridges report it", count, bridges.size()));
+  incident.members = {topology_.cell().name()};
+  incident.affected = topology_.cell().mirror().living();
+  list_.set(Source::bridges, {incident});
 }
 
 void IncidentExchange::publish() {

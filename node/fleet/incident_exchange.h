@@ -27,7 +27,8 @@ class IncidentExchange {
 
   // The arguments must outlive this object. Create it before the backbone starts.
   IncidentExchange(Topology& topology, Channels& channels, Roster& roster, View& view,
-                   incidents::List& list);
+                   incidents::List& list, incidents::Locator& cell_locator);
+  ~IncidentExchange();
 
   // Passes the fleet's report with this member's own to `done`, during this call or within a few
   // seconds. Concurrent requests share a call. Report::incomplete explains a missing directory.
@@ -39,6 +40,8 @@ class IncidentExchange {
     Instant at;
     std::size_t bytes = 0;
   };
+  void share_cut_off();
+  void on_cut_off(std::span<const Endpoint> reporters);
   void publish();
   void receive(Bytes request, Reply& reply);
   void merge_cells();
@@ -50,6 +53,7 @@ class IncidentExchange {
   Channels& channels_;
   Roster& roster_;
   incidents::List& list_;
+  incidents::Locator& cell_locator_;
   member::Context& context_ = channels_.context();
   std::unique_ptr<incidents::Locator> locator_;              // while the backbone runs
   std::pair<std::string, std::vector<Endpoint>> published_;  // the last request, and its recipients
@@ -60,7 +64,7 @@ class IncidentExchange {
   std::unique_ptr<Call> call_;
   CallServer report_server_, cell_server_;
   member::Timer publish_{context_, [this] { publish(); }},
-      merge_{context_, [this] { merge_cells(); }};
+      merge_{context_, [this] { merge_cells(); }}, share_{context_, [this] { share_cut_off(); }};
   member::CallbackHandle backbone_, changes_, failures_;
 };
 

@@ -8,7 +8,7 @@
 
 namespace starling::incidents {
 
-enum class Source : std::uint8_t { cluster, backbone, other_cells, node, host };
+enum class Source : std::uint8_t { cluster, backbone, bridges, other_cells, node, host };
 
 class List {
  public:

@@ -213,6 +213,7 @@ Incident Locator::isolation(std::string_view evidence) const {
   Incident incident = options_.source == Source::backbone
                           ? make_incident(Kind::cut_off, own_cell(), text)
                           : make_incident(Kind::isolated, member_.name(), text);
+  if (options_.source == Source::backbone) return incident;  // Source::bridges counts the cell
   incident.members = {member_.name()};
   incident.affected = 1;
   return incident;
@@ -273,6 +274,22 @@ void Locator::conclude(const Census& census) {
   if (isolated_) incidents = {isolation(lost_zones)};
   list_.set(options_.source, std::move(incidents),
             static_cast<int>(census.slowest / spread_per_hold) + 1);
+  std::vector<Endpoint> cut_off;
+  for (const DegradedPath& path : paths) {
+    if (path.observer != path.target || isolated_) continue;
+    const auto host = std::ranges::find(census.hosts, path.target, &Host::id);
+    if (host != census.hosts.end())
+      cut_off.push_back(
+          row_of(census, static_cast<std::size_t>(host - census.hosts.begin())).endpoint);
+  }
+  on_cut_off(cut_off);
+}
+
+member::MemberView Locator::row_of(const Census& census, std::size_t host) const {
+  member::MemberView found;
+  member::MembersMirror::Walk walk(census.rows[host]);
+  member_.mirror().visit_more(walk, 1, [&](const member::MemberView& row) { found = row; });
+  return found;
 }
 
 bool Locator::explains(std::string_view observer, std::string_view member) const {
@@ -281,12 +298,7 @@ bool Locator::explains(std::string_view observer, std::string_view member) const
 
 void Locator::describe(const Census& census, const Finding& finding,
                        std::vector<Incident>& out) const {
-  const auto name_of = [&](std::uint32_t host) {
-    std::string name;
-    member::MembersMirror::Walk walk(census.rows[host]);
-    member_.mirror().visit_more(walk, 1, [&](const member::MemberView& row) { name = row.name; });
-    return name;
-  };
+  const auto name_of = [&](std::uint32_t host) { return std::string(row_of(census, host).name); };
   const bool backbone = options_.source == Source::backbone;
   std::vector<std::uint32_t> affected = finding.failed;
   std::string evidence =

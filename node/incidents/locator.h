@@ -27,6 +27,14 @@ class Locator final : member::Service {
   static TraceSet traces();
   // Returns true if a suspect other than the member explains its degraded path from `observer`.
   bool explains(std::string_view observer, std::string_view member) const;
+  // Tells the cell whether this bridge is cut off from the backbone, as a path to itself. Repeat
+  // `true` at each path_report_interval.
+  void share_cut_off(bool cut_off) {
+    gossip_.report(member_.name(), cut_off ? PathState::unreachable : PathState::healthy, false);
+  }
+
+  // After each evaluation, reports the addresses of the members that share `true`.
+  std::function<void(std::span<const Endpoint>)> on_cut_off = [](auto) {};
 
  private:
   struct Census;
@@ -45,6 +53,7 @@ class Locator final : member::Service {
   void describe(const Census& census, const Finding& finding, std::vector<Incident>& out) const;
   Incident isolation(std::string_view evidence) const;
   std::string_view own_cell() const;
+  member::MemberView row_of(const Census& census, std::size_t host) const;
 
   member::Member& member_;
   member::Context& context_ = member_.context();

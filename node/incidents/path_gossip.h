@@ -53,6 +53,8 @@ class PathGossip {
   ~PathGossip() { member_.direct().read({DirectMessageKind::shared_paths}, {}); }
 
   void on_trace(const events::Trace& trace);
+  // Shares a path from this member. Repeat it at each path_report_interval.
+  void report(std::string_view target, PathState state, bool narrow);
 
   std::vector<DegradedPath> degraded() const;
   std::uint64_t key_max() const;  // see Evidence
@@ -62,7 +64,6 @@ class PathGossip {
     SharedPath path;
     Instant expires_at;
   };
-  void report(std::string_view target, PathState state, bool narrow);
   void merge(const SharedPath& path);
   void push();
 

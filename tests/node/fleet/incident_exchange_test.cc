@@ -72,5 +72,33 @@ TEST_F(IncidentExchangeTest, CellThatLeavesAfterACrashIsNotDown) {
   EXPECT_EQ(open_at(1), Titles{});
 }
 
+TEST_F(IncidentExchangeTest, EveryMemberOfACutOffCellKnowsItBeforeAnyFailure) {
+  ASSERT_TRUE(form("Aaaabbcc"));
+  const auto own = [this](std::size_t machine) {
+    return titles_of(host(machine)->node.incident_list.report().open);
+  };
+  std::vector<member::CallbackHandle> handles;
+  std::size_t failures = 0;
+  for (std::size_t machine = 0; machine < 4; ++machine) {
+    handles.push_back(fleet_at(machine).view.remote_changes.add(
+        [&, machine](const events::Member& row, MemberStatus) {
+          if (row.change != MemberEventKind::failed) return;
+          ++failures;
+          EXPECT_EQ(own(machine), Titles{"cut-off a"}) << machine;
+        }));
+  }
+  cut_off(4);
+  run_for(3min);
+  EXPECT_EQ(failures, 16u);
+  world.links().heal_all();
+  run_for(1min);
+  for (std::size_t machine = 0; machine < 4; ++machine) {
+    EXPECT_EQ(own(machine), Titles{});
+    EXPECT_EQ(std::ranges::count(host(machine)->node.incident_list.report().ended, "cut-off",
+                                 &incidents::Incident::kind),
+              1);
+  }
+}
+
 }  // namespace
 }  // namespace starling::fleet
