@@ -46,8 +46,10 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
     if (backbone == nullptr) return list_.set(Source::backbone, {});
     locator_ = std::make_unique<incidents::Locator>(
         *backbone, list_,
-        incidents::Locator::Options{.source = Source::backbone,
-                                    .seed = topology_.options().seed + 1});
+        incidents::Locator::Options{
+            .source = Source::backbone,
+            .seed = topology_.options().seed + 1,
+            .cell_size = [](const member::MemberView& row) { return summary_of(row).alive; }});
     if (!list_.report().open.empty()) publish_.after(incident_timeout);
   });
   cell_locator.on_cut_off = std::bind_front(&IncidentExchange::on_cut_off, this);

@@ -328,8 +328,15 @@ void Locator::describe(const Census& census, const Finding& finding,
   };
   const auto add = [&](Kind kind, std::string_view subject) {
     Incident& incident = out.emplace_back(make_incident(kind, subject, evidence));
+    std::map<std::uint32_t, std::uint64_t> cells;  // the largest size that a bridge has published
     for (const std::uint32_t host : affected) {
-      incident.affected += census.members[host];
+      std::uint64_t members = census.members[host];
+      if (backbone) {
+        std::uint64_t& counted = cells[census.hosts[host].rack];
+        members = std::max(counted, options_.cell_size(row_of(census, host))) - counted;
+        counted += members;
+      }
+      incident.affected += members;
       if (incident.members.size() < Incident::members_max)
         incident.members.push_back(name_of(host));
     }

@@ -18,6 +18,8 @@ class Locator final : member::Service {
     // On the backbone, cells take the place of racks, and report their hosts themselves.
     Source source = Source::cluster;
     std::uint64_t seed = 0;
+    // On the backbone, returns the members of a cell according to one of its bridges.
+    std::uint64_t (*cell_size)(const member::MemberView&) = nullptr;
   };
   // The references must outlive the locator. Create it before the first poll of the member.
   Locator(member::Member& member, List& list, Options options);

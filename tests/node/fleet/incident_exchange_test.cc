@@ -100,5 +100,13 @@ TEST_F(IncidentExchangeTest, EveryMemberOfACutOffCellKnowsItBeforeAnyFailure) {
   }
 }
 
+TEST_F(IncidentExchangeTest, LostCellCountsAllOfItsMembers) {
+  ASSERT_TRUE(form("Aabbcccc"));
+  for (const std::size_t machine : {4, 5, 6, 7}) cut_power(machine);
+  run_for(30s);
+  ASSERT_EQ(open_at(1), Titles{"cell-down c"});
+  EXPECT_EQ(report_at(1).open[0].affected, 4u);
+}
+
 }  // namespace
 }  // namespace starling::fleet
