@@ -5,6 +5,7 @@ node_sources = files(
   'incidents/localize.cc',
   'incidents/locator.cc',
   'incidents/path_gossip.cc',
+  'incidents/racks.cc',
   'limits/monitor.cc',
   'limits/table.cc',
   'kv/kv_file_format.cc',

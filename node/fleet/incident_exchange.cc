@@ -52,6 +52,10 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
             .cell_size = [](const member::MemberView& row) { return summary_of(row).alive; }});
     if (!list_.report().open.empty()) publish_.after(incident_timeout);
   });
+  if (topology.options().directory) {
+    racks_.emplace(view.members(), [this] { merge_.after(merge_pause_); });
+    list.judge = std::bind_front(&incidents::Racks::judge, &*racks_);
+  }
   cell_locator.on_cut_off = std::bind_front(&IncidentExchange::on_cut_off, this);
   changes_ = list.changes.add([this](const Incident& incident) {
     if (locator_ && is_cut_off(incident)) share_.after({});
@@ -65,6 +69,7 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
 
 IncidentExchange::~IncidentExchange() {
   cell_locator_.on_cut_off = [](auto) {};
+  list_.judge = nullptr;
 }
 
 void IncidentExchange::share_cut_off() {
@@ -132,7 +137,8 @@ void IncidentExchange::receive(Bytes request, Reply& reply) {
   } else if (message->cell != topology_.options().cell && !message->open.empty()) {
     cells_[message->cell] = {std::move(message->open), context_.host.now(), request.size()};
   }
-  merge_.after(incident_step + static_cast<int>(bytes) * merge_pause_per_byte);
+  merge_pause_ = incident_step + static_cast<int>(bytes) * merge_pause_per_byte;
+  merge_.after(merge_pause_);
   reply.finish();
 }
 
@@ -143,7 +149,9 @@ void IncidentExchange::merge_cells() {
   std::vector<Incident> all;
   for (const auto& [cell, received] : cells_)
     all.insert(all.end(), received.open.begin(), received.open.end());
+  racks_->judge(all);  // before many hosts become one incident
   list_.set(Source::other_cells, std::move(all));
+  list_.update();
   if (!cells_.empty()) merge_.after(incident_refresh_interval);
 }
 
@@ -197,6 +205,15 @@ void IncidentExchange::finish(Report remote) {
   call_ = nullptr;
   // The directory has the whole of an incident, and this member the cause of a failure in its cell.
   Report own = list_.report();
+  std::erase_if(own.open, [&](const Incident& part) {
+    if (!part.is_about_failed_hosts() || part.members.empty()) return false;
+    const auto row = topology_.cell().mirror().find(part.members.front());
+    return row && std::ranges::any_of(remote.open, [&](const Incident& whole) {
+             return whole.is_about_failed_hosts() &&
+                    (whole.subject == row->name || whole.subject == incidents::many_subjects ||
+                     whole.subject == incidents::rack_name(row->tags));
+           });
+  });
   std::swap(own.failures, remote.failures);
   remote.merge(own);
   for (const Done& done : std::exchange(waiting_, {})) done(remote);

@@ -7,6 +7,7 @@
 
 #include "node/fleet/view.h"
 #include "node/incidents/locator.h"
+#include "node/incidents/racks.h"
 
 namespace starling::fleet {
 
@@ -60,6 +61,8 @@ class IncidentExchange {
   Instant published_at_{};
   std::list<Call> publications_;
   std::map<std::string, Received> cells_;  // on a directory
+  std::optional<incidents::Racks> racks_;  // on a directory
+  Duration merge_pause_ = std::chrono::seconds(1);
   std::vector<Done> waiting_;
   std::unique_ptr<Call> call_;
   CallServer report_server_, cell_server_;

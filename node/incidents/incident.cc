@@ -90,9 +90,8 @@ Incident make_incident(Kind kind, std::string_view subject, std::string_view evi
   subject = subject.substr(0, Incident::text_bytes_max / 2);
   const KindInfo& info = info_of(kind);
   return {std::string(info.name), std::string(subject),
-          subject == many_subjects
-              ? member::format_text("More than {} {} incidents", subjects_max, info.name)
-              : member::format_text(info.summary, subject),
+          subject == many_subjects ? member::format_text("Many {} incidents", info.name)
+                                   : member::format_text(info.summary, subject),
           std::string(evidence.substr(0, Incident::text_bytes_max))};
 }
 

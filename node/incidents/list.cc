@@ -63,6 +63,7 @@ void List::update() {
     for (const auto& [incident, opens_at] : findings)
       opens_at <= now ? report_.open.push_back(incident) : update_.at(opens_at);
   }
+  if (judge) judge(report_.open);
   combine(report_.open);
   for (const Incident& incident : report_.open) {
     if (std::erase_if(earlier, same_as(incident)) > 0) continue;

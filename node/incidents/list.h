@@ -18,6 +18,8 @@ class List {
   // Replaces the findings of a source. One with a start time has already been held elsewhere.
   // `patience` multiplies the hold time of a host or rack that is down.
   void set(Source source, std::vector<Incident> findings, int patience = 1);
+  // Call if the result of `judge` may have changed.
+  void update();
   void add_failure(std::string_view member, std::string cause);
 
   // Report::now_us is not set.
@@ -27,13 +29,14 @@ class List {
 
   // Reports the start and the end of each incident. A callback must not call set().
   member::CallbackList<const Incident&> changes;
+  // If set, it rewrites the open findings before they are combined.
+  std::function<void(std::vector<Incident>&)> judge;
 
  private:
   struct Finding {
     Incident incident;
     Instant opens_at;
   };
-  void update();
 
   member::Context& context_;
   std::map<Source, std::vector<Finding>> findings_;  // combine() bounds each

@@ -37,8 +37,7 @@ void add_failures(const Evidence& evidence, std::vector<Finding>& findings) {
         ++group->second.total;
     }
     for (auto& [number, group] : groups) {
-      if (number != 0 && group.total >= evidence.group_hosts_min &&
-          100 * group.failed.size() >= evidence.failed_percent_min * group.total) {
+      if (number != 0 && evidence.is_down(group.failed.size(), group.total)) {
         findings.push_back({.kind = kind,
                             .subject = number,
                             .failed = std::move(group.failed),

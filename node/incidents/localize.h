@@ -34,6 +34,10 @@ struct Evidence {
   std::uint64_t key_max = UINT64_MAX;  // the state of the paths with a higher key is unknown
   // A rack or zone is down if it has this many hosts, and this share of them has failed.
   std::size_t group_hosts_min = 2, failed_percent_min = 80;
+
+  bool is_down(std::size_t failed, std::size_t all) const {
+    return all >= group_hosts_min && 100 * failed >= failed_percent_min * all;
+  }
 };
 
 struct Finding {

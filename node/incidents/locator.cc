@@ -4,6 +4,7 @@
 
 #include "core/swim/tree_position.h"
 #include "core/swim/versions.h"
+#include "node/incidents/racks.h"
 #include "node/member/mirror/tag_text.h"
 
 namespace starling::incidents {
@@ -61,7 +62,8 @@ struct Locator::Census {
     ++members[index];
     if (hosted) return;
     const bool by_cell = locator.options_.source == Source::backbone;
-    const std::string_view zone = tag(zone_tag), rack = tag(by_cell ? "cell" : rack_tag);
+    const std::string_view zone = tag(zone_tag);
+    const std::string rack = by_cell ? std::string(tag("cell")) : rack_name(row.tags);
     if (members[index] > 1) rows[index] = *locator.member_.mirror().row_of(row.name);
     const SwimOptions& swim = locator.member_.engine().options().swim;
     const bool observes = (row.versions.abilities & ability_heartbeats) != 0;
@@ -73,9 +75,7 @@ struct Locator::Census {
         .id = host_id(row.name),
         // A cell is only a part of its zone.
         .zone = by_cell || locator.context_.fleet == nullptr ? zones.number_of(zone) : 0,
-        .rack = by_cell || rack.empty() || zone.empty()
-                    ? racks.number_of(rack)
-                    : racks.number_of(format_text("{}/{}", zone, rack)),
+        .rack = racks.number_of(rack),
         .failed = has_failed,
         .observes = observes,
         .observed = static_cast<bool>(time)};

@@ -10,8 +10,6 @@
 
 namespace starling::incidents {
 
-inline constexpr std::string_view rack_tag = "rack";
-
 class Locator final : member::Service {
  public:
   struct Options {

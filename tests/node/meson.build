@@ -27,6 +27,7 @@ node_tests = files(
   'incidents/list_test.cc',
   'incidents/localize_test.cc',
   'incidents/locator_test.cc',
+  'incidents/racks_test.cc',
   'incidents/path_gossip_test.cc',
   'kv/kv_file_format_test.cc',
   'kv/kv_messages_test.cc',
