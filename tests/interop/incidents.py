@@ -131,6 +131,7 @@ def incident_is_the_same_in_every_display(stage):
     expect_text(stage, page, "#failures", "Web-5 failed: ")
     expect_text(stage, page, "#labels", "eu/r1")
     expect_text(stage, page, "#chosen", "rack=r2")
+    expect_text(stage, page, "#tiles", f"{agents[3].address}:")
     take_screenshots(stage, page, "incident")
     for text, found in (("web-1", "Web-1"), (f"{agents[3].address}:", "Web-3"), ("RACK=r0", "Web-0")):
         page.run(f"$('find').value = {text!r}; $('find').oninput()")

@@ -68,6 +68,7 @@ class Cluster:
             self.group = bytes(row // 1000 % 3 for row in range(members))
             self.states[-3000:] = [FAILED] * 3000
             self.states[7000:7030] = [FAILED] * 30
+        self.down = []
         if scene == "trouble":
             for row in self.rng.sample(range(members), max(1, members // 1500)):
                 self.states[row] = FAILED
@@ -201,6 +202,16 @@ class Cluster:
             points.append([self.members - round(value), round(value), suspected * noise])
         return {"every_s": 10, "last_s_ago": 3, "columns": ["alive", "failed", "suspicions"], "points": points}
 
+    def incidents(self):
+        """Returns one incident for each member in `down`."""
+        cause, report = "it stopped acking heartbeats", {"open": [], "ended": [], "failures": []}
+        for number, name in enumerate(self.down):
+            at = 10**9 - (number + 1) * 47 * 10**6
+            texts = {"kind": "host-down", "subject": name, "severity": "warning", "summary": f"Host {name} is down"}
+            report["open"].append(dict(texts, evidence=cause, members=[name], affected=1, started_us=at, ended_us=0))
+            report["failures"].append({"member": name, "cause": cause, "at_us": at})
+        return dict(report, incomplete="", now_us=10**9)
+
     def suspicions(self):
         now = time.time()
         with self.lock:
@@ -264,7 +275,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             row = cluster.row(urllib.parse.unquote(url.path.removeprefix("/v1/members/")))
             self.respond({"error": "no such member"}, status=404) if row is None else self.respond(cluster.explain(row))
         elif url.path == "/v1/incidents":
-            self.respond({"open": [], "ended": [], "failures": [], "incomplete": "", "now_us": 0})
+            self.respond(cluster.incidents())
         elif url.path in ("/v1/cells", "/v1/history", "/v1/suspicions"):
             self.respond(getattr(cluster, url.path.removeprefix("/v1/"))())
         elif url.path == "/v1/services":
@@ -359,6 +370,7 @@ def take_screenshots(directory):
     program = consumers.program("chromium-headless-shell", "usr/lib/chromium/chromium-headless-shell")
     for name, dark, members in (("page-light", False, 1000), ("page-dark", True, 1000)):
         cluster = Cluster(members, "trouble")
+        cluster.down = [cluster.name(row) for row in range(members) if cluster.states[row] == FAILED]
         server = Server(cluster)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         with tempfile.TemporaryDirectory() as home, chromium.Browser(
