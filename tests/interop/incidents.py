@@ -2,6 +2,7 @@
 import json
 import os
 import random
+import signal
 import time
 
 import consumers
@@ -159,3 +160,30 @@ def alerts_in_cells_fire_only_for_a_lost_zone(stage):
     for agent, _ in europe:
         expect_incidents(stage, agent, ["zone-down us"], 30)
     expect_alerts(stage, [client, europe[0][1]], ["us"])
+
+
+@check(60)
+def status_lists_a_service_without_instances(stage):
+    """An agent without DNS or HTTP has the incident until an instance is up."""
+    agent = stage.started("starling", tags={"svc.web": "80 down"})
+    expect_incidents(stage, agent, ["service-down web"], 20)
+    agent.cli("tags", "-set", "svc.web=80", by="starling")
+    expect_incidents(stage, agent, [], 20)
+
+
+@check(60)
+def default_detection_finds_a_crash_and_tolerates_a_pause(stage):
+    """No agent has an option. Hosted members survive the pause of their gateway, and fail with its crash."""
+    agents = [stage.started("starling")]
+    agents.append(stage.started("starling", join=agents[:1]))
+    gateway = stage.started("starling", join=agents[:1], args=["-host-members=device:3"])
+    await_heartbeats(stage, [*agents, gateway])
+    gateway.signal(signal.SIGSTOP)
+    time.sleep(3)
+    gateway.signal(signal.SIGCONT)
+    time.sleep(3)
+    report = json.loads(agents[0].cli("status", "-format=json", by="starling").stdout)
+    expect_equal(report["failures"], [], "the failures after a pause")
+    gateway.kill()
+    for name in gateway.name, "device-0003":
+        stage.expect_status(agents, name, "failed", 3)

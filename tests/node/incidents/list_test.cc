@@ -32,5 +32,20 @@ TEST(IncidentList, WrongClockIsListedOnlyAtItsMemberUntilItIsCorrected) {
   EXPECT_EQ(site.anywhere(), Titles{});
 }
 
+TEST(OwnFaults, FullDiskAndMissingSeedAreIncidentsUntilTheyAreRepaired) {
+  node::NodeCluster cluster;
+  const auto open = [&] { return titles_of(cluster.host(1)->node.incident_list.report().open); };
+  cluster.start(1, {.options = {.retry_join = {"n000"}}});
+  cluster.run_for(40s);
+  EXPECT_EQ(open(), Titles{"not-ready n001"});
+  cluster.disk(1).full = true;
+  cluster.start(0);
+  cluster.run_for(1min);
+  EXPECT_TRUE(open().contains("disk n001"));
+  cluster.disk(1).full = false;
+  cluster.run_for(1min);
+  EXPECT_EQ(open(), Titles{});
+}
+
 }  // namespace
 }  // namespace starling::incidents
