@@ -31,7 +31,11 @@ LeaveNotices::LeaveNotices(Channels& channels, member::MembersMirror& rows, OnNo
                .handler = [this](Bytes request, const auto& reply) { serve(request, *reply); }}),
       expire_(channels.context(), [this] { expire(); }),
       joins_(rows.changes().add([this](const auto& change) {
-        if (change.event.change == MemberEventKind::join) notices_.erase(change.event.endpoint);
+        const auto found = notices_.find(change.event.endpoint);
+        if (change.event.change != MemberEventKind::join || found == notices_.end()) return;
+        // The join of a hosted member must not cancel the inquiry about its host.
+        if (found->second.name == change.event.name || !found->second.inquiry)
+          notices_.erase(found);
       })) {
   expire();
 }
@@ -53,8 +57,7 @@ bool LeaveNotices::overrules(const member::MemberView& row, std::function<void()
   Notice& notice = found->second;
   notice.inquiry = nullptr;
   notice.accepted = member::is_live_status(row.status);
-  if (row.status != MemberStatus::alive)
-    return notice.accepted || row.status == MemberStatus::failed;
+  if (row.status != MemberStatus::alive) return notice.accepted;
   // A leave cannot be canceled, so only a new process accepts this call.
   const auto end = [&notice, on_return](std::string_view) {
     notice.inquiry = nullptr;

@@ -509,6 +509,7 @@ void View::connect(Feed& feed, const Endpoint& server) {
 
 void View::disconnect(Feed& feed, Duration retry_delay) {
   feed.channel = nullptr;
+  feed.held.clear();
   std::erase(waiting_, &feed);
   if (std::exchange(feed.current, false)) accept_notices(feed);
   stale_ = true;
@@ -556,6 +557,7 @@ void View::apply_message(Feed& feed, Bytes message) {
 }
 
 void View::apply_row(Feed& feed, const FeedRow& row) {
+  if (!feed.held.empty()) feed.held.erase(std::string(row.name));
   // A directory's copy of this agent's cell is never newer than the agent's own.
   if (feed.cell.empty() && find_tag(row.tags, cell_tag) == topology_.options().cell)
     return apply({&feed, feed.attempts}, {.name = row.name});
@@ -565,13 +567,12 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
     return context_.log.refused("limit:directory_rows")
         .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());
   }
-  if (is_outdated(feed, row)) {
+  if (is_outdated(feed, row) || yields_to_notice(feed, row)) {
     sources_[*rows_->row_of(row.name)].attempt = feed.attempts;
     // A bridge sends the row again by itself, after its roll call.
     if (feed.cell.empty() && row.status != MemberStatus::failed) outdated_.emplace(row.name);
     return;
   }
-  if (yields_to_notice(feed, row)) return;
   apply({&feed, feed.attempts, row.retained, row.age_ms == FeedRow::age_unknown}, row);
 }
 
@@ -638,18 +639,26 @@ void View::accept_notices(const Feed& feed) {
 }
 
 bool View::yields_to_notice(Feed& feed, const FeedRow& row) {
-  if (!notices_ || !notices_->has(row.endpoint)) return false;
+  if (!notices_ || (row.status != MemberStatus::failed && !notices_->has(row.endpoint)))
+    return false;
   const auto index = rows_->row_of(row.name);
   if (!index || sources_[*index].feed != &feed) return false;
+  // The cell may have missed the leave.
+  if (const member::MemberView listed = row_at(*index); row.status == MemberStatus::failed)
+    return listed.status == MemberStatus::left && listed.endpoint == row.endpoint;
   // Handlers must see a leave and a return, also if the feed has skipped the leave.
   if (row.status == MemberStatus::alive) accept_notice(*index);
-  return notices_->overrules(
-      row, [this, cell = std::string(feed.cell), attempt = feed.attempts, held = encode_row(row)] {
-        const auto source = feeds_.find(cell);
-        const auto alive = read_message<FeedRow>(as_bytes(held));
-        if (alive && source != feeds_.end() && source->second.attempts == attempt)
-          apply({&source->second, attempt}, *alive);
-      });
+  const auto release = [this, name = std::string(row.name)] {
+    if (!is_remote(name)) return;
+    Feed& source = *sources_[*rows_->row_of(name)].feed;
+    const auto held = source.held.extract(name);
+    if (!held) return;
+    if (const auto alive = read_message<FeedRow>(as_bytes(held.mapped())))
+      apply({&source, source.attempts}, *alive);
+  };
+  if (!notices_->overrules(row, release)) return false;
+  feed.held.emplace(row.name, encode_row(row));
+  return true;
 }
 
 bool View::is_leaving(const member::MemberView& row) const {
