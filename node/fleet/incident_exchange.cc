@@ -9,6 +9,8 @@ using incidents::Source;
 
 constexpr Duration incident_step = std::chrono::milliseconds(250),
                    incident_timeout = std::chrono::seconds(1);
+// By default, the backbone replaces a paused bridge long before its cell would fail it.
+constexpr Duration tolerated_pause = std::chrono::seconds(4);
 // A directory forgets a cell's incidents after three of these.
 constexpr Duration incident_refresh_interval = std::chrono::seconds(20);
 // A thousand cells with 16 failed hosts each take half of this, and are merged every 2 s.
@@ -44,11 +46,16 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
   backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
     locator_ = nullptr;
     if (backbone == nullptr) return list_.set(Source::backbone, {});
+    member::Member& cell = topology_.cell();
+    const bool has_time =
+        detect_time_from(find_tag(cell.mirror().find(cell.name())->tags, detect_tag).value_or(""))
+            .has_value();
     locator_ = std::make_unique<incidents::Locator>(
         *backbone, list_,
         incidents::Locator::Options{
             .source = Source::backbone,
             .seed = topology_.options().seed + 1,
+            .hold_min = has_time ? Duration{} : tolerated_pause,
             .cell_size = [](const member::MemberView& row) { return summary_of(row).alive; }});
     if (!list_.report().open.empty()) publish_.after(incident_timeout);
   });

@@ -21,7 +21,7 @@ void add_newest(std::vector<Entry>& history, Entry entry) {
 
 }  // namespace
 
-void List::set(Source source, std::vector<Incident> findings, int patience) {
+void List::set(Source source, std::vector<Incident> findings, int patience, Duration hold_min) {
   if (findings.empty() && !findings_.contains(source)) return;
   combine(findings);
   const std::vector<Finding> earlier = std::move(findings_[source]);
@@ -39,7 +39,7 @@ void List::set(Source source, std::vector<Incident> findings, int patience) {
       const bool is_new = known == earlier.end();
       const Duration hold = info_of(kind_named(incident.kind)).hold *
                             (incident.is_about_failed_hosts() ? patience : 1);
-      opens_at = is_new ? now + hold : known->opens_at;
+      opens_at = is_new ? now + std::max(hold, hold_min) : known->opens_at;
       incident.started_us = is_new ? context_.time().us : known->incident.started_us;
     }
     findings_[source].push_back({std::move(incident), opens_at});

@@ -17,7 +17,7 @@ class List {
 
   // Replaces the findings of a source. One with a start time has already been held elsewhere.
   // `patience` multiplies the hold time of a host or rack that is down.
-  void set(Source source, std::vector<Incident> findings, int patience = 1);
+  void set(Source source, std::vector<Incident> findings, int patience = 1, Duration hold_min = {});
   // Call if the result of `judge` may have changed.
   void update();
   void add_failure(std::string_view member, std::string cause);

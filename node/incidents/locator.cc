@@ -172,7 +172,8 @@ void Locator::on_no_majority(std::string_view silent) {
     return;
   silent_.emplace(silent);
   no_majority_until_ = context_.host.now() + no_majority_lifetime;
-  if (!std::exchange(isolated_, true)) list_.set(options_.source, {isolation("")});
+  if (!std::exchange(isolated_, true))
+    list_.set(options_.source, {isolation("")}, 1, options_.hold_min);
   schedule();
 }
 
@@ -273,7 +274,7 @@ void Locator::conclude(const Census& census) {
   has_findings_ = isolated_ || !census.failed.empty() || !paths.empty();
   if (isolated_) incidents = {isolation(lost_zones)};
   list_.set(options_.source, std::move(incidents),
-            static_cast<int>(census.slowest / spread_per_hold) + 1);
+            static_cast<int>(census.slowest / spread_per_hold) + 1, options_.hold_min);
   std::vector<Endpoint> cut_off;
   for (const DegradedPath& path : paths) {
     if (path.observer != path.target || isolated_) continue;

@@ -16,6 +16,7 @@ class Locator final : member::Service {
     // On the backbone, cells take the place of racks, and report their hosts themselves.
     Source source = Source::cluster;
     std::uint64_t seed = 0;
+    Duration hold_min{};  // of any finding
     // On the backbone, returns the members of a cell according to one of its bridges.
     std::uint64_t (*cell_size)(const member::MemberView&) = nullptr;
   };

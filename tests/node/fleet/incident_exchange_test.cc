@@ -39,7 +39,7 @@ TEST_F(IncidentExchangeTest, EveryMemberListsAFailedHostOnceUntilItReturns) {
 TEST_F(IncidentExchangeTest, BothSidesNameACellThatIsCutOff) {
   ASSERT_TRUE(form("Aaabbbcc"));
   cut_off(6);
-  run_for(3s);
+  run_for(6s);
   EXPECT_EQ(open_at(4), Titles{"cell-down c"});
   run_for(2min);
   EXPECT_EQ(open_at(7), Titles{"cut-off c"});
@@ -106,6 +106,16 @@ TEST_F(IncidentExchangeTest, LostCellCountsAllOfItsMembers) {
   run_for(30s);
   ASSERT_EQ(open_at(1), Titles{"cell-down c"});
   EXPECT_EQ(report_at(1).open[0].affected, 4u);
+}
+
+TEST_F(IncidentExchangeTest, PauseOfThreeSecondsCausesNoFailureAndNoIncident) {
+  ASSERT_TRUE(form("Aaab"));
+  world.pause(sim::node_id(3));
+  run_for(3s);
+  world.resume(sim::node_id(3));
+  run_for(20s);
+  const incidents::Report report = report_at(3);
+  EXPECT_EQ(report.open.size() + report.ended.size() + report.failures.size(), 0u);
 }
 
 }  // namespace
