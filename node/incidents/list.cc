@@ -30,6 +30,7 @@ void List::set(Source source, std::vector<Incident> findings, int patience, Dura
   for (Incident& incident : findings) {
     // A sum continues its parts, and the other way round.
     const auto known = std::ranges::find_if(earlier, [&](const Finding& old) {
+      if (old.closes_at <= now) return false;
       return same_as(incident)(old.incident) ||
              (old.incident.kind == incident.kind &&
               (old.incident.subject == many_subjects || incident.subject == many_subjects));
@@ -44,6 +45,21 @@ void List::set(Source source, std::vector<Incident> findings, int patience, Dura
     }
     findings_[source].push_back({std::move(incident), opens_at});
   }
+  // When part of a rack returns, or more of it fails, the old incident lasts until the new one
+  // opens.
+  for (const Finding& old : earlier) {
+    if (!findings_.contains(source) || !old.is_open(now) ||
+        !(old.incident.is_about_failed_hosts() || kind_named(old.incident.kind) == Kind::zone_down))
+      continue;
+    std::vector<Finding>& current = findings_[source];
+    const auto heir = std::ranges::find_if(current, [&](const Finding& next) {
+      return next.opens_at > now && next.incident.is_about_failed_hosts() &&
+             next.incident.kind != old.incident.kind;
+    });
+    if (heir != current.end() &&
+        std::ranges::none_of(current, same_as(old.incident), &Finding::incident))
+      current.push_back({old.incident, old.opens_at, std::min(old.closes_at, heir->opens_at)});
+  }
   update();
 }
 
@@ -51,7 +67,7 @@ std::vector<Incident> List::open(Source source) const {
   std::vector<Incident> open;
   if (!findings_.contains(source)) return open;
   for (const Finding& finding : findings_.at(source)) {
-    if (finding.opens_at <= context_.host.now()) open.push_back(finding.incident);
+    if (finding.is_open(context_.host.now())) open.push_back(finding.incident);
   }
   return open;
 }
@@ -60,8 +76,11 @@ void List::update() {
   std::vector<Incident> earlier = std::exchange(report_.open, {});
   const Instant now = context_.host.now();
   for (const auto& [source, findings] : findings_) {
-    for (const auto& [incident, opens_at] : findings)
-      opens_at <= now ? report_.open.push_back(incident) : update_.at(opens_at);
+    for (const Finding& finding : findings) {
+      if (finding.is_open(now)) report_.open.push_back(finding.incident);
+      const Instant change = now < finding.opens_at ? finding.opens_at : finding.closes_at;
+      if (change > now && change != Instant::max()) update_.at(change);
+    }
   }
   if (judge) judge(report_.open);
   combine(report_.open);

@@ -35,7 +35,9 @@ class List {
  private:
   struct Finding {
     Incident incident;
-    Instant opens_at;
+    Instant opens_at, closes_at = Instant::max();
+
+    bool is_open(Instant now) const { return opens_at <= now && now < closes_at; }
   };
 
   member::Context& context_;

@@ -47,5 +47,15 @@ TEST(OwnFaults, FullDiskAndMissingSeedAreIncidentsUntilTheyAreRepaired) {
   EXPECT_EQ(open(), Titles{});
 }
 
+TEST(IncidentList, IsNeverEmptyWhilePartOfARackReturns) {
+  RackedSite site(18, 1, "");
+  site.stop(site.rack(0), false);
+  site.run_for(10s);
+  const std::size_t viewer = index_of(site.world.running_nodes().front());
+  site.boot(static_cast<std::size_t>(std::ranges::find(site.rack_of, 0u) - site.rack_of.begin()));
+  EXPECT_FALSE(site.within(20s, [&] { return site.open_at(viewer).empty(); }));
+  EXPECT_EQ(site.open_at(viewer).size(), 2u);
+}
+
 }  // namespace
 }  // namespace starling::incidents
