@@ -205,12 +205,13 @@ class Cluster:
     def incidents(self):
         """Returns one incident for each member in `down`."""
         cause, report = "it stopped acking heartbeats", {"open": [], "ended": [], "failures": []}
+        now = time.time_ns() // 1000
         for number, name in enumerate(self.down):
-            at = 10**9 - (number + 1) * 47 * 10**6
+            at = now - (number + 1) * 47 * 10**6
             texts = {"kind": "host-down", "subject": name, "severity": "warning", "summary": f"Host {name} is down"}
             report["open"].append(dict(texts, evidence=cause, members=[name], affected=1, started_us=at, ended_us=0))
             report["failures"].append({"member": name, "cause": cause, "at_us": at})
-        return dict(report, incomplete="", now_us=10**9)
+        return dict(report, incomplete="", now_us=now)
 
     def suspicions(self):
         now = time.time()
