@@ -44,6 +44,12 @@ bool BridgeExits::has_exited(const std::string& name, Instant since) {
   const auto entry = failed_.find(name);
   if (entry == failed_.end() || entry->second.at < since) return false;
   if (exit_seen_at_ < since && burst_ < topology_.backbone()->mirror().living()) return false;
+  return refuses(name);
+}
+
+bool BridgeExits::refuses(const std::string& name) {
+  const auto entry = failed_.find(name);
+  if (entry == failed_.end()) return false;
   Evidence& evidence = entry->second.evidence;
   if (evidence != Evidence::unsuspected || dials_ == exit_dials_max)
     return evidence == Evidence::exited;

@@ -19,6 +19,8 @@ class BridgeExits final : member::Service {
   // starts to find out, unless too many checks run. Ignores Serf cells, whose other members may
   // still run.
   bool has_exited(const std::string& name, Instant since);
+  // Like has_exited(), but also true behind a firewall that rejects connections.
+  bool refuses(const std::string& name);
 
  private:
   enum class Evidence : std::uint8_t { unsuspected, dialed, exited };

@@ -52,6 +52,10 @@ class RollCall {
   RollCall(RollCalls& calls, Options options);
   ~RollCall() { calls_.open_.erase(id_); }
 
+  bool is_fast() const { return options_.interval == fast_interval; }
+  // Continues with fast_interval.
+  void hurry() { timer_.after(options_.interval = fast_interval); }
+
  private:
   friend class RollCalls;
   void on_ack(std::size_t index);

@@ -318,6 +318,11 @@ void View::connect_feeds() {
       feed.present = {feed.server};
     } else if (feed.state == CellState::live) {
       if (!feed.roll_call && now >= feed.state_at + feed_retry_delay) call_roll(feed);
+      // A cell whose bridges all refuse connections has not merely paused.
+      if (feed.roll_call && !feed.roll_call->is_fast() && !feed.bridges.empty() &&
+          std::ranges::all_of(feed.bridges,
+                              [this](const auto& bridge) { return exits_->refuses(bridge.first); }))
+        feed.roll_call->hurry();
       if (feed.channel || !feed.roll_call) servers = feed.present;
     } else if (feed.state == CellState::copying) {
       if (!feed.copy && now >= feed.retry_at && copies++ < copying_feeds_max) copy_rows(feed);

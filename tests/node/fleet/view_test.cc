@@ -197,5 +197,11 @@ TEST_F(WholeFleetTest, DirectoryThatLagsRevivesNoMemberAtASubscriber) {
   EXPECT_TRUE(within(10s, [&] { return status_at(2, 5) == MemberStatus::alive; }));
 }
 
+TEST_F(WholeFleetTest, CrashOfACellDoesNotWaitForAToleratedPause) {
+  ASSERT_TRUE(form("Aaabbccc"));
+  for (const std::size_t machine : {5, 6, 7}) crash(machine);
+  EXPECT_TRUE(within(2s, [&] { return status_at(1, 7) == MemberStatus::failed; }));
+}
+
 }  // namespace
 }  // namespace starling::fleet
