@@ -33,6 +33,7 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
     : topology_(topology),
       channels_(channels),
       roster_(roster),
+      view_(view),
       list_(list),
       cell_locator_(cell_locator),
       report_server_(channels, {.kind = ChannelKind::incidents,
@@ -61,6 +62,7 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
   });
   if (topology.options().directory) {
     racks_.emplace(view.members(), [this] { merge_.after(merge_pause_); });
+    expired_ = view.cell_expired.add([this] { merge_.after(merge_pause_); });
     list.judge = std::bind_front(&incidents::Racks::judge, &*racks_);
   }
   cell_locator.on_cut_off = std::bind_front(&IncidentExchange::on_cut_off, this);
@@ -154,6 +156,18 @@ void IncidentExchange::merge_cells() {
     return now >= entry.second.at + 3 * incident_refresh_interval;
   });
   std::vector<Incident> all;
+  // A cell whose last bridge has left cannot report its failed hosts.
+  for (const std::string& cell :
+       locator_ ? locator_->left_cells() : std::set<std::string, std::less<>>()) {
+    for (const std::string& name : view_.failed_in_silent_cell(cell)) {
+      cells_.erase(cell);
+      all.push_back(
+          make_incident(incidents::Kind::host_down, name, "the rest of its cell has left"));
+      all.back().members = {name};
+      all.back().affected = 1;
+      merge_.after(2 * incident_timeout + merge_pause_);
+    }
+  }
   for (const auto& [cell, received] : cells_)
     all.insert(all.end(), received.open.begin(), received.open.end());
   racks_->judge(all);  // before many hosts become one incident

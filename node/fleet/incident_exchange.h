@@ -53,6 +53,7 @@ class IncidentExchange {
   Topology& topology_;
   Channels& channels_;
   Roster& roster_;
+  View& view_;
   incidents::List& list_;
   incidents::Locator& cell_locator_;
   member::Context& context_ = channels_.context();
@@ -68,7 +69,7 @@ class IncidentExchange {
   CallServer report_server_, cell_server_;
   member::Timer publish_{context_, [this] { publish(); }},
       merge_{context_, [this] { merge_cells(); }}, share_{context_, [this] { share_cut_off(); }};
-  member::CallbackHandle backbone_, changes_, failures_;
+  member::CallbackHandle backbone_, changes_, failures_, expired_;
 };
 
 }  // namespace starling::fleet

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "node/fleet/table_check.h"
+#include "node/incidents/path_gossip.h"
 #include "node/member/base/address_text.h"
 
 namespace starling::fleet {
@@ -262,6 +263,18 @@ std::vector<std::string> View::unreachable_cells() const {
   return cells;
 }
 
+std::vector<std::string> View::failed_in_silent_cell(std::string_view cell) const {
+  const auto feed = feeds_.find(cell);
+  if (feed == feeds_.end() || feed->second.state < CellState::retained) return {};
+  std::vector<std::string> names;
+  for (const std::uint32_t index : feed->second.rows) {
+    const member::MemberView row = row_at(index);
+    if (row.status == MemberStatus::failed && !incidents::is_hosted(row.versions))
+      names.emplace_back(row.name);
+  }
+  return names;
+}
+
 bool View::force_leave(std::string_view name, bool prune) {
   if (!is_remote(name)) return false;
   const std::uint32_t index = *rows_->row_of(name);
@@ -484,6 +497,7 @@ bool View::expire_cell(Feed& feed) {
   feed.loaded &= state != CellState::removed;
   ++feed.attempts;
   expire_rows(feed, state, confirmed);
+  cell_expired.notify();
   return true;
 }
 

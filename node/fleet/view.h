@@ -49,12 +49,16 @@ class View {
   std::vector<Endpoint> starling_members(std::string_view cell) const;
   // On a directory, returns the cells that have no live bridge.
   std::vector<std::string> unreachable_cells() const;
+  // On a directory, returns the failed agents of a cell that has ignored its roll call.
+  std::vector<std::string> failed_in_silent_cell(std::string_view cell) const;
   // On a directory, marks or removes a member that no cell lists any longer. Otherwise returns
   // false.
   bool force_leave(std::string_view name, bool prune);
 
   // Reports each change to a member of another cell, with its earlier status.
   member::CallbackList<const events::Member&, MemberStatus> remote_changes;
+  // Reports that failed_in_silent_cell() may have grown.
+  member::CallbackList<> cell_expired;
 
  private:
   // A live bridge returns a cell from any state to `live`.

@@ -28,6 +28,8 @@ class Locator final : member::Service {
   static TraceSet traces();
   // Returns true if a suspect other than the member explains its degraded path from `observer`.
   bool explains(std::string_view observer, std::string_view member) const;
+  // On the backbone, returns the cells that are not `cell-down` although they may have no bridge.
+  const std::set<std::string, std::less<>>& left_cells() const { return left_cells_; }
   // Tells the cell whether this bridge is cut off from the backbone, as a path to itself. Repeat
   // `true` at each path_report_interval.
   void share_cut_off(bool cut_off) {

@@ -69,6 +69,9 @@ TEST_F(IncidentExchangeTest, CellThatLeavesAfterACrashIsNotDown) {
   run_for(1min);
   for (const std::size_t machine : {3, 4}) exit(machine);
   run_for(2min);
+  EXPECT_EQ(open_at(1), Titles{"host-down n005"});
+  host(1)->node.force_leave("n005", false, [](const Error&) {});
+  run_for(20s);
   EXPECT_EQ(open_at(1), Titles{});
 }
 
