@@ -28,6 +28,9 @@ void set_custody(LogState& state, SenderLog& log, std::uint64_t end) {
 
 // An expired log is no longer repaired, so it matters only if no peer has ever had it.
 bool lacks_receipt(LogState& state, const OwnLog& own) {
+  // A bridge's announcements to its cell are no loss, because its successor repeats them.
+  if (own.log != nullptr && state.in_fleet() && !own.id.is_fleet() && own.log->head.event == 0)
+    return false;
   return own.log != nullptr && own.transferred < own.log->complete &&
          (own.log->checksum != 0 || unacked_packets(state, own) > 0);
 }

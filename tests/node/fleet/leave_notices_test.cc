@@ -121,5 +121,14 @@ TEST_F(WholeFleetTest, LeaveIsReportedAtOnceWhileItsCellHasNoFeed) {
   EXPECT_TRUE(within(300ms, [&] { return status_at(1, last) == MemberStatus::left; }));
 }
 
+TEST_F(WholeFleetTest, CellWithoutEventsLeavesWithoutAnErrorAfterACrash) {
+  ASSERT_TRUE(form("Aabbbbbb"));
+  crash(7);
+  run_for(3s);
+  for (std::size_t machine = 2; machine < 7; ++machine)
+    begin_exit(machine, node::Exit::leave, [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  EXPECT_TRUE(within(1min, [&] { return world.running_nodes().size() == 2; }));
+}
+
 }  // namespace
 }  // namespace starling::fleet
