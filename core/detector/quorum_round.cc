@@ -154,6 +154,8 @@ bool send_quorum_stream_ping(DetectorState& detector, Instant now, const QuorumP
                              Instant deadline) {
   Ping ping = target_ping(detector, probe);
   ping.digest_summary = {};
+  const Endpoint& own = detector.shard.options.advertise;
+  ping.source = {own.address.bytes(), own.port, detector.shard.representative_name()};
   std::array<std::byte, 2048> buffer;
   Writer out(buffer);
   encode(ping, out);

@@ -166,8 +166,13 @@ bool MergeSink::on_ping(const Ping& ping) {
   if (session_.kind != Session::Kind::inbound) return false;
   if (!ping.node.empty() && shard_.hosted.find(ping.node) == nullptr) return false;
   // A ping without a source is commands::PingMember, and not a probe.
-  shard_.join_evidence.listed |=
-      !ping.node.empty() && !ping.source.node.empty() && !shard_.hosted.find(ping.source.node);
+  if (!ping.node.empty() && !ping.source.node.empty() && !shard_.hosted.find(ping.source.node)) {
+    shard_.join_evidence.listed = true;
+    // Without UDP, this is the only sign of a restarted seed's cluster.
+    const Endpoint from{IpAddress(ping.source.address), ping.source.port};
+    if (!from.address.empty() && !shard_.members.find(hash_name(ping.source.node)))
+      shard_.unknown_prober = {from, now_};
+  }
   session_.message = Session::Message::ping;
   session_.ping_sequence = ping.sequence;
   return true;
