@@ -12,9 +12,11 @@
 #include "agent/base/machine_name.h"
 #include "agent/base/random_seed.h"
 #include "agent/config/changes.h"
+#include "agent/config/setup.h"
 #include "agent/config/shard_choice.h"
 #include "io/bind.h"
 #include "io/open.h"
+#include "io/storage/text_file.h"
 #include "io/thread/core_map.h"
 #include "node/member/base/go_text.h"
 
@@ -65,6 +67,7 @@ int Agent::run() {
   });
   if (!start_syslog()) return 1;
   out_.info("Starting starling agent...");
+  watch_credentials();
   read_files() ? find_seeds() : stop_with(1);
   loop_.run();
   shut_down();
@@ -85,6 +88,9 @@ bool Agent::read_files() {
   }
   files_ = std::move(*files);
   const io::StatePaths paths = state_paths(config_);
+  const auto notice = save_setup(config_, paths.keyring, files_.keyring);
+  if (!notice) return failed(notice.error());
+  if (!notice->empty()) out_.info(*notice);
   if (const auto key = decode_key(config_.encrypt_key);
       key && !files_.keyring.empty() && !files_.keyring.contains(*key))
     out_.warn("Warning: ignoring -encrypt, because the keys were rotated; they are in " +
@@ -160,7 +166,7 @@ bool Agent::open_transports() {
   if (checked->shards > 1) io_reason_ += fmt::format(", {} shards", checked->shards);
   addresses_.bind = opened->front().transport->bound();
   const auto advertise = advertised(addresses_, addresses_.bind, io::interface_addresses());
-  if (!advertise) return failed(advertise.error());
+  if (!advertise) return failed(advertise.error() + ", or try -dev");
   if (!advertise->warning.empty()) out_.warn(advertise->warning);
   advertise_ = advertise->endpoint;
   for (io::Opened& each : *opened) transports_.push_back(std::move(each.transport));
@@ -247,12 +253,14 @@ void Agent::start_components(const EngineOptions& options) {
               },
           .seed = random_seed()},
       options, std::exchange(files_.map, std::nullopt));
-  const auto add_stats = [this](Tags& numbers) {
-    transport_monitor_.add_stats(numbers);
-    numbers["rpc_clients"] = std::to_string(rpc_ ? rpc_->clients() : 0);
-    if (servers_) servers_->add_stats(numbers);
-    if (cells_) cells_->add_stats(numbers);
-    numbers["handler_events_dropped"] = std::to_string(router_->handler_stats().dropped);
+  const auto collect = [this](MetricSink& sink) {
+    transport_monitor_.collect(sink);
+    sink.detail("rpc_clients", rpc_ ? rpc_->clients() : 0);
+    if (servers_) servers_->collect(sink);
+    if (cells_) cells_->collect(sink);
+    sink.add("starling_handler_events_dropped_total", router_->handler_stats().dropped,
+             "Handler runs that were skipped because the handler's backlog was full, or because "
+             "an ordered event's name was too long for the environment.");
   };
   backend_ = std::make_unique<AgentBackend>(
       AgentBackend::Parts{
@@ -264,7 +272,7 @@ void Agent::start_components(const EngineOptions& options) {
           .engine = *engine_,
           .node = *node_,
           .member_services = *member_services_,
-          .add_stats = add_stats,
+          .collect = collect,
           .on_end = [this](bool lost) { stop_with(lost || leave_refused_ ? 1 : 0); },
           .discovery = [this] { return servers_ ? &servers_->discovery() : nullptr; },
           .cells = cells_.get()},
@@ -372,13 +380,7 @@ bool Agent::start_servers() {
                                .memory_reserved = memory_.reserved_bytes()},
                      .rpc_closed = [this] { return rpc_ ? rpc_->closed() : ClosedConnections(); },
                      .handler_stats = [this] { return router_->handler_stats(); },
-                     .transport_stats = [this] { return transport_monitor_.total(); },
-                     .cell_stats =
-                         [this] {
-                           Tags stats;
-                           if (cells_) cells_->add_stats(stats);
-                           return stats;
-                         },
+                     .collect = std::bind_front(&AgentBackend::collect, backend_.get()),
                      .advertise = advertise_,
                      .directories = cells_ ? &cells_->directories() : nullptr});
   if (!servers) {
@@ -430,6 +432,10 @@ void Agent::print_banner() {
 }
 
 void Agent::start_joins() {
+  if (!config_.join_token.empty() && config_.retry_join == std::vector{format_endpoint(advertise_)})
+    out_.warn(
+        "Warning: the only seed of the join token is this host's own address; unless this is the "
+        "first host, give each host a unique -advertise");
   engine_->join_commands().allow(config_.start_join);
   engine_->join_commands().allow(config_.retry_join);
   if (!config_.start_join.empty())
@@ -545,35 +551,58 @@ void Agent::leave_for_signal() {
 
 // What a reload reads from the disk, which may block.
 struct Agent::Reload {
-  Reload(const std::vector<std::string>& arguments, const Config& running)
-      : loaded(load_config(arguments, LoadFor::reload)) {
-    if (!loaded) return;
-    const Config next = reloaded(running, loaded->config);
-    rpc_tokens = read_rpc_tokens(next);
-    http_tokens = read_http_tokens(next);
-    policy = read_policy_file(next);
-    if (!next.keyring_file.empty()) keyring = io::read_keyring_file(next.keyring_file);
+  Reload(const std::vector<std::string>& arguments, const Config& running, Reloads what)
+      : rpc_tokens(read_rpc_tokens(running)),
+        http_tokens(read_http_tokens(running)),
+        certificate(Servers::read_certificate(running)),
+        policy(read_policy_file(running)) {
+    if (what == Reloads::everything) loaded = load_config(arguments, LoadFor::reload);
+    if (!loaded && policy && *policy == "")
+      policy = std::unexpected("the file is empty; send SIGHUP to apply it");
+    const std::string& path = running.keyring_file;
+    if (path.empty() || (!loaded && *running.key_queries)) return;
+    keyring = io::read_keyring_file(path);
+    if (access(path.c_str(), W_OK) != 0) read_only_keyring = io::read_text_file(path).value_or("");
   }
 
-  std::expected<LoadedConfig, ConfigError> loaded;
   std::expected<AccessTokens, std::string> rpc_tokens, http_tokens;
+  std::expected<Servers::Certificate, std::string> certificate;
   std::expected<std::optional<std::string>, std::string> policy;
-  std::expected<Keyring, std::string> keyring;
+  std::optional<std::expected<LoadedConfig, ConfigError>> loaded;
+  std::optional<std::expected<Keyring, std::string>> keyring;
+  std::string read_only_keyring;      // the file's text, if the agent cannot write it
   std::uint64_t keyring_version = 0;  // of the file when the reading began
 };
 
-void Agent::begin_reload() {
+// While key queries can change the keys, a restored keyring file may be outdated. Only SIGHUP then
+// applies it.
+void Agent::watch_credentials() {
+  credential_watch_.emplace(
+      loop_,
+      std::vector{config_.rpc_auth_file, config_.rpc_read_auth_file, config_.http_auth_file,
+                  config_.http_read_auth_file, config_.http_tls_cert, config_.http_tls_key,
+                  config_.policy_file, *config_.key_queries ? "" : config_.keyring_file},
+      [this] {
+        if (!servers_ || stopping_ || reloads_ > 0) return false;
+        begin_reload(Reloads::credentials);
+        return true;
+      });
+}
+
+void Agent::begin_reload(Reloads what) {
   reloads_ = std::min(reloads_ + 1, 2U);
   if (reloads_ > 1) return;
-  out_.info("Reloading configuration...");
-  const auto started = reload_call_.start([this, arguments = arguments_, running = config_,
+  out_.info(what == Reloads::everything ? "Reloading configuration..."
+                                        : "Reloading changed credential files...");
+  const auto started = reload_call_.start([this, what, arguments = arguments_, running = config_,
                                            version = node_->keyring_file.saved_version()] {
-    const auto read = std::make_shared<Reload>(arguments, running);
+    const auto read = std::make_shared<Reload>(arguments, running, what);
     read->keyring_version = version;
     return [this, read] {
       loop_.cancel(slow_reload_);
       if (stopping_) return;
-      finish_reload(*read);
+      if (read->loaded) finish_reload(*read->loaded);
+      apply_credentials(*read);
       service_manager_.reloaded();
       if (std::exchange(reloads_, 0) > 1) begin_reload();
     };
@@ -588,8 +617,7 @@ void Agent::begin_reload() {
   });
 }
 
-void Agent::finish_reload(Reload& read) {
-  auto& loaded = read.loaded;
+void Agent::finish_reload(std::expected<LoadedConfig, ConfigError>& loaded) {
   for (const std::string& warning : loaded ? loaded->warnings : loaded.error().warnings)
     out_.warn(warning);
   if (!loaded) return out_.err("Failed to reload configs: " + loaded.error().text);
@@ -597,13 +625,20 @@ void Agent::finish_reload(Reload& read) {
   if (loaded->config.cell == fleet::unassigned_cell && cells_) loaded->config.cell = config_.cell;
   if (const auto error = backend_->validate_reload(loaded->config)) return out_.err(*error);
   apply_config(loaded->config);
+  servers_->reload();
+}
+
+// An invalid configuration does not delay the revocation of a credential.
+void Agent::apply_credentials(const Reload& read) {
   read.rpc_tokens ? rpc_->set_tokens(*read.rpc_tokens)
                   : out_.err("Failed to reload: " + read.rpc_tokens.error());
   apply_keys(read);
-  servers_->reload();
   if (servers_->http() == nullptr) return;
   read.http_tokens ? servers_->set_tokens(*read.http_tokens)
                    : out_.err("Failed to reload: " + read.http_tokens.error());
+  const auto renewed = read.certificate ? servers_->set_certificate(*read.certificate)
+                                        : std::unexpected(read.certificate.error());
+  if (!renewed) out_.err("Failed to reload: " + renewed.error());
 }
 
 // Applies the policy, `key_queries` and the keyring, and logs the results. Ignores a bad file.
@@ -616,14 +651,19 @@ void Agent::apply_keys(const Reload& read) {
   }
   member::KeyManager& keys = engine_->member().keys();
   keys.allow_queries(*config_.key_queries);
-  if (config_.keyring_file.empty()) return;
+  if (!read.keyring) return;
   const auto done = [this, &keys](const std::string& error) {
     if (!error.empty()) return log_.err("agent: Keyring reload failed, keys unchanged: {}", error);
     log_.info("agent: Keyring reloaded: keys={}", member::key_fingerprints(keys.keyring()));
   };
-  if (node_->keyring_file.pending() || node_->keyring_file.saved_version() != read.keyring_version)
+  if (!*read.keyring) return done(read.keyring->error());
+  node::SavedFile& file = node_->keyring_file;
+  if (file.pending() && !read.read_only_keyring.empty()) {
+    file.save(read.read_only_keyring);  // replaces the change that can never be saved
+  } else if (file.pending() || file.saved_version() != read.keyring_version) {
     return done("the last key change is not yet on disk");
-  read.keyring ? keys.replace_local(*read.keyring, done) : done(read.keyring.error());
+  }
+  keys.replace_local(**read.keyring, done);
 }
 
 void Agent::apply_config(const Config& fresh) {
@@ -640,6 +680,7 @@ void Agent::apply_config(const Config& fresh) {
              ". Valid log levels are: [TRACE DEBUG INFO WARN ERR]");
     config_.log_level = before.log_level;
   }
+  if (config_.key_queries != before.key_queries) watch_credentials();
   router_->set_handlers(config_.event_handlers);
   // Tags set by RPC clients, and stored in the tags file, are kept. Serf would discard them.
   backend_->reload_tags(own_tags(before), own_tags(config_), [this](const std::string& error) {

@@ -17,6 +17,7 @@
 #include "agent/base/background_call.h"
 #include "agent/base/dns/mdns.h"
 #include "agent/base/event_loop.h"
+#include "agent/base/file_watch.h"
 #include "agent/base/log/async_output.h"
 #include "agent/base/log/log.h"
 #include "agent/base/log/printer.h"
@@ -80,8 +81,11 @@ class Agent {
   void on_signal(int signal);
   void leave_for_signal();
   struct Reload;
-  void begin_reload();
-  void finish_reload(Reload& read);
+  enum class Reloads : bool { credentials, everything };
+  void watch_credentials();
+  void begin_reload(Reloads what = Reloads::everything);
+  void finish_reload(std::expected<LoadedConfig, ConfigError>& loaded);
+  void apply_credentials(const Reload& read);
   void apply_keys(const Reload& read);
   void apply_config(const Config& fresh);
   void stop_with(int status);
@@ -130,6 +134,7 @@ class Agent {
   std::unique_ptr<RpcServer> rpc_;
   std::unique_ptr<Servers> servers_;
 
+  std::optional<FileWatch> credential_watch_;
   BackgroundCall reload_call_{loop_};
   unsigned reloads_ = 0;  // the running one, and at most one that follows it
   EventLoop::TimerId slow_reload_ = 0;

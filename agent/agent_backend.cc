@@ -10,6 +10,7 @@
 #include "agent/base/version.h"
 #include "agent/config/changes.h"
 #include "agent/config/event_rules.h"
+#include "agent/config/join_token.h"
 #include "agent/config/tag_space.h"
 #include "agent/discovery/discovery.h"
 #include "agent/status/event_trace.h"
@@ -76,6 +77,8 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
         "agent: Encryption is not enforced; set encrypt_verify_outgoing and "
         "encrypt_verify_incoming once all members have the key");
   }
+  services_.set(configured_services(parts_.config));
+  static_cast<void>(fit(files.tags));  // engine_options() has checked them
   parts_.node.tags.restore(std::move(files.tags), files.runtime_tags,
                            {.fit = std::bind_front(&AgentBackend::fit, this),
                             .file_content = [this] { return tags_file_content(); }});
@@ -90,7 +93,8 @@ void AgentBackend::leave_cluster(Done done) {
   parts_.node.leave({leave_drain_max, parts_.config.broadcast_timeout}, std::move(done));
 }
 
-void AgentBackend::leave(Done done) {
+void AgentBackend::leave(const LeaveRequest&, Done done) {
+  parts_.log.routine("leave").info("agent.ipc: Graceful leave triggered");
   leave_cluster([this, done = std::move(done)](const Error& error) {
     if (!error.empty()) {
       parts_.log.refused("leave-failed").err("agent.ipc: leave failed: {}", error.text);
@@ -103,6 +107,39 @@ void AgentBackend::leave(Done done) {
 void AgentBackend::force_leave(const ForceLeaveRequest& request, Done done) {
   parts_.log.routine("force-leave").info("agent: Force leaving node: {}", request.node);
   parts_.node.force_leave(request.node, request.prune, std::move(done));
+}
+
+void AgentBackend::join_token(const JoinTokenRequest& request, TokenDone done) {
+  constexpr std::size_t seeds_max = 5, rows_scanned_max = 8192;
+  const Config& config = parts_.config;
+  if (member_.keys().keyring().empty())
+    return done({}, {ErrorCode::unsupported,
+                     "the cluster is not encrypted; start its first agent with -bootstrap"});
+  if (!member_.keys().allows_queries() ||
+      !member_.context().gate.check({member::CommandKind::keys, "list-keys"}).empty())
+    return done({}, {ErrorCode::denied,
+                     "key_queries or the policy protects the keys; copy the keyring file instead"});
+  JoinToken token{.seeds = request.seeds,
+                  .label = config.label,
+                  .profile = config.profile,
+                  .cell = config.cell.empty() ? "" : "auto"};
+  for (const AesKey& key : member_.keys().keyring().keys())
+    token.keys.push_back(base64_encode(as_text(key.bytes())));
+  const auto add_seed = [&](const MemberView& member) {
+    if (!request.seeds.empty() || token.seeds.size() == seeds_max ||
+        member.status != MemberStatus::alive)
+      return;
+    const std::string address = format_endpoint(member.endpoint);
+    if (std::ranges::count(token.seeds, address) == 0) token.seeds.push_back(address);
+  };
+  if (const auto self = parts_.members.find(config.node_name)) add_seed(*self);
+  MembersMirror::Walk walk(0);
+  parts_.members.visit_more(walk, rows_scanned_max, add_seed);
+  const std::string text = encode_join_token(token);
+  if (const auto valid = decode_join_token(text); !valid)
+    return done({}, {ErrorCode::invalid, valid.error()});
+  parts_.log.routine("join-token").info("agent: A client has received a join token");
+  done({text}, {});
 }
 
 EventAdmission AgentBackend::submit_event(const EventView& event,
@@ -173,27 +210,68 @@ void AgentBackend::respond_to_query(std::uint64_t query, std::string payload, Do
 }
 
 void AgentBackend::change_tags(const TagsRequest& request, Done done) {
-  Tags changed = tags();
+  Tags changed = own();
   for (const std::string& key : request.delete_tags) changed.erase(key);
   for (const auto& [key, value] : request.tags) changed[key] = value;
+  // Only the state of a configured instance can be set, which starts or ends its maintenance.
+  for (const ServiceState& service : services_.states()) {
+    const std::string& key = service.key;
+    if (!request.tags.contains(key) && std::ranges::count(request.delete_tags, key) == 0) continue;
+    const auto wanted = service_of(key, changed[key]), defined = service_of(key, service.value);
+    if (!wanted || wanted->endpoint(defined->address) != defined->endpoint({}))
+      return done({ErrorCode::invalid, "the configuration defines " + key +
+                                           "; edit and reload it, or use 'starling maintenance'"});
+    if (!wanted->up) continue;
+    changed.erase(key);
+    if (!maintenance_state(changed, service).empty())
+      return done({ErrorCode::invalid, key + " is in maintenance; use 'starling maintenance end'"});
+  }
   parts_.node.tags.set(std::move(changed), std::move(done));
 }
 
-std::expected<node::FittedTags, std::string> AgentBackend::fit(const Tags& wanted) const {
-  auto fitted = fit_tags(wanted, parts_.config);
-  if (fitted && fitted->tags != wanted) {
+void AgentBackend::maintenance(const MaintenanceRequest& request, MaintenanceDone done) {
+  constexpr std::size_t reason_bytes_max = 128;
+  if (request.reason.size() > (request.enable ? reason_bytes_max : 0))
+    return done({}, {ErrorCode::invalid, "only a start takes a reason, of at most 128 bytes"});
+  const std::string name = to_lower(request.service);
+  MaintenanceResponse response{.stored = !state_paths(parts_.config).tags.empty()};
+  Tags changed = own();
+  const bool existed = changed.erase(maintenance_key(name)) > 0;
+  if (request.enable) changed[maintenance_key(name)] = trim_space("maintenance " + request.reason);
+  for (const ServiceState& service : services_.states()) {
+    const std::vector<std::string> selectors = selectors_of(service);
+    if (std::ranges::count(selectors, name) == 0) continue;
+    if (!request.enable && !name.empty()) changed.erase(service.key);
+    const bool held = !request.enable && !maintenance_state(changed, service).empty();
+    (held ? response.remaining : response.instances).push_back(selectors.front());
+  }
+  if (!name.empty() && !existed && response.instances.empty() && response.remaining.empty())
+    return done({}, {ErrorCode::not_found,
+                     "this agent's configuration has no such service; change a service that is "
+                     "only a tag with 'starling tags'"});
+  parts_.log.routine("maintenance")
+      .info("agent: Maintenance {}: instances={}", request.enable ? "starts" : "ends",
+            fmt::format("{}", fmt::join(response.instances, ",")));
+  parts_.node.tags.set(std::move(changed), std::bind_front(std::move(done), response));
+}
+
+std::expected<node::FittedTags, std::string> AgentBackend::fit(const Tags& wanted) {
+  auto published = publish_tags(wanted, services_.states(), parts_.config.protocol);
+  if (!published) return std::unexpected(published.error());
+  if (published->shortened) {
     parts_.log.refused("service-reasons")
         .warn(
             "agent: Tags are full, so peers do not see why a check fails; remove or shorten tags");
   }
-  return fitted;
+  published_tags_ = std::move(published->tags);
+  return node::FittedTags{wanted, std::move(published->meta)};
 }
 
 // A check result leaves the file as it is.
 std::string AgentBackend::tags_file_content() const {
   const Config& config = parts_.config;
-  if (!config.tags_file.empty()) return node::tags_text(tags_for_file(tags(), config));
-  return runtime_tags(tags(), tags_before_rejection_.value_or(own_tags(config)), config).text();
+  if (!config.tags_file.empty()) return node::tags_text(tags_for_file(own(), config));
+  return runtime_tags(own(), tags_before_rejection_.value_or(own_tags(config)), config).text();
 }
 
 std::optional<std::string> AgentBackend::validate_reload(const Config& fresh) const {
@@ -202,7 +280,8 @@ std::optional<std::string> AgentBackend::validate_reload(const Config& fresh) co
   if (fresh.services == parts_.config.services) return std::nullopt;
   const Config next = reloaded(parts_.config, fresh);
   const Tags before = tags_before_rejection_.value_or(own_tags(parts_.config));
-  const auto fitted = fit_tags(reloaded_tags(tags(), before, own_tags(next)), next);
+  const auto fitted = publish_tags(reloaded_tags(own(), before, own_tags(next)),
+                                   initial_states(next), next.protocol);
   if (fitted) return std::nullopt;
   return "Failed to reload configs: " + fitted.error();
 }
@@ -212,18 +291,16 @@ bool AgentBackend::retains(std::string_view name) const {
   return discovery != nullptr && discovery->retains(name);
 }
 
-void AgentBackend::update_check(const CheckUpdateRequest& request, Done done) {
-  Discovery* const discovery = parts_.discovery ? parts_.discovery() : nullptr;
-  done(discovery != nullptr ? discovery->update_check(request)
-                            : Error(ErrorCode::not_ready, "the agent is starting; retry"));
-}
-
 void AgentBackend::reload_tags(Tags before, const Tags& now, Done done) {
   if (tags_before_rejection_) before = *std::exchange(tags_before_rejection_, std::nullopt);
-  const Tags reloaded_set = reloaded_tags(tags(), before, now);
-  if (reloaded_set == tags() && !parts_.node.tags.file_is_outdated()) return done("");
+  const Tags reloaded_set = reloaded_tags(own(), before, now);
+  services_.set(configured_services(parts_.config));
+  const auto published = publish_tags(reloaded_set, services_.states(), parts_.config.protocol);
+  if (reloaded_set == own() && published && published->tags == tags() &&
+      !parts_.node.tags.file_is_outdated())
+    return done("");
   parts_.node.tags.set(reloaded_set, std::move(done));
-  if (reloaded_set != tags()) tags_before_rejection_ = std::move(before);
+  if (reloaded_set != own()) tags_before_rejection_ = std::move(before);
 }
 
 void AgentBackend::host_member(const HostMemberRequest& request, Done done) {
@@ -251,6 +328,34 @@ void AgentBackend::stats(StatsDone done) {
       [this, done = std::move(done)](const starling::Stats* stats) {
         done(stats_from(stats == nullptr ? starling::Stats{} : *stats));
       });
+}
+
+void AgentBackend::collect(MetricSink& sink, const starling::Stats& engine) const {
+  collect_engine(sink, engine);
+  sink.detail("io", parts_.engine.transport().name());
+  sink.detail("hosted", engine.hosted);
+  sink.detail("leaving", engine.members_leaving);
+  sink.detail("membership_queue", engine.membership_queue);
+  sink.detail("membership_queue_age_ms", engine.membership_age_ms);
+  sink.detail("intent_queue_age_ms", engine.intent_age_ms);
+  sink.detail("event_queue_age_ms", engine.event_age_ms);
+  sink.detail("query_queue_age_ms", engine.query_age_ms);
+  sink.detail("key_fingerprints", member::key_fingerprints(member_.keys().keyring()));
+  sink.detail("key_queries", member_.keys().allows_queries());
+  sink.detail("key_queries_refused", member_.keys().queries_refused());
+  sink.detail("keys", member_.keys().keyring().keys().size());
+  sink.detail("incidents", parts_.node.incident_list.report().open.size());
+  sink.add("starling_commands_denied_total", member_.context().gate.denied(),
+           "Commands, KV entries and sequencer tags that the policy has denied.");
+  sink.add("starling_stream_events_missed_total", backlogs_.missed_by_clients,
+           "Events and log lines that an RPC or HTTP client missed because it was too slow.");
+  sink.family(
+      "starling_service_up",
+      "1 if a local service instance receives traffic, or 0 if it is down or in maintenance.");
+  for (const ServiceTag& instance : services_of(encode_tags(tags()), {}))
+    sink.sample({{"service", instance.name}, {"id", instance.instance_id()}}, instance.up);
+  parts_.member_services.collect(sink);
+  parts_.collect(sink);
 }
 
 Stats AgentBackend::stats_from(const starling::Stats& engine) const {
@@ -286,29 +391,9 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
         filter.delay > Duration::zero() ? "+" + format_duration(filter.delay) : "";
     stats["event_handlers"][filter.kind + delay + ":" + filter.name] = script.command;
   }
-  Tags& own = stats["starling"];
-  own["io"] = parts_.engine.transport().name();
-  own["hosted"] = text(engine.hosted);
-  own["incarnation"] = text(engine.incarnation);
-  own["leaving"] = text(engine.members_leaving);
-  own["membership_queue"] = text(engine.membership_queue);
-  own["membership_queue_age_ms"] = text(engine.membership_age_ms);
-  own["intent_queue_age_ms"] = text(engine.intent_age_ms);
-  own["event_queue_age_ms"] = text(engine.event_age_ms);
-  own["query_queue_age_ms"] = text(engine.query_age_ms);
-  own["broadcasts_dropped"] = text(engine.broadcasts_dropped);
-  own["streams"] = text(engine.streams);
-  own["key_fingerprints"] = member::key_fingerprints(member_.keys().keyring());
-  own["key_queries"] = member_.keys().allows_queries() ? "true" : "false";
-  own["key_queries_refused"] = text(member_.keys().queries_refused());
-  own["commands_denied"] = text(commands_denied());
-  own["keys"] = text(member_.keys().keyring().keys().size());
-  own["suspicions"] = text(engine.suspicions);
-  own["incidents"] = text(parts_.node.incident_list.report().open.size());
-  own["paths_degraded"] = text(engine.paths_degraded);
-  own["stream_events_missed"] = text(backlogs_.missed_by_clients);
-  parts_.add_stats(own);
-  parts_.member_services.add_stats(own);
+  MetricSink sink;
+  collect(sink, engine);
+  stats["starling"] = sink.stats();
   // The next two sections appear only when non-empty, so that the output usually has the same
   // sections as Serf's.
   for (const auto& [name, suspicion] : parts_.history.suspicions(suspicions_shown_max)) {
@@ -321,9 +406,6 @@ Stats AgentBackend::stats_from(const starling::Stats& engine) const {
     stats["missed_heartbeats"][silence.name] = fmt::format(
         "{:.0f} ms, {} s ago", in_seconds(silence.length) * 1000, age_text(now, silence.ended));
   }
-#define COUNTER(name, help) own[#name] = text(engine.counters.name);
-#include "core/api/counters.def"
-#undef COUNTER
   return stats;
 }
 

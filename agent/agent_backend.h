@@ -1,6 +1,7 @@
 // The agent's implementation of Backend, shared by the RPC and HTTP servers.
 //
-// Translates requests into operations of the node. Also owns the hosted members.
+// Translates requests into operations of the node. Also owns the hosted members and the local
+// services.
 //
 // Owned by the agent; control thread only.
 #pragma once
@@ -17,6 +18,7 @@
 #include "agent/bench/coordinator.h"
 #include "agent/cells.h"
 #include "agent/config/config.h"
+#include "agent/discovery/local_services.h"
 #include "agent/discovery/remote/explain_lookup.h"
 #include "agent/handlers/filter.h"
 #include "agent/host/engine_runner.h"
@@ -46,7 +48,7 @@ class AgentBackend : public Backend {
     EngineRunner& engine;
     node::Node& node;
     MemberServices& member_services;
-    std::function<void(Tags&)> add_stats;  // adds other components' counters to stats()
+    std::function<void(MetricSink&)> collect;  // adds the metrics of the other components
     // Called when the agent must exit: a client requested a leave, or the local member lost a name
     // conflict.
     std::function<void(bool name_lost)> on_end;
@@ -61,10 +63,12 @@ class AgentBackend : public Backend {
 
   // Operations that the agent also calls directly.
   void leave_cluster(Done done);  // see node::Node::leave()
-  // Applies a change of the configured tags from `before` to `now`, keeping tags set by clients. A
-  // rejected change is retried on the next reload.
+  // Applies the configured services, and a change of the configured tags from `before` to `now`,
+  // keeping tags set by clients. A rejected change is retried on the next reload.
   void reload_tags(Tags before, const Tags& now, Done done);
-  const Tags& tags() const { return parts_.node.tags.get(); }
+  // Adds the metrics that both stats() and GET /metrics have.
+  void collect(MetricSink& sink, const starling::Stats& engine) const;
+  const Tags& tags() const { return published_tags_; }    // as peers list them
   std::size_t hosted() const { return hosting_.size(); }  // excludes the local member
   BenchTally& bench_tally() { return bench_participant_.tally(); }
   // Returns an error if `fresh` changes the services and the resulting tags would not fit.
@@ -77,10 +81,10 @@ class AgentBackend : public Backend {
   std::unique_ptr<ChunkSource> remote_members(const MembersFilteredRequest& request) override {
     return parts_.cells ? parts_.cells->remote_members(request) : nullptr;
   }
-  void list_incidents(IncidentsDone done) override {
+  void list_incidents(const IncidentsRequest&, IncidentsDone done) override {
     parts_.node.report_incidents([done](const incidents::Report& report) { done(report, ""); });
   }
-  void cells(CellsDone done) override {
+  void cells(const CellsRequest&, CellsDone done) override {
     parts_.cells ? parts_.cells->list(std::move(done)) : done({}, "");
   }
   bool hosts(std::string_view name) const override { return hosting_.hosts(name); }
@@ -104,14 +108,15 @@ class AgentBackend : public Backend {
   }
 
   void join(const JoinRequest& request, JoinDone done) override {
-    parts_.node.join(request.existing, request.replay, std::move(done));
+    parts_.node.join(request.existing, request.replay,
+                     [done](std::size_t reached, const Error& error) { done({reached}, error); });
   }
-  void leave(Done done) override;
+  void leave(const LeaveRequest&, Done done) override;
   void force_leave(const ForceLeaveRequest& request, Done done) override;
   void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) override {
     parts_.node.request_keys(change, base64_key, std::move(done));
   }
-  std::uint64_t commands_denied() const override { return member_.context().gate.denied(); }
+  void join_token(const JoinTokenRequest& request, TokenDone done) override;
   void list_keys(const std::string& base64_proof, KeysDone done) override {
     parts_.node.request_keys(std::nullopt, base64_proof, std::move(done));
   }
@@ -122,7 +127,10 @@ class AgentBackend : public Backend {
 
   void change_tags(const TagsRequest& request, Done done) override;
   void host_member(const HostMemberRequest& request, Done done) override;
-  void update_check(const CheckUpdateRequest& request, Done done) override;
+  void update_check(const CheckUpdateRequest& request, Done done) override {
+    done(services_.update(request));
+  }
+  void maintenance(const MaintenanceRequest& request, MaintenanceDone done) override;
   void unhost_member(const UnhostMemberRequest& request, Done done) override;
   void change_member_tags(const MemberTagsRequest& request, Done done) override;
 
@@ -138,7 +146,9 @@ class AgentBackend : public Backend {
  private:
   std::expected<StopRule, std::string> rule_for(std::string_view event,
                                                 std::string_view requested) const;
-  std::expected<node::FittedTags, std::string> fit(const Tags& wanted) const;
+  // The tags of the configuration and of clients; see publish_tags().
+  const Tags& own() const { return parts_.node.tags.get(); }
+  std::expected<node::FittedTags, std::string> fit(const Tags& wanted);
   std::string tags_file_content() const;
   Stats stats_from(const starling::Stats& engine) const;
   // Scans all members in batches, yielding to the event loop between batches, then calls `then`.
@@ -154,6 +164,9 @@ class AgentBackend : public Backend {
   const Parts parts_;
   member::Member& member_;
   Hosting hosting_;
+  LocalServices services_{parts_.engine.loop(), parts_.log,
+                          [this](Done done) { parts_.node.tags.set(own(), std::move(done)); }};
+  Tags published_tags_;
   PathQuery path_query_;
   std::optional<ExplainLookup> explain_lookup_;  // in a fleet
   BacklogPool backlogs_;

@@ -55,15 +55,22 @@ void Cells::list(Backend::CellsDone done) {
   });
 }
 
-void Cells::add_stats(Tags& numbers) {
+void Cells::collect(MetricSink& sink) {
   fleet::Topology& topology = node_.topology;
-  numbers["cell"] = parts_.config.cell;
-  numbers["cell_label"] = fleet::labels_of(topology.options()).cell;
-  numbers["cell_bridge"] = topology.bridge_rank() ? "true" : "false";
-  numbers["backbone_members"] =
-      std::to_string(topology.backbone() ? topology.backbone()->mirror().living() : 0);
-  numbers["directories"] = std::to_string(node_.roster.directories().size());
-  numbers["members_stored"] = std::to_string(members().size());
+  sink.detail("cell", parts_.config.cell);
+  sink.detail("cell_label", fleet::labels_of(topology.options()).cell);
+  sink.family("starling_cell_info",
+              "The cell of this agent, as a label. The value is always 1. Only with -cell.")
+      .sample({{"cell", parts_.config.cell}}, 1);
+  sink.add("starling_cell_bridge", topology.bridge_rank().has_value(),
+           "1 if this agent is a bridge of its cell, otherwise 0. Only with -cell.");
+  sink.add("starling_backbone_members",
+           topology.backbone() ? topology.backbone()->mirror().living() : 0,
+           "Number of live backbone members, or 0 if this agent is not one. Only with -cell.");
+  sink.add("starling_directories", node_.roster.directories().size(),
+           "Number of directories to which this agent can send lookups. Only with -cell.");
+  sink.add("starling_members_stored", members().size(),
+           "Number of members that this agent stores, from all cells. Only with -cell.");
 }
 
 }  // namespace starling::agent

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "agent/api/backend.h"
+#include "agent/base/metric_sink.h"
 #include "agent/config/config.h"
 #include "agent/discovery/remote/directories.h"
 #include "node/cell.h"
@@ -35,7 +36,7 @@ class Cells {
   // See Backend.
   std::unique_ptr<ChunkSource> remote_members(const MembersFilteredRequest& request);
   void list(Backend::CellsDone done);
-  void add_stats(Tags& numbers);
+  void collect(MetricSink& sink);
 
  private:
   void on_remote_change(const events::Member& event, MemberStatus before);

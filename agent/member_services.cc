@@ -25,11 +25,10 @@ MemberServices::MemberServices(Parts parts, const EngineOptions& engine,
              std::bind_front(&MemberServices::deliver, this), parts_.seed),
       map_(parts_.node, parts_.on_change, std::move(map), Rng(parts_.seed).next()) {}
 
-void MemberServices::add_stats(Tags& numbers) const {
-  map_.add_stats(numbers);
-  if (journal_) numbers["sequencer"] = to_text(order_.service().ordering().sequencer_state());
-  numbers["direct_messages_dropped"] =
-      std::to_string(parts_.engine.commands().best_effort_dropped());
+void MemberServices::collect(MetricSink& sink) const {
+  map_.collect(sink);
+  if (journal_) sink.detail("sequencer", to_text(order_.service().ordering().sequencer_state()));
+  sink.detail("direct_messages_dropped", parts_.engine.commands().best_effort_dropped());
 }
 
 void MemberServices::deliver(const order::Delivery& delivery) {

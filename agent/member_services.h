@@ -7,6 +7,7 @@
 #include <functional>
 #include <optional>
 
+#include "agent/base/metric_sink.h"
 #include "agent/config/options.h"
 #include "agent/handlers/event.h"
 #include "agent/host/engine_runner.h"
@@ -38,7 +39,7 @@ class MemberServices {
     order_.service().wait_for_space(std::move(callback));
   }
   KvManager& map() { return map_; }
-  void add_stats(Tags& numbers) const;
+  void collect(MetricSink& sink) const;
 
  private:
   void deliver(const order::Delivery& delivery);

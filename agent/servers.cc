@@ -8,6 +8,7 @@
 #include "agent/api/http/order_metrics.h"
 #include "agent/api/http/order_routes.h"
 #include "agent/api/http/topics.h"
+#include "agent/base/dns/addresses.h"
 #include "agent/base/version.h"
 #include "agent/discovery/remote/member_lookup.h"
 #include "io/storage/text_file.h"
@@ -25,28 +26,20 @@ HttpResponse health_response(std::string_view reason, std::string_view ok_text) 
           .type = plain_type};
 }
 
-struct ClosedByServer {
-  ClosedConnections rpc, http;
-};
-
-std::string connection_metrics(const ClosedByServer& closed) {
-  std::string page;
-  const auto add = [&](std::string_view name, std::uint64_t count, std::string_view help) {
-    append_scalar(page, name, "counter", help, static_cast<double>(count));
-  };
-  add("starling_rpc_connections_evicted_total", closed.rpc.evicted,
-      "RPC connections closed to admit a new one at the connection limit.");
-  add("starling_rpc_connections_refused_total", closed.rpc.refused,
-      "RPC connections refused because authenticated clients filled the limit.");
-  add("starling_rpc_connections_revoked_total", closed.rpc.revoked,
-      "RPC connections closed because their token was replaced.");
-  add("starling_http_connections_evicted_total", closed.http.evicted,
-      "HTTP connections closed to admit a new one at the connection limit.");
-  add("starling_http_connections_refused_total", closed.http.refused,
-      "HTTP connections refused because authenticated clients filled the limit.");
-  add("starling_http_connections_revoked_total", closed.http.revoked,
-      "HTTP connections closed because their token was replaced.");
-  return page;
+void collect_connections(MetricSink& sink, const ClosedConnections& rpc,
+                         const ClosedConnections& http) {
+  sink.add("starling_rpc_connections_evicted_total", rpc.evicted,
+           "RPC connections closed to admit a new one at the connection limit.");
+  sink.add("starling_rpc_connections_refused_total", rpc.refused,
+           "RPC connections refused because authenticated clients filled the limit.");
+  sink.add("starling_rpc_connections_revoked_total", rpc.revoked,
+           "RPC connections closed because their token was replaced.");
+  sink.add("starling_http_connections_evicted_total", http.evicted,
+           "HTTP connections closed to admit a new one at the connection limit.");
+  sink.add("starling_http_connections_refused_total", http.refused,
+           "HTTP connections refused because authenticated clients filled the limit.");
+  sink.add("starling_http_connections_revoked_total", http.revoked,
+           "HTTP connections closed because their token was replaced.");
 }
 
 }  // namespace
@@ -109,7 +102,9 @@ void Servers::add_routes() {
                 .members = parts_.backend.members(),
                 .suspected = suspected_in(parts_.history)});
   add_health();
-  add_metrics();
+  routes_.serve("GET /metrics", [this](const HttpRequest& request, const HttpDone& done) {
+    done(metrics(request));
+  });
   member_pages_.add_to(routes_);
   discovery_->add_to(routes_);
   agent_pages_.add_to(routes_);
@@ -118,12 +113,9 @@ void Servers::add_routes() {
                         .accusations = accusations_,
                         .events = events_,
                         .pages = agent_pages_});
-  routes_.add({.method = "GET",
-               .path = "/v1/stream",
-               .description = "Streams server-sent events for ?topics=.",
-               .handler = [this](const HttpRequest& request, const HttpDone& done) {
-                 streams_.open(request, done);
-               }});
+  routes_.serve("GET /v1/stream", [this](const HttpRequest& request, const HttpDone& done) {
+    streams_.open(request, done);
+  });
   add_actions(routes_, parts_.backend, parts_.loop);
   add_order_routes(routes_, parts_.backend, parts_.loop);
   add_kv_routes(routes_, streams_, parts_.kv);
@@ -148,72 +140,58 @@ void Servers::add_lookups(Directories& directories) {
   }
 }
 
-void Servers::add_metrics() {
-  routes_.add(
-      {.method = "GET",
-       .path = "/metrics",
-       .description = "Returns Prometheus metrics, or Serf's metrics with ?names=serf.",
-       .handler = [this](const HttpRequest& request, const HttpDone& done) {
-         if (request.argument("names") == "serf") {
-           return done({.body = serf_metrics_page(parts_.metrics), .type = metrics_type});
-         }
-         const auto& last = stats_history_.last();
-         if (!last) return done(http_error(503, "statistics are not available yet"));
-         const AgentProperties& facts = parts_.facts;
-         const HandlerStats handlers = parts_.handler_stats();
-         done(
-             {.body =
-                  metrics_page(
-                      last->stats, changes_,
-                      {.version = program_version,
-                       .io = facts.io,
-                       .shards = facts.shards,
-                       .members_max = static_cast<std::uint64_t>(parts_.config.members_max),
-                       .memory_reserved = facts.memory_reserved}) +
-                  incident_metrics(parts_.node.incident_list.report().open) +
-                  missed_event_metrics({.by_streams = parts_.backend.backlogs().missed_by_clients,
-                                        .by_handlers = handlers.dropped}) +
-                  connection_metrics({.rpc = parts_.rpc_closed(),
-                                      .http = http_ ? http_->closed() : ClosedConnections()}) +
-                  order_metrics(parts_.backend.ordering().status(EventLoop::now()), handlers.lags) +
-                  discovery_->metrics() + kv_metrics(parts_.kv) +
-                  policy_metrics(parts_.backend.commands_denied()) +
-                  transport_metrics(parts_.transport_stats()) + limits_.metrics() +
-                  cell_metrics(parts_.cell_stats()) + process_metrics(),
-              .type = metrics_type});
-       }});
+// Uses the latest reading of the engine, so a scrape puts no load on the shards.
+HttpResponse Servers::metrics(const HttpRequest& request) const {
+  if (request.argument("names") == "serf")
+    return {.body = serf_metrics_page(parts_.metrics), .type = metrics_type};
+  const auto& last = stats_history_.last();
+  if (!last) return http_error(503, "statistics are not available yet");
+  MetricSink sink;
+  sink.family("starling_info",
+              "Version and configuration of this agent, as labels. The value is always 1.")
+      .sample({{"version", program_version},
+               {"io", parts_.facts.io},
+               {"shards", std::to_string(parts_.facts.shards)},
+               {"encrypted", fmt::format("{}", last->stats.encrypted)}},
+              1);
+  sink.add("starling_members_max", parts_.config.members_max,
+           "Capacity of the member table, set by -members-max.");
+  sink.add("starling_memory_reserved_bytes", parts_.facts.memory_reserved,
+           "Virtual memory reserved by the engine. Untouched pages use no physical memory.");
+  parts_.collect(sink, last->stats);
+  collect_changes(sink, changes_);
+  collect_incidents(sink, parts_.node.incident_list.report().open);
+  collect_connections(sink, parts_.rpc_closed(), http_ ? http_->closed() : ClosedConnections());
+  collect_ordering(sink, parts_.backend.ordering().status(EventLoop::now()),
+                   parts_.handler_stats().lags);
+  sink.family("starling_limit_reached_total", "Items dropped, evicted or refused at each limit.");
+  for (const auto& [name, total] : limits_.totals()) sink.sample({{"limit", name}}, total);
+  collect_process(sink);
+  return {.body = sink.page(), .type = metrics_type};
 }
 
 std::string Servers::readiness_error() const {
   return parts_.health.readiness_error(EventLoop::now());
 }
 
-void Servers::add_stats(Tags& stats) const {
-  if (http_) stats["http_clients"] = std::to_string(http_->clients());
-  if (const std::string error = readiness_error(); !error.empty()) stats["not_ready"] = error;
+void Servers::collect(MetricSink& sink) const {
+  if (http_) sink.detail("http_clients", http_->clients());
+  if (const std::string error = readiness_error(); !error.empty()) sink.detail("not_ready", error);
   if (const std::string fault = parts_.node.storage_fault(); !fault.empty())
-    stats["storage_error"] = fault;
-  const node::ViewStatus view = discovery_->view();
-  stats["members_incomplete"] = std::to_string(view.incomplete.empty() ? 0 : 1);
-  stats["discovery_stale"] = std::to_string(view.stale ? 1 : 0);
+    sink.detail("storage_error", fault);
+  discovery_->collect(sink);
 }
 
 void Servers::add_health() {
-  routes_.add({.method = "GET",
-               .path = "/healthz",
-               .description = "Liveness check: returns ok, or 503 with the reason.",
-               .handler = [this](const HttpRequest&, const HttpDone& done) {
-                 // A restart does not repair a journal, so its error does not change the status.
-                 const std::string journal = parts_.node.service_fault();
-                 done(health_response(parts_.health.liveness_error(EventLoop::now()),
-                                      journal.empty() ? "ok" : "ok\n" + journal));
-               }});
-  routes_.add({.method = "GET",
-               .path = "/readyz",
-               .description = "Readiness check: returns ready, or 503 with the reason.",
-               .handler = [this](const HttpRequest&, const HttpDone& done) {
-                 done(health_response(readiness_error(), "ready"));
-               }});
+  routes_.serve("GET /healthz", [this](const HttpRequest&, const HttpDone& done) {
+    // A restart does not repair a journal, so its error does not change the status.
+    const std::string journal = parts_.node.service_fault();
+    done(health_response(parts_.health.liveness_error(EventLoop::now()),
+                         journal.empty() ? "ok" : "ok\n" + journal));
+  });
+  routes_.serve("GET /readyz", [this](const HttpRequest&, const HttpDone& done) {
+    done(health_response(readiness_error(), "ready"));
+  });
 }
 
 std::expected<void, std::string> Servers::open_http() {
@@ -222,41 +200,68 @@ std::expected<void, std::string> Servers::open_http() {
   auto tokens = read_http_tokens(parts_.config);
   if (!tokens) return std::unexpected(tokens.error());
   const bool has_token = tokens->highest() != Privilege::none;
-  HttpServer::Options options{.clients_max = static_cast<std::size_t>(config.http_clients_max)};
-  if (config.http_tls_cert.empty() != config.http_tls_key.empty()) {
-    return std::unexpected("http_tls_cert and http_tls_key must be set together");
-  }
-  if (!config.http_tls_cert.empty()) {
-    auto certificate = io::read_text_file(config.http_tls_cert);
-    if (!certificate) return std::unexpected("http_tls_cert: " + certificate.error());
-    auto key = io::read_text_file(config.http_tls_key);
-    if (!key) return std::unexpected("http_tls_key: " + key.error());
-    options.tls_certificate = std::move(*certificate);
-    options.tls_key = std::move(*key);
-  }
-  auto server = HttpServer::listen(config.http_addr, parts_.loop, parts_.log, routes_,
-                                   HttpAccess({.tokens = std::move(*tokens),
-                                               .read_only = config.read_only,
-                                               .hosts = config.http_hosts}),
-                                   options);
+  tokens_ = std::move(*tokens);
+  const auto certificate = read_certificate(config);
+  if (!certificate) return std::unexpected(certificate.error());
+  certificate_ = *certificate;
+  auto server = listen_http(config.http_addr, certificate_);
   if (!server) return std::unexpected("Error starting HTTP listener: " + server.error());
   http_ = std::move(*server);
   parts_.metrics.keep_totals();
-  if (has_token && options.tls_key.empty() && !is_loopback(http_->bound().address)) {
+  if (has_token && certificate_.key.empty() && !is_loopback(http_->bound().address)) {
     parts_.log.warn("agent.http: HTTP on {} has no TLS: the auth token is sent in clear text",
                     config.http_addr);
   }
   return {};
 }
 
+std::expected<Servers::Certificate, std::string> Servers::read_certificate(const Config& config) {
+  if (config.http_tls_cert.empty() != config.http_tls_key.empty())
+    return std::unexpected("http_tls_cert and http_tls_key must be set together");
+  if (config.http_tls_cert.empty()) return {};
+  const auto chain = io::read_text_file(config.http_tls_cert),
+             key = io::read_text_file(config.http_tls_key);
+  if (!chain) return std::unexpected("http_tls_cert: " + chain.error());
+  if (!key) return std::unexpected("http_tls_key: " + key.error());
+  if (key->empty()) return std::unexpected("http_tls_key: the file is empty");
+  return Certificate{*chain, *key};
+}
+
+std::expected<std::unique_ptr<HttpServer>, std::string> Servers::listen_http(
+    const std::string& address, const Certificate& certificate) {
+  const Config& config = parts_.config;
+  HttpServer::Options options{.clients_max = static_cast<std::size_t>(config.http_clients_max)};
+  options.tls_certificate = certificate.chain;
+  options.tls_key = certificate.key;
+  return HttpServer::listen(
+      address, parts_.loop, parts_.log, routes_,
+      HttpAccess({.tokens = tokens_, .read_only = config.read_only, .hosts = config.http_hosts}),
+      options);
+}
+
+std::expected<void, std::string> Servers::set_certificate(const Certificate& certificate) {
+  if (!http_ || certificate == certificate_) return {};
+  // libmicrohttpd validates a certificate only when a server starts.
+  const Endpoint bound = http_->bound();
+  if (const auto trial = listen_http(format_endpoint({bound.address, 0}), certificate); !trial)
+    return std::unexpected(trial.error());
+  http_.reset();
+  auto server = listen_http(format_endpoint(bound), certificate);
+  if (!server) return std::unexpected(server.error() + "; restart the agent to serve HTTP again");
+  http_ = std::move(*server);
+  certificate_ = certificate;
+  parts_.log.info("agent.http: Certificate reloaded");
+  return {};
+}
+
 void Servers::reload() {
-  discovery_->reload();
   if (const auto applied = discovery_->reload_dns(); !applied)
     parts_.log.err("agent: Failed to reload dns_addr: {}", applied.error());
 }
 
 void Servers::set_tokens(AccessTokens tokens) {
-  if (http_) http_->set_tokens(std::move(tokens));
+  tokens_ = std::move(tokens);
+  if (http_) http_->set_tokens(tokens_);
 }
 
 }  // namespace starling::agent

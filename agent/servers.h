@@ -1,4 +1,4 @@
-// The agent's servers other than RPC: HTTP, DNS and the service checks.
+// The agent's servers other than RPC: HTTP and DNS.
 //
 // Owns the servers and their shared state behind one small interface. A server exists only if it is
 // configured. Owned by the agent; control thread only.
@@ -17,6 +17,7 @@
 #include "agent/api/http/server.h"
 #include "agent/base/event_loop.h"
 #include "agent/base/log/log.h"
+#include "agent/base/metric_sink.h"
 #include "agent/config/config.h"
 #include "agent/discovery/discovery.h"
 #include "agent/discovery/remote/dns_lookup.h"
@@ -29,7 +30,6 @@
 #include "agent/status/history.h"
 #include "agent/status/metrics.h"
 #include "agent/status/stats_history.h"
-#include "io/transport.h"
 #include "node/limits/monitor.h"
 
 namespace starling::agent {
@@ -50,8 +50,7 @@ class Servers {
     AgentProperties facts;
     std::function<ClosedConnections()> rpc_closed = [] { return ClosedConnections(); };
     std::function<HandlerStats()> handler_stats = [] { return HandlerStats(); };  // for /metrics
-    std::function<io::TransportStats()> transport_stats = [] { return io::TransportStats(); };
-    std::function<Tags()> cell_stats = [] { return Tags(); };
+    std::function<void(MetricSink&, const starling::Stats&)> collect = [](auto&, const auto&) {};
     Endpoint advertise = {};
     Directories* directories = nullptr;  // null in a flat cluster
   };
@@ -63,7 +62,6 @@ class Servers {
   // Each returns nullptr if the server is not configured.
   const HttpServer* http() const { return http_.get(); }
   const DnsServer* dns() const { return discovery_->dns(); }
-  // The HTTP routes. They must match the table in docs/reference/http-api.md.
   const HttpRoutes& routes() const { return routes_; }
   // on_event() receives each
   // engine event after the other components have processed it. on_stats() receives the statistics
@@ -76,12 +74,20 @@ class Servers {
   void publish(const HandlerEvent& event) { events_.notify(event); }
   // Returns false while publish() has no receiver.
   bool streams_events() const { return !events_.empty(); }
-  // Adds the HTTP clients, readiness and the state of discovery to the output of `info`.
-  void add_stats(Tags& stats) const;
+  void collect(MetricSink& sink) const;
   Discovery& discovery() { return *discovery_; }
-  // On SIGHUP, these apply the services, the DNS address and the HTTP tokens.
+  // On SIGHUP, these apply the DNS address and the HTTP tokens.
   void reload();
   void set_tokens(AccessTokens tokens);
+  // PEM texts; both are empty without TLS.
+  struct Certificate {
+    std::string chain, key;
+    bool operator==(const Certificate&) const = default;
+  };
+  // Blocks on the disk. Any thread.
+  static std::expected<Certificate, std::string> read_certificate(const Config& config);
+  // Restarts the HTTP server if the certificate differs. An invalid one changes nothing.
+  std::expected<void, std::string> set_certificate(const Certificate& certificate);
 
  private:
   explicit Servers(const Parts& parts);
@@ -89,8 +95,10 @@ class Servers {
   void add_routes();
   void add_lookups(Directories& directories);
   void add_health();
-  void add_metrics();
+  HttpResponse metrics(const HttpRequest& request) const;
   std::expected<void, std::string> open_http();
+  std::expected<std::unique_ptr<HttpServer>, std::string> listen_http(
+      const std::string& address, const Certificate& certificate);
 
   const Parts parts_;
   node::LimitMonitor limits_;
@@ -107,6 +115,8 @@ class Servers {
   std::list<fleet::CallServer> lookup_servers_;  // only on a directory
   std::optional<HttpForwarder> http_forwarder_;
   std::optional<DnsForwarder> dns_forwarder_;
+  AccessTokens tokens_;
+  Certificate certificate_;
   std::unique_ptr<HttpServer> http_;  // refers to routes_
 };
 

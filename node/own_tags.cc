@@ -81,7 +81,7 @@ void OwnTags::publish(member::Tags tags, Done done) {
       [on_half](const events::Done& answer) {
         on_half(member::command_error(answer, "timeout waiting for update broadcast"));
       });
-  if (!repeated && !differs) return on_half({});
+  if (!differs && !(repeated && file_.pending())) return on_half({});
   file_.save(saved_, [on_half](Error error) {
     if (!error.empty())
       error.text += "; the tags are in effect, and will be saved when the disk works";

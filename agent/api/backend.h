@@ -35,7 +35,9 @@ namespace starling::agent {
 class Backend {
  public:
   using Done = std::function<void(const Error& error)>;
-  using JoinDone = std::function<void(std::size_t reached, const Error& error)>;
+  using JoinDone = std::function<void(const JoinResponseBody&, const Error& error)>;
+  using MaintenanceDone = std::function<void(const MaintenanceResponse&, const Error& error)>;
+  using TokenDone = std::function<void(const JoinTokenResponse&, const Error& error)>;
   using StatsDone = std::function<void(const Stats&)>;
   using CoordinateDone = std::function<void(const std::optional<Coordinate>& known)>;
   using ExplainDone = std::function<void(const ExplainResponse&, const std::string& error)>;
@@ -66,7 +68,7 @@ class Backend {
   virtual std::unique_ptr<ChunkSource> remote_members(const MembersFilteredRequest&) {
     return nullptr;
   }
-  virtual void cells(CellsDone done) { done({}, ""); }
+  virtual void cells(const CellsRequest&, CellsDone done) { done({}, ""); }
 
   // User events. submit_event() copies the event. A batch of calls must end with flush_events().
   virtual EventAdmission submit_event(const EventView& event,
@@ -84,11 +86,11 @@ class Backend {
 
   // Cluster operations.
   virtual void join(const JoinRequest& request, JoinDone done) = 0;
-  virtual void leave(Done done) = 0;  // the agent exits after `done` returns
+  virtual void leave(const LeaveRequest&, Done done) = 0;  // the agent exits after `done` returns
   virtual void force_leave(const ForceLeaveRequest& request, Done done) = 0;
   virtual void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) = 0;
-  // Returns the number of commands that the policy has denied.
-  virtual std::uint64_t commands_denied() const { return 0; }
+  // Fails if list_keys() without a proof would be refused.
+  virtual void join_token(const JoinTokenRequest& request, TokenDone done) = 0;
   // `base64_proof` is the signed empty payload, or "".
   virtual void list_keys(const std::string& base64_proof, KeysDone done) = 0;
 
@@ -101,17 +103,18 @@ class Backend {
 
   // The local member and hosted members.
   virtual void change_tags(const TagsRequest& request, Done done) = 0;
-  // Fails unless the id names a local service instance with a TTL check.
-  virtual void update_check(const CheckUpdateRequest& /*request*/, Done done) {
-    done("this agent runs no health checks");
-  }
+  // Fails unless the id names a local TTL check.
+  virtual void update_check(const CheckUpdateRequest& request, Done done) = 0;
+  virtual void maintenance(const MaintenanceRequest& request, MaintenanceDone done) = 0;
   virtual void host_member(const HostMemberRequest& request, Done done) = 0;
   virtual void unhost_member(const UnhostMemberRequest& request, Done done) = 0;
   virtual void change_member_tags(const MemberTagsRequest& request, Done done) = 0;
 
   // Introspection.
   virtual void stats(StatsDone done) = 0;
-  virtual void list_incidents(IncidentsDone done) { done({}, "this agent locates no faults"); }
+  virtual void list_incidents(const IncidentsRequest&, IncidentsDone done) {
+    done({}, "this agent locates no faults");
+  }
   virtual void coordinate(const CoordinateRequest& request, CoordinateDone done) = 0;
   // Explains why a member is in its current state. Fails for an unknown name.
   virtual void explain(const ExplainRequest& request, ExplainDone done) = 0;

@@ -23,6 +23,7 @@ struct BenchLoad {
 };
 
 struct BenchRequest {
+  using Response = struct BenchResponse;
   std::string operation;      // clock, open, start, report or close
   std::uint64_t run = 0;      // start, report and close: BenchResponse::run of `open`
   std::uint64_t sample = 0;   // open: the number of members to measure, including the coordinator

@@ -63,6 +63,7 @@ std::expected<void, Error> commit(order::Ordering& ordering, const CommitRequest
                                   std::uint64_t tag);
 
 struct TopicsRequest {
+  using Response = struct TopicsResponse;
   std::optional<std::string> skip;  // a topic that should skip the events it is waiting for
 };
 // The part of order::OrderStatus that `starling topics` shows.

@@ -12,7 +12,7 @@ namespace {
 constexpr std::size_t levels_max = 64;  // maximum cgroup nesting depth
 
 // Returns the first number in a file, or nullopt if there is none, as for "max".
-std::optional<double> number_in(const std::string& path) {
+std::optional<double> number_in_file(const std::string& path) {
   std::ifstream file(path);
   double number = 0;
   if (file >> number) return number;
@@ -38,8 +38,8 @@ void read_cpu(const std::string& group, ContainerLimits& limits) {
   std::ifstream both(group + "/cpu.max");  // "150000 100000" or "max 100000"
   double quota = 0, period = 0;
   if (both >> quota >> period && period > 0) lower(limits.cpus, quota / period);
-  const auto old_quota = number_in(group + "/cpu.cfs_quota_us");  // -1: none
-  const auto old_period = number_in(group + "/cpu.cfs_period_us");
+  const auto old_quota = number_in_file(group + "/cpu.cfs_quota_us");  // -1: none
+  const auto old_period = number_in_file(group + "/cpu.cfs_period_us");
   if (old_quota && old_period && *old_quota > 0 && *old_period > 0) {
     lower(limits.cpus, *old_quota / *old_period);
   }
@@ -53,8 +53,8 @@ void read_memory(const std::string& group, ContainerLimits& limits) {
       {"/memory.max", "/memory.current", "inactive_file"},
       {"/memory.limit_in_bytes", "/memory.usage_in_bytes", "total_inactive_file"}};
   for (const Names& names : versions) {
-    const auto limit = number_in(group + names.limit);
-    const auto used = number_in(group + names.used);
+    const auto limit = number_in_file(group + names.limit);
+    const auto used = number_in_file(group + names.used);
     constexpr double none = 1ull << 60;  // cgroup v1 reports no limit as a huge number
     if (!limit || !used || *limit >= none) continue;
     const double free = *limit - *used + value_in(group + "/memory.stat", names.caches);

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cmath>
+#include <limits>
 
 #include "node/member/base/go_text.h"
 
@@ -18,8 +20,13 @@ std::optional<bool> go_bool(std::string_view text) {
   return std::nullopt;
 }
 
-// Go's strconv.ParseInt with base 0, without underscores.
+// Go's strconv.ParseInt with base 0, without underscores, and with the units of count_in().
 std::optional<std::string> go_int(std::string_view text, std::optional<int>& target) {
+  if (const auto count = whole_in(text); count && !number_in(text)) {
+    if (std::abs(*count) > std::numeric_limits<int>::max()) return "value out of range";
+    target = static_cast<int>(*count);
+    return std::nullopt;
+  }
   std::string_view digits = text;
   const bool negative = digits.starts_with('-');
   if (negative || digits.starts_with('+')) digits.remove_prefix(1);
@@ -42,6 +49,32 @@ std::optional<std::string> go_int(std::string_view text, std::optional<int>& tar
 }
 
 }  // namespace
+
+std::optional<double> number_in(std::string_view text) {
+  double value = 0;
+  const char* const end = text.data() + text.size();
+  const auto [at, error] = std::from_chars(text.data(), end, value, std::chars_format::fixed);
+  if (error != std::errc() || at != end || !std::isfinite(value)) return std::nullopt;
+  return value;
+}
+
+std::optional<double> count_in(std::string_view text) {
+  constexpr std::pair<std::string_view, double> units[] = {
+      {"", 1},     {"k", 1e3},  {"m", 1e6},       {"g", 1e9},       {"kb", 1e3},
+      {"mb", 1e6}, {"gb", 1e9}, {"kib", 1 << 10}, {"mib", 1 << 20}, {"gib", 1 << 30}};
+  const std::size_t digits = text.find_last_of("0123456789") + 1;
+  const auto number = number_in(text.substr(0, digits));
+  for (const auto& [suffix, factor] : units) {
+    if (number && to_lower(text.substr(digits)) == suffix) return *number * factor;
+  }
+  return std::nullopt;
+}
+
+std::optional<double> whole_in(std::string_view text) {
+  const auto number = count_in(text);
+  if (!number || std::abs(*number - std::round(*number)) > 1e-6) return std::nullopt;
+  return std::round(*number);
+}
 
 std::string help_lines(std::string_view left, std::string_view hint, std::string_view help) {
   constexpr std::size_t indent = 28;
@@ -138,15 +171,21 @@ std::optional<std::string> FlagSet::value(std::string_view name) const {
 }
 
 std::expected<std::vector<std::string>, FlagError> FlagSet::parse(
-    std::span<const std::string> arguments) {
+    std::span<const std::string> arguments, Syntax syntax) {
   for (Flag& flag : flags_) {
     flag.given = false;
     flag.value.clear();
   }
+  std::vector<std::string> positional;
   std::size_t at = 0;
   for (; at < arguments.size(); ++at) {
     const std::string_view argument = arguments[at];
-    if (argument.size() < 2 || argument[0] != '-') break;
+    const bool dashed_word = argument.size() > 1 && argument[0] == '-';
+    if (syntax == Syntax::go && !dashed_word) break;
+    if (syntax != Syntax::go && (!dashed_word || number_in(argument))) {
+      positional.emplace_back(argument);
+      continue;
+    }
     if (argument == "--") {
       ++at;
       break;
@@ -174,6 +213,9 @@ std::expected<std::vector<std::string>, FlagError> FlagSet::parse(
       }
       value = arguments[++at];
     }
+    if (syntax == Syntax::exact && flag->given && !flag->repeatable && !flag->boolean &&
+        flag->value != *value)
+      return std::unexpected(FlagError{"flag takes only one value: " + dashed});
     flag->given = true;
     flag->value = flag->boolean ? go_bool(*value).value_or(false) ? "true" : "false" : *value;
     if (const std::optional<std::string> error = flag->set(*value)) {
@@ -183,8 +225,8 @@ std::expected<std::vector<std::string>, FlagError> FlagSet::parse(
                         : "invalid value " + quoted + " for flag " + dashed + ": " + *error});
     }
   }
-  return std::vector<std::string>(arguments.begin() + static_cast<std::ptrdiff_t>(at),
-                                  arguments.end());
+  std::ranges::copy(arguments.subspan(at), std::back_inserter(positional));
+  return positional;
 }
 
 std::vector<FlagDescription> FlagSet::descriptions() const {

@@ -1,7 +1,7 @@
 // Command-line flags in Go's syntax, so that scripts written for Serf keep working.
 //
-// protocol/serf section 16.1: `-x v`, `-x=v`, `--x`, booleans `-x` or `-x=false`. Flags precede
-// positional arguments, and `--` ends the flags. Error texts match Go's. Each command owns its
+// protocol/serf section 16.1: `-x v`, `-x=v`, `--x`, booleans `-x` or `-x=false`. `--` ends the
+// flags. Error texts match Go's. Each command owns its
 // FlagSet, which points to that command's variables.
 #pragma once
 
@@ -35,6 +35,13 @@ struct FlagDescription {
 // Formats one help entry: `left` and its hint, then `help` in a second column.
 std::string help_lines(std::string_view left, std::string_view hint, std::string_view help);
 
+// Parses all of `text` as a finite number. Returns nullopt on failure.
+std::optional<double> number_in(std::string_view text);
+// "1000", "10k", "2.5m", "10MB", "64MiB"
+std::optional<double> count_in(std::string_view text);
+// Like count_in(), but the result must be an integer: accepts 2.5k, rejects 2.5.
+std::optional<double> whole_in(std::string_view text);
+
 struct FlagError {
   std::string text;
   bool help_requested = false;  // -h or -help was given and is not a defined flag
@@ -54,8 +61,14 @@ class FlagSet {
   enum class Repeats : bool { no, yes };
   void custom(FlagText flag, Setter set, Repeats repeats = Repeats::no);
 
-  // Parses the flags and returns the positional arguments that follow them.
-  std::expected<std::vector<std::string>, FlagError> parse(std::span<const std::string> arguments);
+  enum class Syntax : std::uint8_t {
+    go,           // the first positional argument ends the flags, and a flag's last value applies
+    interleaved,  // flags may also follow positional arguments, which include negative numbers
+    exact,        // interleaved, and a second value for a flag is an error unless it is repeatable
+  };
+  // Parses the flags and returns the positional arguments.
+  std::expected<std::vector<std::string>, FlagError> parse(std::span<const std::string> arguments,
+                                                           Syntax syntax = Syntax::go);
 
   // Returns true if the flag was on the command line in the last parse().
   bool given(std::string_view name) const;

@@ -59,8 +59,9 @@ class ScriptRunner::Run {
   void start() {
     started_at_ = EventLoop::now();
     std::unique_lock starting(awaited_children().lock);
-    auto process = start_shell(script_.command, script_.environment,
-                               std::exchange(script_.input, {}), script_.error_output);
+    auto process =
+        start_process(script_.arguments.empty() ? in_shell(script_.command) : script_.arguments,
+                      script_.environment, std::exchange(script_.input, {}), script_.error_output);
     if (process) awaited_children().pids.insert(process->pid);
     starting.unlock();
     if (callbacks_.on_start) callbacks_.on_start();

@@ -29,6 +29,7 @@ struct Script {
       environment;  // the complete environment as NAME=VALUE; the last duplicate wins
   std::string input;
   ErrorOutput error_output = ErrorOutput::combined;
+  std::vector<std::string> arguments = {};  // if set, a program that runs instead of the shell
 };
 
 struct ScriptLimits {

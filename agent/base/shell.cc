@@ -57,8 +57,8 @@ std::vector<char*> environment_pointers(const std::vector<std::string>& environm
 }
 
 // `standard` becomes the descriptors 0 to 2 of the shell. Returns 0 or an errno.
-int spawn_shell(std::string command, char* const* environment, std::array<int, 3> standard,
-                pid_t& pid) {
+int spawn_process(std::vector<std::string> command, char* const* environment,
+                  std::array<int, 3> standard, pid_t& pid) {
   posix_spawn_file_actions_t actions;
   posix_spawnattr_t attributes;
   if (const int error = ::posix_spawn_file_actions_init(&actions)) return error;
@@ -81,10 +81,11 @@ int spawn_shell(std::string command, char* const* environment, std::array<int, 3
       &attributes,
       static_cast<short>(POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF));
 
-  std::string shell = "sh", option = "-c";
-  const std::array<char*, 4> arguments = {shell.data(), option.data(), command.data(), nullptr};
+  std::vector<char*> arguments;
+  for (std::string& word : command) arguments.push_back(word.data());
+  arguments.push_back(nullptr);
   const int error =
-      ::posix_spawn(&pid, "/bin/sh", &actions, &attributes, arguments.data(), environment);
+      ::posix_spawnp(&pid, arguments[0], &actions, &attributes, arguments.data(), environment);
   ::posix_spawnattr_destroy(&attributes);
   ::posix_spawn_file_actions_destroy(&actions);
   return error;
@@ -107,14 +108,15 @@ std::expected<io::File, int> readable_copy(std::string_view text) {
 std::vector<std::string> own_environment() {
   std::vector<std::string> environment;
   for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
-    environment.emplace_back(*entry);
+    const std::string_view text = *entry;
+    if (text.substr(0, text.find('=')) != join_token_variable) environment.emplace_back(text);
   }
   return environment;
 }
 
-std::expected<ShellProcess, int> start_shell(const std::string& command,
-                                             const std::vector<std::string>& environment,
-                                             std::string_view input, ErrorOutput error_output) {
+std::expected<ShellProcess, int> start_process(const std::vector<std::string>& command,
+                                               const std::vector<std::string>& environment,
+                                               std::string_view input, ErrorOutput error_output) {
   const auto input_file = readable_copy(input);
   if (!input_file) return std::unexpected(input_file.error());
   auto output = make_pipe();
@@ -133,7 +135,7 @@ std::expected<ShellProcess, int> start_shell(const std::string& command,
       input_file->descriptor(), output->write_end.descriptor(),
       (errors_write_end.open() ? errors_write_end : output->write_end).descriptor()};
   const std::vector<char*> pointers = environment_pointers(environment);
-  if (const int error = spawn_shell(command, pointers.data(), standard, process.pid)) {
+  if (const int error = spawn_process(command, pointers.data(), standard, process.pid)) {
     return std::unexpected(error);
   }
   return process;
@@ -149,7 +151,7 @@ void drain_in_background(io::File output) {
   // redirects standard input to /dev/null, so the pipe is passed as descriptor 3.
   const std::string command = "exec 3<&0; trap '' HUP INT TERM; cat <&3 3<&- &";
   const std::array standard{output.descriptor(), dev_null.descriptor(), dev_null.descriptor()};
-  if (spawn_shell(command, environ, standard, pid) != 0) return;
+  if (spawn_process(in_shell(command), environ, standard, pid) != 0) return;
   while (::waitpid(pid, nullptr, 0) < 0 && errno == EINTR) {
   }
 }

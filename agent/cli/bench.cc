@@ -231,11 +231,8 @@ int run_bench(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, bench_help(), console);
   if (!positional) return positional.error();
-  if (!positional->empty())
-    return refuse("Too many command line arguments.", bench_help(), console);
   options.apply_defaults(flags);
   if (const auto error = options.usage_error(flags)) return refuse(*error, bench_help(), console);
-  if (const auto error = options.format.validate()) return console.fail(*error);
   auto json_file = open_results(options.json_path), html_file = open_results(options.html_path);
   if (!json_file) return console.fail("Error: " + json_file.error());
   if (!html_file) return console.fail("Error: " + html_file.error());

@@ -32,7 +32,7 @@ std::expected<ClockOffset, std::string> read_agent_clock(RpcClient& client) {
   ClockOffset clock;
   for (unsigned i = 0; i < agent_clock_reads; ++i) {
     const Instant sent = EventLoop::now();
-    const auto response = client.bench({.operation = "clock"});
+    const auto response = client.call(BenchRequest{.operation = "clock"});
     if (!response) return std::unexpected(response.error());
     const Duration remote(std::clamp<std::int64_t>(response->now_ns, 0, bench_clock_ns_max));
     clock.add({.sent = sent, .remote = Instant(remote), .received = EventLoop::now()});
@@ -79,8 +79,8 @@ class BenchRunner {
   std::expected<BenchRun, std::string> run() {
     const auto clock = read_agent_clock(clients_.control);
     if (!clock) return std::unexpected(clock.error());
-    const auto opened = clients_.control.bench(
-        {.operation = "open", .sample = options_.sample, .senders = options_.senders});
+    const auto opened = clients_.control.call(
+        BenchRequest{.operation = "open", .sample = options_.sample, .senders = options_.senders});
     if (!opened) return std::unexpected(opened.error());
     if (opened->reports.empty()) return std::unexpected("invalid response from the agent");
     id_ = opened->run;
@@ -123,8 +123,8 @@ class BenchRunner {
  private:
   // Updates the reports. On failure, returns false and keeps the first error.
   bool call(const std::string& operation) {
-    auto response =
-        clients_.control.bench({.operation = operation, .run = id_, .load = options_.load});
+    auto response = clients_.control.call(
+        BenchRequest{.operation = operation, .run = id_, .load = options_.load});
     if (response && response->reports.size() == measurement_.before.size()) {
       measurement_.after = std::move(response->reports);
       return true;

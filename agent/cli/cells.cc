@@ -38,12 +38,8 @@ int run_cells(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, cells_help(), console);
   if (!positional) return positional.error();
-  if (!positional->empty()) return refuse("cells takes no arguments", cells_help(), console);
-  if (const auto error = options.format.validate()) return console.fail(*error);
-  std::optional<RpcClient> client = connect(options.rpc, console);
-  if (!client) return 1;
-  const auto response = client->cells();
-  if (!response) return console.fail("Error listing cells: " + response.error());
+  const auto response = call_agent(options.rpc, console, "Error listing cells", CellsRequest{});
+  if (!response) return 1;
   if (options.format.json()) {
     print_json(console.out, cells_json(*response));
   } else if (response->cell.empty()) {

@@ -5,11 +5,12 @@ namespace {
 
 struct CheckFlags {
   RequestFlags request;
-  bool fail = false;
+  bool fail = false, warn = false;
   std::string output;
   FlagSet flags() {
     FlagSet set = request.flags();
     set.boolean({"fail", "", "Report a failure instead of a pass."}, fail);
+    set.boolean({"warn", "", "Report a warning, which keeps the instance in DNS."}, warn);
     set.text({"output", "text", "Text that the agent logs if the state changes."}, output);
     return set;
   }
@@ -26,19 +27,19 @@ Help check_help() {
 int run_check(std::span<const std::string> arguments, Console& console) {
   CheckFlags options;
   FlagSet flags = options.flags();
-  const auto id = parse_flags_and_name(flags, arguments, check_help(), console);
+  const auto id = parse_flags(flags, arguments, check_help(), console);
   if (!id) return id.error();
-  if (id->empty()) return refuse("One service id must be specified.", check_help(), console);
-  if (const auto error = options.request.format.validate()) return console.fail(*error);
-  std::optional<RpcClient> client = connect(options.request.rpc, console);
-  if (!client) return 1;
-  const std::string status = options.fail ? "critical" : "passing";
-  const auto done = client->update_check({.id = *id, .status = status, .output = options.output});
-  if (!done) return console.fail("Error updating check: " + done.error());
+  if (id->size() != 1) return refuse("One service id must be specified.", check_help(), console);
+  if (options.fail && options.warn) return console.fail("-fail cannot be combined with -warn");
+  const std::string status = options.fail ? "critical" : options.warn ? "warning" : "passing";
+  const auto done =
+      call_agent(options.request.rpc, console, "Error updating check",
+                 CheckUpdateRequest{.id = id->front(), .status = status, .output = options.output});
+  if (!done) return 1;
   if (options.request.format.json()) {
-    print_json(console.out, {{"id", *id}, {"status", status}});
+    print_json(console.out, {{"id", id->front()}, {"status", status}});
   } else {
-    console.out << "Check of " << *id << " is " << status << "\n";
+    console.out << "Check of " << id->front() << " is " << status << "\n";
   }
   return 0;
 }

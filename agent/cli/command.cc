@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <cstdint>
 #include <cstdlib>
+#include <fstream>
 #include <iterator>
 
 #include <unistd.h>
@@ -12,6 +13,7 @@
 #include <re2/re2.h>
 
 #include "agent/base/listen_socket.h"
+#include "agent/config/setup.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
@@ -20,10 +22,23 @@ namespace {
 constexpr const char* service_directory = "/run/starling";
 constexpr std::string_view service_socket = "/run/starling/rpc";
 
-// Tests the directory, because the socket is absent while the agent restarts. Any local user could
-// then listen on the TCP port, receive tokens and keys, and return forged members.
-std::string_view default_rpc_address() {
-  return access(service_directory, F_OK) == 0 ? service_socket : "127.0.0.1:7373";
+// Returns true if a process of this user listens on 127.0.0.1:7373.
+bool user_owns_default_port() {
+  const re2::RE2 row(fmt::format(R"(: 0100007F:1CCD \S+ 0A \S+ \S+ \S+ +{} )", geteuid()));
+  std::ifstream sockets("/proc/net/tcp");
+  for (std::string line; std::getline(sockets, line);) {
+    if (re2::RE2::PartialMatch(line, row)) return true;
+  }
+  return false;
+}
+
+// The socket is absent while the packaged agent restarts. Any local user could then listen on the
+// TCP port, receive tokens and keys, and return forged members.
+std::string default_rpc_address() {
+  if (dial_unix(private_rpc_socket())) return private_rpc_socket();
+  const bool packaged = access(service_directory, F_OK) == 0 &&
+                        (access(service_socket.data(), F_OK) == 0 || !user_owns_default_port());
+  return packaged ? service_socket.data() : "127.0.0.1:7373";
 }
 
 // Returns the remedy for a failed connection to `address`, or an empty string.
@@ -38,18 +53,9 @@ std::string connection_advice(std::string_view address) {
   return "\nStart the agent. If it listens on another address, set -rpc-addr or SERF_RPC_ADDR.";
 }
 
-std::string from_environment(const char* name, std::string_view fallback) {
+std::string from_environment(const char* name) {
   const char* const value = std::getenv(name);
-  return std::string(value != nullptr && *value != '\0' ? value : fallback);
-}
-
-// Returns true if the command defines `flag` and `arguments` contains one of its `forms`.
-bool has_flag(const FlagSet& flags, std::string_view flag, std::span<const std::string> arguments,
-              std::initializer_list<std::string_view> forms) {
-  const auto is_form = [&](std::string_view argument) {
-    return std::ranges::find(forms, argument) != forms.end();
-  };
-  return flags.value(flag).has_value() && std::ranges::any_of(arguments, is_form);
+  return value != nullptr ? value : "";
 }
 
 }  // namespace
@@ -70,25 +76,19 @@ std::string printable_json(std::string_view json) {
 }
 
 RpcFlags::RpcFlags()
-    : address(from_environment("SERF_RPC_ADDR", default_rpc_address())),
-      token(from_environment("SERF_RPC_AUTH", "")) {}
+    : address(from_environment("SERF_RPC_ADDR")), token(from_environment("SERF_RPC_AUTH")) {}
 
 void RpcFlags::define(FlagSet& flags) {
   flags.text({"rpc-addr", "127.0.0.1:7373",
               "RPC address of the agent: host:port, or the path of a UNIX\n"
               "socket such as /run/starling.sock. Defaults to\n"
-              "SERF_RPC_ADDR if that is set, or else to /run/starling/rpc\n"
-              "if the directory /run/starling exists."},
+              "SERF_RPC_ADDR if that is set, or else to the socket of\n"
+              "this user's agent or of the package, if there is one."},
              address);
   flags.text({"rpc-auth", "token",
               "RPC authentication token. Defaults to SERF_RPC_AUTH if\n"
               "that is set."},
              token);
-  flags.boolean({"strict", "",
-                 "Print errors to standard error, and fail if a named member\n"
-                 "is unknown. By default, as in Serf, errors go to standard\n"
-                 "output and unknown members are accepted."},
-                strict);
 }
 
 void FormatFlag::define(FlagSet& flags) {
@@ -143,53 +143,49 @@ Help help_text(std::string_view usage, std::string_view text, const FlagSet& fla
   return help;
 }
 
-void add_keys(Help& help, std::vector<KeyDescription> keys) {
-  help.text += "\n\nConfiguration file keys that have no flag:\n\n";
-  for (const KeyDescription& key : keys) {
-    if (key.flag.empty()) help.text += help_lines(key.key, key.hint, key.help);
-  }
-  while (help.text.ends_with('\n')) help.text.pop_back();
-  help.keys = std::move(keys);
-}
-
 std::expected<std::vector<std::string>, int> parse_flags(FlagSet& flags,
                                                          std::span<const std::string> arguments,
-                                                         std::string_view help, Console& console) {
-  auto positional = flags.parse(arguments);
-  // parse_flags_and_name() parses twice, so a mode set by the first pass must stay set.
-  console.strict |= flags.value("strict") == "true";
-  console.json |= flags.value("format") == "json";
-  if (positional) return std::move(*positional);
-  if (positional.error().help_requested) {
-    console.err << help << "\n";
-    return std::unexpected(0);
+                                                         const Help& help, Console& console) {
+  auto positional =
+      flags.parse(arguments, console.as_serf ? FlagSet::Syntax::go : FlagSet::Syntax::exact);
+  const std::optional<std::string> format = flags.value("format");
+  // Parsing stops at an invalid flag, which may precede the one that selects the error's format.
+  console.json = format == "json" ||
+                 (format && !positional && std::ranges::count(arguments, "-format=json") > 0);
+  if (!positional) {
+    const FlagError& error = positional.error();
+    if (error.help_requested) {
+      // After an argument, -h may be meant as a value, so a script must not see success.
+      const auto is_word = [](const std::string& argument) { return !argument.starts_with('-'); };
+      const bool as_value =
+          !help.usage.ends_with("[options]") && std::ranges::any_of(arguments, is_word);
+      console.help() << help << "\n";
+      return std::unexpected(as_value ? 1 : 0);
+    }
+    if (!console.as_serf || console.json) return std::unexpected(refuse(error.text, help, console));
+    console.err << error.text << "\n";
+    console.out << help << "\n";
+    return std::unexpected(1);
   }
-  // Parsing stopped at the invalid flag, so search the arguments directly for -strict and
-  // -format=json, which decide how the error is printed.
-  console.strict |= has_flag(flags, "strict", arguments, {"-strict", "--strict"});
-  console.json |= has_flag(flags, "format", arguments, {"-format=json", "--format=json"});
-  if (console.json) return std::unexpected(console.fail(positional.error().text));
-  console.err << positional.error().text << "\n";
-  console.errors() << help << "\n";
-  return std::unexpected(1);
-}
-
-std::expected<std::string, int> parse_flags_and_name(FlagSet& flags,
-                                                     std::span<const std::string> arguments,
-                                                     std::string_view help, Console& console) {
-  const auto positional = parse_flags(flags, arguments, help, console);
-  if (!positional) return std::unexpected(positional.error());
-  if (positional->empty()) return std::string();
-  const auto more = parse_flags(flags, std::span(*positional).subspan(1), help, console);
-  if (!more) return std::unexpected(more.error());
-  return more->empty() ? positional->front() : std::string();
+  const std::string name = help.usage.substr(0, help.usage.find(' '));
+  // Serf checks the format of these commands after it has connected, with other messages.
+  const bool checked_later =
+      console.as_serf && (name == "members" || name == "info" || name == "query");
+  if (flags.given("format") && !checked_later) {
+    if (const auto error = FormatFlag{*format}.validate())
+      return std::unexpected(console.fail(*error));
+  }
+  if (!console.as_serf && !positional->empty() && help.usage == name + " [options]")
+    return std::unexpected(refuse(name + " takes no arguments", help, console));
+  return std::move(*positional);
 }
 
 std::optional<RpcClient> connect(const RpcFlags& rpc, Console& console) {
-  auto client = RpcClient::connect(rpc.address, rpc.token);
+  const std::string address = rpc.address.empty() ? default_rpc_address() : rpc.address;
+  auto client = RpcClient::connect(address, rpc.token);
   if (client) return std::move(*client);
   console.fail("Error connecting to starling agent: " + client.error() +
-               connection_advice(rpc.address));
+               connection_advice(address));
   return std::nullopt;
 }
 
@@ -209,10 +205,18 @@ std::string own_cell(RpcClient& client) {
   return client.stats().value_or(Stats{})["starling"]["cell"];
 }
 
-int refuse(std::string_view message, std::string_view help, Console& console) {
+int refuse(std::string_view message, const Help& help, Console& console) {
   if (console.json) return console.fail(message);
-  console.errors() << message << "\n\n" << help << "\n";
-  return 1;
+  if (console.as_serf) {
+    console.out << message << (message.empty() ? "" : "\n\n") << help << "\n";
+    return 1;
+  }
+  return console.fail(
+      fmt::format("{}\nUsage: starling {}\nRun 'starling help {}' for details.{}", message,
+                  help.usage, help.usage.substr(0, help.usage.find(' ')),
+                  message.starts_with("flag provided") && !help.usage.ends_with("[options]")
+                      ? " Put -- before an argument that begins with a dash."
+                      : ""));
 }
 
 }  // namespace starling::agent::cli

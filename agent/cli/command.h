@@ -1,8 +1,8 @@
 // The Command type and the parts that all subcommands share: the console, RPC flags and help.
 //
 // See docs/protocol/serf.md section 18. Each subcommand has its own file, with one function that
-// returns its Command. As in Serf, results and errors go to Console::out by default; only flag
-// errors and requested help go to Console::err.
+// returns its Command. Under the name `serf`, the program has Serf's flag syntax, defaults, JSON
+// and output streams.
 #pragma once
 
 #include <expected>
@@ -22,16 +22,16 @@
 
 namespace starling::agent::cli {
 
-// The output streams of a command and its error format. parse_flags() sets `strict` and `json`.
+// The output streams of a command and its error format. parse_flags() sets `json`.
 struct Console {
   std::ostream& out;
   std::ostream& err;
   bool colored = false;  // `out` is a terminal that supports color
-  bool as_serf = false;  // the program's name is `serf`, so it has Serf's defaults
-  bool strict = false;   // -strict: errors go to `err`, not to `out` as in Serf
+  bool as_serf = false;  // the program's name is `serf`
   bool json = false;     // -format=json: an error is printed as {"error": "..."}
 
-  std::ostream& errors() const { return strict ? err : out; }
+  std::ostream& errors() const { return as_serf ? out : err; }
+  std::ostream& help() const { return as_serf ? err : out; }
   // Prints an error and returns exit status 1.
   int fail(std::string_view sentence) const;
 };
@@ -41,6 +41,7 @@ struct KeyDescription {
   std::string_view key;
   std::string hint;
   std::string_view flag, help;
+  bool unstable = false;
 };
 
 // The documentation of a command. Help text, shell completion and manual page are generated from
@@ -49,10 +50,9 @@ struct Help {
   std::string usage;  // "members [options]"
   std::string about;  // one or more paragraphs, each line indented by two spaces
   std::vector<FlagDescription> flags;
-  std::string text;  // the complete output of -help
+  std::string text;  // the complete help
   std::vector<KeyDescription> keys = {};
 
-  operator std::string_view() const { return text; }  // NOLINT: implicit on purpose
   friend std::ostream& operator<<(std::ostream& out, const Help& help) { return out << help.text; }
 };
 
@@ -61,17 +61,17 @@ struct Command {
   std::string_view synopsis;
   Help help;
   std::function<int(std::span<const std::string> arguments, Console& console)> run;
-  bool forwarded = false;  // starling-lab implements the command and has its complete help
+  bool forwarded = false;       // starling-lab implements the command and has its complete help
+  std::string_view group = {};  // its heading in the list of commands
 };
 
 // The flags of every command that connects to an agent: -rpc-addr and -rpc-auth, which default to
-// their environment variables, and -strict.
+// their environment variables.
 struct RpcFlags {
   RpcFlags();
   void define(FlagSet& flags);
-  std::string address;
+  std::string address;  // empty: the local agent
   std::string token;
-  bool strict = false;
 };
 
 // -format=text|json. With json, a command prints its result as one JSON object.
@@ -103,27 +103,32 @@ Stats printable_stats(const Stats& stats);
 // Builds the help from the usage line, the description and the flags.
 Help help_text(std::string_view usage, std::string_view text, const FlagSet& flags);
 
-// Adds configuration file keys to the help. Only keys without a flag appear in the -help text.
-void add_keys(Help& help, std::vector<KeyDescription> keys);
-
-// Parses the flags and returns the positional arguments. On an error or -help, prints `help` and
-// returns the exit status. Sets `console.strict` and `console.json` before it prints an error.
+// Parses the flags and returns the positional arguments. On an error or -help, prints it and
+// returns the exit status. Also validates -format, and refuses arguments if the usage line has
+// none.
 std::expected<std::vector<std::string>, int> parse_flags(FlagSet& flags,
                                                          std::span<const std::string> arguments,
-                                                         std::string_view help, Console& console);
-
-// Parses the flags of a command that takes one positional argument, a name, before, between or
-// after the flags. Returns the name, or an empty string if there is none or more than one.
-std::expected<std::string, int> parse_flags_and_name(FlagSet& flags,
-                                                     std::span<const std::string> arguments,
-                                                     std::string_view help, Console& console);
+                                                         const Help& help, Console& console);
 
 // Connects to the agent. On failure, prints "Error connecting ..." and returns nullopt.
 std::optional<RpcClient> connect(const RpcFlags& rpc, Console& console);
 
-// Reports a usage error: prints `message`, an empty line and the help, or only the message in JSON
-// mode. Returns exit status 1.
-int refuse(std::string_view message, std::string_view help, Console& console);
+// Connects to the agent and executes one operation. On failure, prints `failure` with the cause and
+// returns nullopt.
+template <class Request>
+std::optional<ResponseOf<Request>> call_agent(const RpcFlags& rpc, Console& console,
+                                              const std::string& failure, const Request& request) {
+  std::optional<RpcClient> client = connect(rpc, console);
+  if (!client) return std::nullopt;
+  auto response = client->call(request);
+  if (response) return std::move(*response);
+  console.fail(failure + ": " + response.error().text);
+  return std::nullopt;
+}
+
+// Reports a usage error: prints `message` and the usage line, or only the message in JSON mode.
+// Returns exit status 1.
+int refuse(std::string_view message, const Help& help, Console& console);
 
 Command agent_command();
 Command bench_command();
@@ -145,6 +150,7 @@ Command keygen_command();
 Command keys_command();
 Command kv_command();
 Command leave_command();
+Command maintenance_command();
 Command man_command();
 Command members_command();
 Command monitor_command();
@@ -155,6 +161,7 @@ Command rtt_command();
 Command services_command();
 Command status_command();
 Command tags_command();
+Command token_command();
 Command top_command();
 Command topics_command();
 Command trace_command();

@@ -1,3 +1,4 @@
+#include <fmt/format.h>
 #include <algorithm>
 #include <iterator>
 
@@ -12,93 +13,78 @@ bool is_help(std::string_view argument) {
   return argument == "-h" || argument == "-help" || argument == "--help";
 }
 
+std::vector<Command> grouped_commands() {
+  std::vector<Command> commands;
+  const auto add = [&](std::string_view group, std::initializer_list<Command> members) {
+    for (const Command& command : members) commands.emplace_back(command).group = group;
+  };
+  add("Common commands", {agent_command(), token_command(), members_command(), status_command(),
+                          event_command(), query_command(), services_command(), kv_command()});
+  add("Membership and keys",
+      {join_command(), leave_command(), force_leave_command(), tags_command(), host_command(),
+       unhost_command(), hosted_command(), cells_command(), keygen_command(), keys_command()});
+  add("Services and ordered events", {maintenance_command(), check_command(), render_command(),
+                                      follow_command(), topics_command()});
+  add("Diagnosis",
+      {explain_command(), top_command(), monitor_command(), info_command(), reachability_command(),
+       rtt_command(), trace_command(), inspect_command(), decode_command()});
+  add("Measurement", {bench_command(), forwarded_command(lab_summary)});
+  add("Other commands", {config_command(), completion_command(), man_command(), version_command()});
+  return commands;
+}
+
 void print_usage(const std::vector<Command>& commands, std::ostream& out) {
-  constexpr std::size_t name_width = 16;
-  out << "Usage: starling [--version] [--help] <command> [<args>]\n\nAvailable commands are:\n";
-  for (const Command& command : commands) {
-    std::string name(command.name);
-    name.resize(std::max(name_width, name.size() + 1), ' ');
-    out << "    " << name << command.synopsis << "\n";
+  out << "Usage: starling [--version] [--help] <command> [<args>]\n";
+  for (std::string_view group; const Command& command : commands) {
+    if (std::exchange(group, command.group) != command.group) out << "\n" << group << ":\n";
+    out << fmt::format("    {:16}{}\n", command.name, command.synopsis);
   }
-  out << "\n";
+  out << "\nRun 'starling help COMMAND' for its options.\n";
 }
 
 }  // namespace
 
 std::vector<Command> all_commands() {
-  std::vector<Command> commands;
-  commands.push_back(agent_command());
-  commands.push_back(bench_command());
-  commands.push_back(cells_command());
-  commands.push_back(check_command());
-  commands.push_back(completion_command());
-  commands.push_back(config_command());
-  commands.push_back(decode_command());
-  commands.push_back(event_command());
-  commands.push_back(explain_command());
-  commands.push_back(follow_command());
-  commands.push_back(force_leave_command());
-  commands.push_back(host_command());
-  commands.push_back(hosted_command());
-  commands.push_back(info_command());
-  commands.push_back(inspect_command());
-  commands.push_back(join_command());
-  commands.push_back(keygen_command());
-  commands.push_back(keys_command());
-  commands.push_back(kv_command());
-  commands.push_back(forwarded_command(lab_summary));
-  commands.push_back(leave_command());
-  commands.push_back(man_command());
-  commands.push_back(members_command());
-  commands.push_back(monitor_command());
-  commands.push_back(query_command());
-  commands.push_back(reachability_command());
-  commands.push_back(render_command());
-  commands.push_back(rtt_command());
-  commands.push_back(services_command());
-  commands.push_back(status_command());
-  commands.push_back(tags_command());
-  commands.push_back(top_command());
-  commands.push_back(topics_command());
-  commands.push_back(trace_command());
-  commands.push_back(unhost_command());
-  commands.push_back(version_command());
+  std::vector<Command> commands = grouped_commands();
+  std::ranges::sort(commands, {}, &Command::name);
   return commands;
 }
 
 int run(std::span<const std::string> arguments, Console& console) {
-  const std::vector<Command> commands = all_commands();
-  // As in Serf, -h and -v apply in any position. The kv command is exempt, because it may be given
-  // "-h" or "-v" as a value to store.
-  const bool has_values = !arguments.empty() && arguments.front() == "kv";
-  const auto end = has_values ? arguments.begin() : std::ranges::find(arguments, "--");
-  const bool help = std::any_of(arguments.begin(), end, is_help);
+  const std::vector<Command> commands = grouped_commands();
+  const bool complete_help = !arguments.empty() && arguments.front() == "help";
+  if (complete_help) arguments = arguments.subspan(1);
+  const auto name = std::ranges::find_if(
+      arguments, [](const std::string& argument) { return !argument.starts_with('-'); });
+  constexpr std::array serf_commands{"agent",  "event",        "force-leave", "info",    "join",
+                                     "keygen", "keys",         "leave",       "members", "monitor",
+                                     "query",  "reachability", "rtt",         "tags",    "version"};
+  if (name != arguments.end() && std::ranges::count(serf_commands, *name) == 0)
+    console.as_serf = false;
+  // Serf takes -h and -v in any position, even as the value of another flag.
+  const auto end = console.as_serf ? std::ranges::find(arguments, "--") : name;
+  const bool help = complete_help || std::any_of(arguments.begin(), end, is_help);
   if (std::any_of(arguments.begin(), end, [](std::string_view argument) {
-        return argument == "-v" || argument == "--version";
+        return argument == "-v" || argument == "-version" || argument == "--version";
       })) {
     return version_command().run({}, console);
   }
-
-  const auto name = std::ranges::find_if(
-      arguments, [](const std::string& argument) { return !argument.starts_with('-'); });
-  const auto command =
-      name == arguments.end() ? commands.end() : std::ranges::find(commands, *name, &Command::name);
+  if (name == arguments.end()) {
+    print_usage(commands, help ? console.help() : console.err);
+    return help ? 0 : 127;
+  }
+  const auto command = std::ranges::find(commands, *name, &Command::name);
   if (command == commands.end()) {
-    print_usage(commands, console.err);
-    if (name != arguments.end()) console.err << "Unknown command " << go_quote(*name) << ".\n";
-    return help && name == arguments.end() ? 0 : 127;
+    console.err << "Unknown command " << go_quote(*name) << ". Run 'starling help' for the list.\n";
+    return 127;
   }
   if (help && command->forwarded) return command->run(std::vector<std::string>{"-help"}, console);
   if (help) {
-    console.err << command->help << "\n";
+    console.help() << command->help << "\n";
     return 0;
   }
-  if (name != arguments.begin()) {
-    console.err << "Flags must follow the command name: starling " << command->name << " "
-                << arguments.front() << "\n\n"
-                << command->help << "\n";
-    return 1;
-  }
+  if (name != arguments.begin())
+    return refuse("Flags must follow the command name.", command->help, console);
   return command->run(arguments.subspan(1), console);
 }
 

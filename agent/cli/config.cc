@@ -7,7 +7,7 @@
 #include "agent/config/file.h"
 #include "agent/config/node_addresses.h"
 #include "agent/host/engine_settings.h"
-#include "io/storage/text_file.h"
+#include "agent/servers.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -38,9 +38,6 @@ std::vector<std::string> startup_errors(const Config& config) {
   const auto address = [&](const std::string& key, const auto& parts) {
     if (record_error(key, parts)) record_error(key, io::resolve_port(parts->port));
   };
-  const auto file = [&](const std::string& key, const std::string& path) {
-    if (!path.empty()) record_error(key, io::read_text_file(path));
-  };
   address("bind", io::split_with_default(config.bind, gossip_port));
   if (!config.advertise.empty()) {
     address("advertise", io::split_with_default(config.advertise, gossip_port));
@@ -52,11 +49,7 @@ std::vector<std::string> startup_errors(const Config& config) {
   if (!config.http_addr.empty()) {
     address("http_addr", io::split_host_port(config.http_addr));
     record_error("", read_http_tokens(config));
-    file("http_tls_cert", config.http_tls_cert);
-    file("http_tls_key", config.http_tls_key);
-    if (config.http_tls_cert.empty() != config.http_tls_key.empty()) {
-      errors.push_back("http_tls_cert and http_tls_key must be set together");
-    }
+    record_error("", Servers::read_certificate(config));
   }
   if (const auto files = read_named_files(config); record_error("", files)) {
     const Endpoint placeholder{IpAddress::v4(127, 0, 0, 1), gossip_port};
@@ -71,20 +64,13 @@ int run_config(std::span<const std::string> arguments, Console& console) {
   format.define(flags);
   const auto positional = parse_flags(flags, arguments, config_help(), console);
   if (!positional) return positional.error();
-  if (positional->empty() || positional->front() != "check") {
-    return refuse("The subcommand 'check' and at least one path must be specified.", config_help(),
-                  console);
-  }
-  const auto given = parse_flags(flags, std::span(*positional).subspan(1), config_help(), console);
-  if (!given) return given.error();
-  if (const auto error = format.validate()) return console.fail(*error);
-  if (given->empty()) {
+  if (positional->size() < 2 || positional->front() != "check") {
     return refuse("The subcommand 'check' and at least one path must be specified.", config_help(),
                   console);
   }
   std::vector<ConfigPath> paths;
   std::vector<std::string> errors, warnings;
-  for (const std::string& path : *given) {
+  for (const std::string& path : std::span(*positional).subspan(1)) {
     std::error_code ignored;
     paths.push_back({path, std::filesystem::is_directory(path, ignored)});
     // Check each file separately first, so that the errors of all files are reported.
@@ -104,9 +90,9 @@ int run_config(std::span<const std::string> arguments, Console& console) {
                {{"valid", errors.empty()}, {"faults", errors}, {"warnings", warnings}});
     return errors.empty() ? 0 : 1;
   }
-  for (const std::string& message : errors) console.out << message << "\n";
+  for (const std::string& message : errors) console.err << message << "\n";
   if (!errors.empty()) return 1;
-  for (const std::string& warning : warnings) console.out << warning << "\n";
+  for (const std::string& warning : warnings) console.err << warning << "\n";
   console.out << "Configuration is valid!\n";
   return 0;
 }

@@ -168,9 +168,6 @@ int run_decode(std::span<const std::string> arguments, Console& console) {
   if (sources != 1) {
     return refuse("Exactly one of -udp, -tcp and -pcap must be given.", decode_help(), console);
   }
-  if (options.format != "text" && options.format != "json") {
-    return refuse("Invalid output format " + go_quote(options.format), decode_help(), console);
-  }
   auto keys = parse_keys(options.keys);
   if (!keys) return refuse(keys.error(), decode_help(), console);
   auto ports = parse_ports(options.ports);

@@ -128,15 +128,6 @@ void sign_event(const member::CommandSigner& signer, EventFlags& options, EventR
   request.payload = signer.sign({member::CommandKind::event, request.name, {}, payload});
 }
 
-// Warns if the payload looks like an option. The event is still sent, as in Serf.
-void warn_if_option(std::string_view payload, const FlagSet& flags, Console& console) {
-  const std::size_t dashes = payload.find_first_not_of('-');
-  if (dashes != 1 && dashes != 2) return;
-  if (!flags.value(payload.substr(dashes, payload.find('=') - dashes))) return;
-  console.err << "Warning: " << go_quote(payload)
-              << " is the payload. Options come before the name.\n";
-}
-
 int run_event(std::span<const std::string> arguments, Console& console) {
   EventFlags options;
   options.coalesce = console.as_serf;
@@ -154,12 +145,7 @@ int run_event(std::span<const std::string> arguments, Console& console) {
                        .gossip = options.gossip,
                        .starling_only = options.starling_only,
                        .cell_only = options.cell_only};
-  if (positional->size() == 2) {
-    request.payload = positional->back();
-    warn_if_option(positional->back(), flags, console);
-  }
-
-  if (const auto error = options.format.validate()) return console.fail(*error);
+  if (positional->size() == 2) request.payload = positional->back();
   // The client validates the rule, because a Serf agent would silently ignore the gossip field.
   if (!options.gossip.empty()) {
     if (const auto rule = parse_gossip(options.gossip); !rule) return console.fail(rule.error());
@@ -175,6 +161,8 @@ int run_event(std::span<const std::string> arguments, Console& console) {
   }
   if (!options.order.empty() && options.cell_only)
     return console.fail("-order cannot be combined with -scope=cell");
+  if (!options.order.empty() && options.coalesce && flags.given("coalesce"))
+    return console.fail("-order cannot be combined with -coalesce");
   if (!options.file.empty()) {
     if (request.payload) return console.fail("-file cannot be combined with a payload argument");
     auto payload =
@@ -191,8 +179,8 @@ int run_event(std::span<const std::string> arguments, Console& console) {
   if (!warning) {
     const int status = console.fail("Error sending event: " + warning.error().text);
     if (warning.error().code == ErrorCode::too_large && !options.starling_only &&
-        options.gossip.empty()) {
-      console.out
+        options.gossip.empty() && !console.json) {
+      console.errors()
           << "\nHint: a starling agent sends up to 16 MiB with -starling-only. Serf members "
              "do not receive such an event.\n";
     }

@@ -121,20 +121,16 @@ void print_text(const std::string& name, const ExplainResponse& response, std::o
 int run_explain(std::span<const std::string> arguments, Console& console) {
   RequestFlags options;
   FlagSet flags = options.flags();
-  const auto name = parse_flags_and_name(flags, arguments, explain_help(), console);
+  const auto name = parse_flags(flags, arguments, explain_help(), console);
   if (!name) return name.error();
-  if (name->empty()) return refuse("A name must be specified.", explain_help(), console);
-  if (const auto error = options.format.validate()) return console.fail(*error);
-  std::optional<RpcClient> client = connect(options.rpc, console);
-  if (!client) return 1;
-  const auto response = client->explain({.node = *name});
-  if (!response) {
-    return console.fail("Error explaining " + *name + ": " + response.error());
-  }
+  if (name->size() != 1) return refuse("A name must be specified.", explain_help(), console);
+  const auto response = call_agent(options.rpc, console, "Error explaining " + name->front(),
+                                   ExplainRequest{.node = name->front()});
+  if (!response) return 1;
   if (options.format.json()) {
     print_json(console.out, explanation_json(*response));
   } else {
-    print_text(*name, *response, console.out);
+    print_text(name->front(), *response, console.out);
   }
   return 0;
 }

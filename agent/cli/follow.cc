@@ -119,13 +119,13 @@ struct Committer {
   bool pending() const { return client && !request.cursor.empty(); }
   bool commit(Console& console) {
     if (!pending()) return true;
-    const auto done = client->commit(request);
+    const auto done = client->call(request);
     due = EventLoop::now() + (done ? commit_interval : commit_retry_interval);
     if (done) {
       request.cursor.clear();
     } else {
       console.err << "Failed to commit the cursor: cursor=" << printable(request.cursor)
-                  << " error=" << printable(done.error()) << "\n";
+                  << " error=" << printable(done.error().text) << "\n";
     }
     return done.has_value();
   }
@@ -169,9 +169,7 @@ int run_follow(std::span<const std::string> arguments, Console& console) {
   const auto positional = parse_flags(flags, arguments, follow_help(), console);
   if (!positional) return positional.error();
   if (positional->size() > 1)
-    return refuse("At most one topic can be given, and options must precede it.", follow_help(),
-                  console);
-  if (const auto error = options.format.validate()) return console.fail(*error);
+    return refuse("At most one topic can be given.", follow_help(), console);
   if (!positional->empty()) options.request.topic = positional->front();
   if (const auto valid = subscription_of(options.request); !valid) {
     return console.fail("-after: " + valid.error());

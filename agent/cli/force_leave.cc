@@ -27,18 +27,15 @@ Help force_leave_help() {
       "  Marks a failed member as left, so that the cluster stops trying to reconnect\n"
       "  to it. A member that is still alive rejoins automatically.\n"
       "\n"
-      "  As in Serf, an unknown name is not an error, and the request is still\n"
-      "  broadcast. With -strict, an unknown name is an error and nothing is sent.\n"
-      "\n"
       "  The name cell:NAME makes the fleet forget the unreachable cell NAME.\n",
       options.flags());
 }
 
-// The check of -strict. In a flat cluster, cell:NAME is an ordinary member name.
+// Serf accepts any name. In a flat cluster, cell:NAME is an ordinary member name.
 std::optional<std::string> force_leave_error(RpcClient& client, const std::string& name) {
   if (name.starts_with(fleet::cell_name_prefix) && !own_cell(client).empty()) {
-    const auto list = client.cells();
-    if (!list) return "Error listing cells: " + list.error();
+    const auto list = client.call(CellsRequest{});
+    if (!list) return "Error listing cells: " + list.error().text;
     const std::string cell = name.substr(fleet::cell_name_prefix.size());
     const auto found = std::ranges::find(list->cells, cell, &CellStatus::name);
     if (found == list->cells.end()) return "Error force leaving: unknown cell " + go_quote(cell);
@@ -47,8 +44,8 @@ std::optional<std::string> force_leave_error(RpcClient& client, const std::strin
     return std::nullopt;
   }
   const auto known = is_known(client, name);
-  if (!known) return "Error retrieving members: " + known.error();
-  if (!*known) return "Error force leaving: unknown member " + go_quote(name);
+  // The request needs no directory, so it is sent if none can confirm the name.
+  if (known && !*known) return "Error force leaving: unknown member " + go_quote(name);
   return std::nullopt;
 }
 
@@ -60,16 +57,16 @@ int run_force_leave(std::span<const std::string> arguments, Console& console) {
   if (positional->size() != 1) {
     return refuse("A node name must be specified to force leave.", force_leave_help(), console);
   }
-  if (const auto error = options.format.validate()) return console.fail(*error);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
-  if (options.rpc.strict) {
+  if (!console.as_serf) {
     if (const auto error = force_leave_error(*client, positional->front()))
       return console.fail(*error);
   }
-  const auto done = client->force_leave({.node = positional->front(), .prune = options.prune});
+  const auto done =
+      client->call(ForceLeaveRequest{.node = positional->front(), .prune = options.prune});
   if (!done) {
-    return console.fail("Error force leaving: " + done.error());
+    return console.fail("Error force leaving: " + done.error().text);
   }
   if (options.format.json()) {
     print_json(console.out, {{"member", positional->front()}, {"prune", options.prune}});

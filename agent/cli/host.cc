@@ -45,30 +45,26 @@ Help host_help() {
 int run_host(std::span<const std::string> arguments, Console& console) {
   HostFlags options;
   FlagSet flags = options.flags();
-  const auto name = parse_flags_and_name(flags, arguments, host_help(), console);
+  const auto name = parse_flags(flags, arguments, host_help(), console);
   if (!name) return name.error();
-  if (name->empty()) return refuse("A name must be specified to host.", host_help(), console);
+  if (name->size() != 1) return refuse("A name must be specified to host.", host_help(), console);
   auto tags = parse_tags(options.tag_pairs);
-  if (const auto error = options.format.validate()) return console.fail(*error);
   if (!tags) return console.fail("Error: " + tags.error());
   if (options.pid && *options.pid < 1) {
     return console.fail("Error: -pid must be a positive process ID");
   }
-  std::optional<RpcClient> client = connect(options.rpc, console);
-  if (!client) return 1;
   const auto done =
-      client->host_member({.name = *name,
-                           .tags = std::move(*tags),
-                           .advertise = options.advertise,
-                           .pid = static_cast<std::uint64_t>(options.pid.value_or(0))});
-  if (!done) {
-    return console.fail("Error hosting " + *name + ": " + done.error());
-  }
+      call_agent(options.rpc, console, "Error hosting " + name->front(),
+                 HostMemberRequest{.name = name->front(),
+                                   .tags = std::move(*tags),
+                                   .advertise = options.advertise,
+                                   .pid = static_cast<std::uint64_t>(options.pid.value_or(0))});
+  if (!done) return 1;
   if (options.format.json()) {
-    print_json(console.out, {{"hosted", *name}});
+    print_json(console.out, {{"hosted", name->front()}});
     return 0;
   }
-  console.out << "Hosting " << *name << "\n";
+  console.out << "Hosting " << name->front() << "\n";
   return 0;
 }
 

@@ -20,6 +20,20 @@ std::string as_lines(const Stats& stats) {
   return out;
 }
 
+// Serf's RPC carries every value as a string. Names and tags remain strings.
+nlohmann::ordered_json typed_stats(const Stats& stats) {
+  nlohmann::ordered_json typed = stats;
+  for (const char* const section : {"runtime", "serf", "starling"}) {
+    if (!stats.contains(section)) continue;
+    for (const auto& [key, text] : stats.at(section)) {
+      if (key == "cell" || key == "cell_label" || key == "key_fingerprints") continue;
+      const auto value = nlohmann::ordered_json::parse(text, nullptr, false);
+      if (value.is_number() || value.is_boolean()) typed[section][key] = value;
+    }
+  }
+  return typed;
+}
+
 int run_info(std::span<const std::string> arguments, Console& console) {
   RequestFlags options;
   FlagSet flags = options.flags();
@@ -33,6 +47,10 @@ int run_info(std::span<const std::string> arguments, Console& console) {
   }
   if (const auto error = options.format.validate()) {
     return console.fail("Encoding error: " + *error);
+  }
+  if (console.json && !console.as_serf) {
+    print_json(console.out, typed_stats(*stats));
+    return 0;
   }
   const std::string shown =
       options.format.json() ? stats_json(*stats) : as_lines(printable_stats(*stats));

@@ -279,15 +279,9 @@ class Inspection {
 int run_inspect(std::span<const std::string> arguments, Console& console) {
   InspectFlags options;
   FlagSet flags = options.flags();
-  console.strict = true;
-  // Flags may also follow an address.
-  for (std::vector<std::string> rest(arguments.begin(), arguments.end());;) {
-    const auto positional = parse_flags(flags, rest, inspect_help(), console);
-    if (!positional) return positional.error();
-    if (positional->empty()) break;
-    options.addresses.push_back(positional->front());
-    rest.assign(positional->begin() + 1, positional->end());
-  }
+  const auto positional = parse_flags(flags, arguments, inspect_help(), console);
+  if (!positional) return positional.error();
+  options.addresses = *positional;
   if (const auto error = options.validate()) return refuse(*error, inspect_help(), console);
   const auto keyring = inspect_keyring(options);
   if (!keyring) return console.fail(keyring.error());

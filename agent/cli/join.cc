@@ -1,4 +1,5 @@
 #include "agent/cli/command.h"
+#include "agent/config/join_token.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -33,18 +34,16 @@ int run_join(std::span<const std::string> arguments, Console& console) {
   if (positional->empty()) {
     return refuse("At least one address to join must be specified.", join_help(), console);
   }
-  if (const auto error = options.format.validate()) return console.fail(*error);
-  std::optional<RpcClient> client = connect(options.rpc, console);
-  if (!client) return 1;
-  const auto joined = client->join({.existing = *positional, .replay = options.replay});
-  if (!joined) {
-    return console.fail("Error joining the cluster: " + joined.error());
-  }
+  if (std::ranges::any_of(*positional, looks_like_join_token))
+    return console.fail("A join token is not an address; start the agent with STARLING_JOIN_TOKEN");
+  const auto joined = call_agent(options.rpc, console, "Error joining the cluster",
+                                 JoinRequest{.existing = *positional, .replay = options.replay});
+  if (!joined) return 1;
   if (options.format.json()) {
-    print_json(console.out, {{"reached", *joined}});
+    print_json(console.out, {{"reached", joined->count}});
     return 0;
   }
-  console.out << "Successfully joined cluster by contacting " << *joined << " nodes.\n";
+  console.out << "Successfully joined cluster by contacting " << joined->count << " nodes.\n";
   return 0;
 }
 

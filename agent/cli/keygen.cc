@@ -51,7 +51,6 @@ Command keygen_command() {
             if (const auto parsed = parse_flags(flags, arguments, help, console); !parsed) {
               return parsed.error();
             }
-            if (const auto error = format.validate()) return console.fail(*error);
             if (sign) return print_pair(format, console);
             std::array<char, 32> key{};
             if (getrandom(key.data(), key.size(), 0) != static_cast<ssize_t>(key.size())) {

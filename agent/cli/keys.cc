@@ -37,16 +37,15 @@ struct KeysFlags {
 
 Help keys_help() {
   KeysFlags options;
-  return help_text(
-      "keys [options]",
-      "  Changes or lists the encryption keys of a running cluster. To rotate a key,\n"
-      "  -install the new key, -use it, then -remove the old key. Keys are base64, as\n"
-      "  printed by keygen.\n"
-      "\n"
-      "  The exit status is 0 if every member responded without an error. After a\n"
-      "  failure, some members may have applied the change; it is safe to repeat the\n"
-      "  command.\n",
-      options.flags());
+  return help_text("keys [options] list | install KEY | use KEY | remove KEY",
+                   "  Changes or lists the encryption keys of a running cluster. To rotate a key,\n"
+                   "  install the new key, use it, then remove the old key. Keys are base64, as\n"
+                   "  printed by keygen. As in Serf, each operation can also be given as a flag.\n"
+                   "\n"
+                   "  The exit status is 0 if every member responded without an error. After a\n"
+                   "  failure, some members may have applied the change; it is safe to repeat the\n"
+                   "  command.\n",
+                   options.flags());
 }
 
 struct KeyChangeMessages {
@@ -142,6 +141,14 @@ int run_keys(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, keys_help(), console);
   if (!positional) return positional.error();
+  if (!positional->empty() && !console.as_serf) {
+    std::vector<std::string> words = *positional;
+    const bool known = words[0] == "list" || key_change_from(words[0] + "-key");
+    if (!known || flags.given(words[0]) || words.size() != (words[0] == "list" ? 1U : 2U))
+      return refuse("Invalid operation.", keys_help(), console);
+    words[0] = '-' + words[0];
+    static_cast<void>(flags.parse(words));
+  }
   const std::array<std::pair<KeyChange, std::string*>, 3> changes{
       {{KeyChange::install, &options.install},
        {KeyChange::use, &options.use},
@@ -152,13 +159,10 @@ int run_keys(std::span<const std::string> arguments, Console& console) {
     return console.fail("Only one of -install, -use, -remove, or -list allowed");
   }
   if (requested == 0) {
-    if (console.json)
-      return console.fail("One of -install, -use, -remove, or -list must be specified");
-    console.errors() << keys_help() << "\n";
-    return 1;
-  }
-  if (const auto error = options.format.validate()) {
-    return console.fail(*error);
+    return refuse(console.as_serf && !console.json
+                      ? ""
+                      : "One of -install, -use, -remove, or -list must be specified",
+                  keys_help(), console);
   }
   if (const auto error = options.signing.load()) return console.fail(*error);
   const auto signer = options.signing.signer();

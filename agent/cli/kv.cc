@@ -49,11 +49,11 @@ Help kv_help() {
                    options.flags());
 }
 
-struct Operation {
+struct KvOperation {
   std::string_view name;
   std::size_t arguments_min, arguments_max;  // number of arguments
 };
-constexpr std::array<Operation, 6> operations{{
+constexpr std::array<KvOperation, 6> operations{{
     {"get", 1, 1},
     {"set", 2, 2},
     {"delete", 1, 1},
@@ -149,31 +149,23 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
   if (!words) return words.error();
   const auto operation = words->empty()
                              ? operations.end()
-                             : std::ranges::find(operations, words->front(), &Operation::name);
+                             : std::ranges::find(operations, words->front(), &KvOperation::name);
   if (operation == operations.end()) {
     return refuse("The operation must be one of get, set, delete, list, sum and watch.", kv_help(),
                   console);
   }
-  // Flags may also precede the key or follow the last argument. A value is never parsed as a flag,
-  // even if it begins with a dash.
-  const auto rest = parse_flags(flags, std::span(*words).subspan(1), kv_help(), console);
-  if (!rest) return rest.error();
-  const std::size_t taken = std::min(rest->size(), operation->arguments_max);
-  const auto more = parse_flags(flags, std::span(*rest).subspan(taken), kv_help(), console);
-  if (!more) return more.error();
-  const std::size_t given = taken + more->size();
+  const std::size_t given = words->size() - 1;
   if (given < operation->arguments_min || given > operation->arguments_max) {
     return refuse(fmt::format("Too {} arguments for {}.",
                               given < operation->arguments_min ? "few" : "many", operation->name),
                   kv_help(), console);
   }
-  if (const auto error = options.format.validate()) return console.fail(*error);
   if (options.ttl != Duration{} && operation->name != "set") {
     return refuse("-ttl applies only to set.", kv_help(), console);
   }
   KvRequest request{.operation = words->front(),
-                    .key = given > 0 ? rest->at(0) : "",
-                    .value = given > 1 ? rest->at(1) : "",
+                    .key = given > 0 ? words->at(1) : "",
+                    .value = given > 1 ? words->at(2) : "",
                     .ttl_ns = options.ttl.count(),
                     .stale = options.stale};
   if (const bool sets = request.operation == "set"; sets || request.operation == "delete") {
@@ -190,15 +182,13 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
   if (request.operation == "watch") {
     return watch(*client, request.key, options.format.json(), console);
   }
-  // Errors go to stderr, so that a script reads either the value or nothing.
-  if (request.operation == "get") console.strict = true;
   const bool writes = request.operation == "set" || request.operation == "delete";
-  auto answer = client->kv(request);
+  auto answer = client->call(request);
   for (int attempt = 1; writes && attempt < kv_write_attempts && !answer &&
                         answer.error().code == ErrorCode::not_ready;
        ++attempt) {
     std::this_thread::sleep_for(kv_write_pause);
-    answer = client->kv(request);
+    answer = client->call(request);
   }
   if (!answer)
     return console.fail(fmt::format("Error in {}: {}", operation->name, answer.error().text));

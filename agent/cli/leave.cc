@@ -5,8 +5,11 @@ namespace {
 
 Help leave_help() {
   RequestFlags options;
-  return help_text("leave [options]", "  Leaves the cluster gracefully and stops the agent.\n",
-                   options.flags());
+  return help_text(
+      "leave [options]",
+      "  Leaves the cluster gracefully and stops the agent. To remove another member,\n"
+      "  use force-leave or unhost.\n",
+      options.flags());
 }
 
 int run_leave(std::span<const std::string> arguments, Console& console) {
@@ -20,12 +23,7 @@ int run_leave(std::span<const std::string> arguments, Console& console) {
         "leave takes no name: it stops the agent at -rpc-addr. To remove another member, use "
         "force-leave or unhost.");
   }
-  if (const auto error = options.format.validate()) return console.fail(*error);
-  std::optional<RpcClient> client = connect(options.rpc, console);
-  if (!client) return 1;
-  if (const auto done = client->leave(); !done) {
-    return console.fail("Error leaving: " + done.error());
-  }
+  if (!call_agent(options.rpc, console, "Error leaving", LeaveRequest{})) return 1;
   if (options.format.json()) {
     print_json(console.out, {{"left", true}});
     return 0;

@@ -1,35 +1,8 @@
 #include "agent/cli/list_flags.h"
 
-#include <charconv>
-#include <cmath>
-
 #include "agent/config/event_rules.h"
 
 namespace starling::agent {
-
-std::optional<double> number_in(std::string_view text) {
-  double value = 0;
-  const char* const end = text.data() + text.size();
-  const auto [at, error] = std::from_chars(text.data(), end, value, std::chars_format::fixed);
-  if (error != std::errc() || at != end || !std::isfinite(value)) return std::nullopt;
-  return value;
-}
-
-std::optional<double> count_in(std::string_view text) {
-  double unit = 1;
-  if (text.ends_with('k') || text.ends_with('K')) unit = 1e3;
-  if (text.ends_with('m') || text.ends_with('M')) unit = 1e6;
-  if (unit > 1) text.remove_suffix(1);
-  const auto number = number_in(text);
-  if (!number) return std::nullopt;
-  return *number * unit;
-}
-
-std::optional<double> whole_in(std::string_view text) {
-  const auto number = count_in(text);
-  if (!number || std::abs(*number - std::round(*number)) > 1e-6) return std::nullopt;
-  return std::round(*number);
-}
 
 FlagSet::Setter whole_numbers(std::vector<std::uint32_t>& target, std::uint32_t min,
                               std::uint32_t max, std::string range_error) {

@@ -13,13 +13,6 @@ namespace starling::agent {
 
 using ParseError = std::optional<std::string>;
 
-// Parses all of `text` as a finite number. Returns nullopt on failure.
-std::optional<double> number_in(std::string_view text);
-// "1000", "10k", "2.5m"
-std::optional<double> count_in(std::string_view text);
-// Like count_in(), but the result must be an integer: accepts 2.5k, rejects 2.5.
-std::optional<double> whole_in(std::string_view text);
-
 // Calls `take` for each comma-separated part. Stops at the first error and returns it.
 template <class Take>
 ParseError each_part(std::string_view text, Take&& take) {

@@ -88,8 +88,7 @@ std::string man_overview(std::span<const Command> commands) {
       ".TP\n.B SERF_RPC_AUTH\nRPC authentication token. Overridden by \\fB\\-rpc\\-auth\\fR.\n"
       ".TP\n.B NO_COLOR\nDisables colored output if set and not empty.\n"
       ".SH EXIT STATUS\n"
-      "0 on success, 1 on error, 127 for an unknown command. As in Serf, commands print errors\n"
-      "to standard output unless \\fB\\-strict\\fR is given.\n";
+      "0 on success, 1 on error, 127 for an unknown command. Errors go to standard error.\n";
   return out;
 }
 
@@ -111,6 +110,12 @@ std::string man_page(const Command& command) {
         "denotes a nested object: {\"mdns\": {\"interface\": \"eth0\"}}.\n";
   }
   for (const KeyDescription& key : command.help.keys) out += config_key_entry(key);
+  std::string unstable;
+  for (const KeyDescription& key : command.help.keys) {
+    if (key.unstable) unstable += troff_text(key.key) + "\n";
+  }
+  if (!unstable.empty())
+    out += ".SH UNSTABLE OPTIONS\nA minor release may change these tuning options:\n" + unstable;
   return out + ".SH SEE ALSO\n.BR starling (1)\n";
 }
 

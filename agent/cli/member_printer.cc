@@ -34,7 +34,9 @@ void MemberPrinter::add(const MemberInfo& member) {
 }
 
 int MemberPrinter::finish() {
-  if (format_ == "json") {
+  if (format_ == "json" && !started_ && !console_.as_serf) {
+    console_.out << R"({"members": []})";
+  } else if (format_ == "json") {
     json_.finish();
   } else if (format_ == "text") {
     columns_.print(console_.out, console_.colored);
@@ -49,8 +51,8 @@ int MemberPrinter::fail(std::string_view error) {
   if (format_ == "json" && started_) {
     json_.finish(error);
     console_.out << "\n";
-    // Without -strict, errors go to `out`, where the JSON document already contains this one.
-    if (!console_.strict) return 1;
+    // As in Serf, errors go to `out`, where the JSON document already contains this one.
+    if (console_.as_serf) return 1;
   }
   return console_.fail(error);
 }

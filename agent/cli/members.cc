@@ -116,7 +116,7 @@ int run_members(std::span<const std::string> arguments, Console& console) {
     return console.fail("Error: " + tags.error());
   }
   if (!options.role.empty()) {
-    console.out << "Deprecation warning: 'Role' has been replaced with 'Tags'\n";
+    console.errors() << "Deprecation warning: 'Role' has been replaced with 'Tags'\n";
     (*tags)["role"] = options.role;
   }
   std::optional<RpcClient> client = connect(options.rpc, console);

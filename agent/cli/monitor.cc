@@ -61,9 +61,6 @@ int run_monitor(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, monitor_help(), console);
   if (!positional) return positional.error();
-  if (const auto error = options.format.validate()) {
-    return console.fail(*error);
-  }
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   const auto events = client->stream({.type = "*"});
@@ -73,7 +70,7 @@ int run_monitor(std::span<const std::string> arguments, Console& console) {
   const auto logs = client->monitor({.log_level = options.log_level});
   if (!logs) {
     console.fail("Error starting monitor: " + logs.error());
-    static_cast<void>(client->stop(*events));
+    static_cast<void>(client->call(StopRequest{*events}));
     return 1;
   }
   const InterruptDescriptor interrupt;

@@ -51,8 +51,8 @@ Help query_help() {
                    "  Sends a query to all members, or to those selected by -node and -tag, and\n"
                    "  prints the responses as they arrive.\n"
                    "\n"
-                   "  As in Serf, querying an unknown -node yields no responses. With -strict it\n"
-                   "  is an error. The exit status is 1 if the results of a cell are incomplete.\n",
+                   "  An unknown -node is an error. The exit status is also 1 if the results of a\n"
+                   "  cell are incomplete.\n",
                    options.flags());
 }
 
@@ -137,12 +137,12 @@ int run_query(std::span<const std::string> arguments, Console& console) {
   if (options.format != "text" && options.format != "json") {
     return console.fail("Invalid format: " + options.format);
   }
-  if (options.rpc.strict) {
+  if (!console.as_serf) {
     for (const std::string& node : options.nodes) {
       const auto known = is_known(*client, node);
-      if (known && *known) continue;
-      return console.fail("Error sending query: " +
-                          (known ? "unknown member " + go_quote(node) : known.error()));
+      // A query needs no directory, so it is sent if none can confirm the name.
+      if (known && !*known)
+        return console.fail("Error sending query: unknown member " + go_quote(node));
     }
   }
   if (const auto sent = client->query(request); !sent) {
@@ -157,7 +157,7 @@ int run_query(std::span<const std::string> arguments, Console& console) {
   for (;;) {
     const auto record = client->next_record(interrupt.descriptor());
     // Serf prints nothing if the agent disconnects or the user interrupts.
-    const bool print_reason = json || console.strict;
+    const bool print_reason = json || !console.as_serf;
     if (!record || !*record) {
       return print_reason ? console.fail(record ? "The query was interrupted"
                                                 : "Lost connection to the agent: " + record.error())
@@ -183,7 +183,11 @@ int run_query(std::span<const std::string> arguments, Console& console) {
       results.responses[reply->from] = reply->payload;
     }
   }
-  if (json) {
+  if (json && !console.as_serf) {
+    print_json(console.out, {{"acks", results.acks},
+                             {"counted_acks", results.counted_acks},
+                             {"responses", results.responses}});
+  } else if (json) {
     console.out << query_json(results) << "\n";
   } else {
     text.finish();

@@ -120,9 +120,6 @@ int run_reachability(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, reachability_help(), console);
   if (!positional) return positional.error();
-  if (const auto error = options.format.validate()) {
-    return console.fail(*error);
-  }
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   const bool json = options.format.json();

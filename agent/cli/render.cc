@@ -27,14 +27,14 @@ constexpr Duration retry_interval = std::chrono::seconds(30);
 
 struct RenderFlags {
   RpcFlags rpc;
-  std::string service, template_path, wait = "2s:10s";
+  std::vector<std::string> services;
+  std::string template_path, wait = "2s:10s";
   std::vector<std::string> service_tags;  // empty means {"role"}
   FileSwap file;
   bool once = false, allow_empty = false;
   FlagSet flags() {
     FlagSet set;
-    set.text({"service", "name", "Service to render: members with the tag svc.NAME or that role."},
-             service);
+    set.list({"service", "name", "Service to render. May be repeated."}, services);
     set.list({"service-tag", "key",
               "Tag whose value names a service, as in the agent's\n"
               "service_tags. Can be repeated. Default: role."},
@@ -61,9 +61,12 @@ Help render_help() {
   RenderFlags options;
   return help_text(
       "render -service name -template path -out path [options]",
-      "  Renders a file from the instances of a service whenever they change, then\n"
-      "  runs the reload command. Runs until interrupted. Example template:\n\n"
-      "    {{#instances}}{{#port}}server {{address}}:{{port}};{{/port}}{{/instances}}\n",
+      "  Renders a file from the instances of services whenever they or the template\n"
+      "  change, then runs the reload command. Runs until interrupted. Example template:\n\n"
+      "    {{#instances}}{{#port}}server {{address}}:{{port}};{{/port}}{{/instances}}\n\n"
+      "  A template has count, stale, instances, services and by_name.NAME. Each service\n"
+      "  has service, count and instances. Each instance has service, name, id, address,\n"
+      "  port, last, tags.KEY, meta.KEY and tagged.TAG. Any other name is an error.\n",
       options.flags());
 }
 
@@ -75,9 +78,10 @@ std::string address_text(const IpAddress& address) {
 
 // Returns the instances that are up, sorted by name.
 std::expected<std::vector<ServedInstance>, Error> instances_of(RpcClient& client,
-                                                               const RenderFlags& options) {
+                                                               const RenderFlags& options,
+                                                               const std::string& service) {
   std::set<ServedInstance> found;
-  const InstanceFilter filter{.service = options.service,
+  const InstanceFilter filter{.service = service,
                               .status = std::string(serving_status),
                               .value_tags = options.service_tags};
   const auto asked =
@@ -87,7 +91,9 @@ std::expected<std::vector<ServedInstance>, Error> instances_of(RpcClient& client
                       .address = address_text(tag.endpoint(member.address).address),
                       .port = tag.port,
                       .tags = member.tags,
-                      .id = tag.instance_id()});
+                      .id = tag.instance_id(),
+                      .service_tags = tag.tags,
+                      .meta = tag.meta});
       });
   if (!asked) return std::unexpected(asked.error());
   return std::vector<ServedInstance>(found.begin(), found.end());
@@ -96,7 +102,8 @@ std::expected<std::vector<ServedInstance>, Error> instances_of(RpcClient& client
 struct RenderInput {
   std::string incomplete;  // why the agent's member list is incomplete; empty if it is complete
   bool stale = false;
-  std::vector<ServedInstance> instances;
+  ServedServices services;
+  std::expected<std::string, std::string> text;  // of the template
   friend bool operator==(const RenderInput&, const RenderInput&) = default;
 };
 
@@ -105,52 +112,67 @@ std::expected<RenderInput, std::string> input_of(RpcClient& client, const Render
   auto stats = client.stats();
   if (!stats) return std::unexpected(stats.error());
   Tags& status = (*stats)["starling"];
-  RenderInput input;
+  RenderInput input{.text = io::read_text_file(options.template_path)};
   input.stale = status["discovery_stale"] == "1";
   if (status["members_incomplete"] == "1") {
     input.incomplete = "Member list is incomplete: " + status["not_ready"];
     return input;
   }
-  auto instances = instances_of(client, options);
-  if (!instances && instances.error().code == ErrorCode::not_ready) {
-    input.incomplete = "Member list is incomplete: " + instances.error().text;
-    return input;
+  for (const std::string& service : options.services) {
+    auto instances = instances_of(client, options, service);
+    if (!instances && instances.error().code == ErrorCode::not_ready) {
+      input.incomplete = "Member list is incomplete: " + instances.error().text;
+      return input;
+    }
+    if (!instances) return std::unexpected(instances.error().text);
+    input.services[service] = std::move(*instances);
   }
-  if (!instances) return std::unexpected(instances.error().text);
-  input.instances = std::move(*instances);
   return input;
 }
 
 // Renders and installs the file. Returns the error of the template, the file or a command.
-std::expected<void, std::string> render_file(const RenderFlags& options, const RenderInput& input,
-                                             const Console& console) {
+// `rendered` holds the instances of the last call, which an empty service keeps so that it does not
+// delay the others.
+std::expected<void, std::string> render_file(RenderFlags& options, const RenderInput& input,
+                                             ServedServices& rendered, const Console& console) {
   if (!input.incomplete.empty())
     return std::unexpected(input.incomplete + "; leaving " + options.file.path + " unchanged");
-  const std::vector<ServedInstance>& instances = input.instances;
-  if (instances.empty() && !options.allow_empty) {
-    return std::unexpected("No instance of " + options.service + " is up; leaving " +
-                           options.file.path + " unchanged (see -allow-empty)");
+  ServedServices services = input.services;
+  std::string counts;
+  for (auto& [name, instances] : services) {
+    if (instances.empty() && !options.allow_empty) {
+      const std::string error = "No instance of " + name + " is up; ";
+      if (services.size() == 1 || rendered.empty())
+        return std::unexpected(error + "leaving " + options.file.path +
+                               " unchanged (see -allow-empty)");
+      console.errors() << error << "keeping its last instances (see -allow-empty)\n";
+      instances = rendered.at(name);
+    }
+    counts += fmt::format(" service={} instances={}", name, instances.size());
   }
-  const auto text = io::read_text_file(options.template_path);
-  if (!text) return std::unexpected(text.error());
-  const auto content = render_template(*text, options.service, instances, input.stale);
+  rendered = services;
+  if (!input.text) return std::unexpected(input.text.error());
+  if (input.text->empty()) return std::unexpected(options.template_path + " is empty");
+  const auto content = render_template(*input.text, services, input.stale);
   if (!content) return std::unexpected(options.template_path + ": " + content.error());
   const auto swapped = swap_file(options.file, *content);
+  options.file.reload_pending = !swapped;
   if (!swapped) return std::unexpected(swapped.error());
   if (*swapped == Swapped::yes) {
-    console.out << "Rendered " << options.file.path << ": service=" << options.service
-                << " instances=" << instances.size() << (input.stale ? " stale=true\n" : "\n")
-                << std::flush;
+    console.out << "Rendered " << options.file.path << ":" << counts
+                << (input.stale ? " stale=true\n" : "\n") << std::flush;
   }
   return {};
 }
 
-int follow(RpcClient& client, const RenderFlags& options, const DebounceTimes& times,
+int follow(RpcClient& client, RenderFlags options, const DebounceTimes& times,
            const Console& console) {
   const InterruptDescriptor interrupt;
   client.interrupt_by(interrupt.descriptor());
   Debouncer debouncer(times);
   std::optional<RenderInput> before;
+  ServedServices last;
+  bool written = false;
   Instant retry = Instant::max();
   for (;;) {
     const Instant began = EventLoop::now();
@@ -160,11 +182,12 @@ int follow(RpcClient& client, const RenderFlags& options, const DebounceTimes& t
     const Instant seen = EventLoop::now();
     if (now != before) debouncer.changed(seen);
     before = std::move(*now);
-    if (debouncer.should_fire(seen) || seen >= retry) {
-      const auto rendered = render_file(options, *before, console);
+    if (debouncer.should_fire(seen) || seen >= retry ||
+        (written && !io::file_exists(options.file.path))) {
+      const auto rendered = render_file(options, *before, last, console);
       if (!rendered) console.errors() << rendered.error() << "\n" << std::flush;
-      retry = rendered || before->instances.empty() ? Instant::max()
-                                                    : EventLoop::now() + retry_interval;
+      written = rendered.has_value();
+      retry = written ? Instant::max() : EventLoop::now() + retry_interval;
     }
     // Poll less often when the request is slow, as in a large cluster.
     const Duration pause = std::max(render_poll_interval, 10 * (seen - began));
@@ -177,28 +200,33 @@ int run_render(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, render_help(), console);
   if (!positional) return positional.error();
-  if (options.service.empty() || options.template_path.empty() || options.file.path.empty()) {
+  if (!positional->empty())
+    return refuse("render takes no arguments; repeat -service.", render_help(), console);
+  if (options.services.empty() || options.template_path.empty() || options.file.path.empty()) {
     return refuse("-service, -template and -out are required.", render_help(), console);
   }
-  if (!is_valid_service_name(options.service)) {
-    return console.fail("Invalid service name: use letters, digits, '-' and '_'");
+  for (std::string& service : options.services) {
+    if (!is_valid_service_name(service))
+      return console.fail("Invalid service name: use letters, digits, '-' and '_'");
+    service = to_lower(service);
   }
-  options.service = to_lower(options.service);  // service names are always lower case
   if (options.service_tags.empty()) options.service_tags = {"role"};
   const auto times = DebounceTimes::from(options.wait);
   if (!times) return console.fail("-wait: " + times.error());
   // Block SIGPIPE, so that a check or reload command that does not read its input cannot kill this
-  // process.
-  sigset_t pipe;
-  ::sigemptyset(&pipe);
-  ::sigaddset(&pipe, SIGPIPE);
-  ::pthread_sigmask(SIG_BLOCK, &pipe, nullptr);
+  // process. A reload by a service manager needs no action either.
+  sigset_t blocked;
+  ::sigemptyset(&blocked);
+  ::sigaddset(&blocked, SIGPIPE);
+  if (isatty(STDERR_FILENO) != 1) ::sigaddset(&blocked, SIGHUP);
+  ::pthread_sigmask(SIG_BLOCK, &blocked, nullptr);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   if (!options.once) return follow(*client, options, *times, console);
   const auto input = input_of(*client, options);
   if (!input) return console.fail("Error retrieving members: " + input.error());
-  const auto rendered = render_file(options, *input, console);
+  ServedServices none;
+  const auto rendered = render_file(options, *input, none, console);
   return rendered ? 0 : console.fail(rendered.error());
 }
 

@@ -10,8 +10,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "agent/api/rpc/bench_messages.h"
-#include "agent/api/rpc/explain_messages.h"
 #include "agent/api/rpc/members_decoder.h"
 #include "agent/base/dns/addresses.h"
 #include "agent/base/listen_socket.h"
@@ -27,9 +25,6 @@ constexpr int write_ms_max = 10'000;
 constexpr std::size_t read_bytes = 64 * 1024;
 constexpr std::string_view closed = "client closed";
 constexpr std::string_view interrupted = "interrupted";
-
-struct NoRequest {};
-void append(std::string&, const NoRequest&) {}
 
 // Returns true if the socket becomes ready within `ms` and `interrupt` is not readable.
 bool wait_for(int socket, short events, int ms, int interrupt = -1) {
@@ -118,11 +113,11 @@ std::expected<RpcClient, std::string> RpcClient::connect(std::string_view addres
   const auto socket = dial(address);
   if (!socket) return std::unexpected(socket.error());
   RpcClient client(*socket);
-  if (const auto done = client.call_plain("handshake", HandshakeRequest{.version = 1}); !done) {
+  if (const auto done = client.call(HandshakeRequest{.version = 1}); !done) {
     return std::unexpected(done.error());
   }
   if (!token.empty()) {
-    const auto done = client.call_plain("auth", AuthRequest{.key = std::string(token)});
+    const auto done = client.call(AuthRequest{.key = std::string(token)});
     if (!done) return std::unexpected(done.error());
   }
   return client;
@@ -195,12 +190,8 @@ std::expected<std::optional<ResponseHeader>, std::string> RpcClient::receive_hea
   return header;
 }
 
-template <class Request>
-std::expected<RpcClient::Response, std::string> RpcClient::call(std::string_view command,
-                                                                const Request& request, Body body) {
-  std::string bytes;
-  append(bytes, RequestHeader{.command = std::string(command), .sequence = ++sequence_});
-  append(bytes, request);
+std::expected<RpcClient::Response, std::string> RpcClient::exchange_bytes(std::string_view bytes,
+                                                                          Body body) {
   if (const auto sent = send(bytes); !sent) return std::unexpected(sent.error());
   for (;;) {
     const auto header = receive_header(-1);
@@ -225,37 +216,19 @@ std::expected<RpcClient::Response, std::string> RpcClient::call(std::string_view
   }
 }
 
-template <class Request>
-std::expected<void, std::string> RpcClient::call_plain(std::string_view command,
-                                                       const Request& request) {
-  const auto response = call(command, request, Body::none);
+std::expected<RpcClient::Response, Error> RpcClient::checked(
+    std::expected<Response, std::string> response) {
   if (!response) return std::unexpected(response.error());
-  if (!response->error.empty()) return std::unexpected(response->error);
-  return {};
-}
-
-// Sends a request and decodes the response body. The body is ignored if the header has an error.
-template <class Message, class Request>
-std::expected<Message, Error> RpcClient::call_decoded(std::string_view command,
-                                                      const Request& request) {
-  const auto response = call(command, request, Body::present);
-  if (!response) return std::unexpected(response.error());
+  if (response->error == "Unsupported command")
+    response->error += ": the agent runs Serf or an older starling";
   if (!response->error.empty()) return std::unexpected(Error{response->code, response->error});
-  const auto message = [&] {
-    if constexpr (std::is_same_v<Message, Stats>) {
-      return decode_stats(as_bytes(response->body));
-    } else {
-      return decode_as<Message>(as_bytes(response->body));
-    }
-  }();
-  if (!message) return std::unexpected("invalid response from the agent");
-  return *message;
+  return std::move(*response);
 }
 
 template <class Request>
 std::expected<std::uint64_t, std::string> RpcClient::subscribe(std::string_view command,
                                                                const Request& request) {
-  const auto done = call_plain(command, request);
+  const auto done = checked(exchange(command, request, Body::none));
   if (!done) return std::unexpected(done.error());
   subscriptions_.insert(sequence_);
   return sequence_;
@@ -264,7 +237,7 @@ std::expected<std::uint64_t, std::string> RpcClient::subscribe(std::string_view 
 template <class Request>
 std::expected<void, Error> RpcClient::list(std::string_view command, const Request& request,
                                            const OnMember& on_member) {
-  const auto header = call(command, request, Body::none);
+  const auto header = exchange(command, request, Body::none);
   if (!header) return std::unexpected(header.error());
   const Error error(header->code, header->error);
   // An empty list follows this error, and the connection stays usable.
@@ -288,61 +261,23 @@ std::expected<void, Error> RpcClient::members_filtered(const MembersFilteredRequ
 }
 
 std::expected<void, Error> RpcClient::members(const OnMember& on_member) {
-  return list("members", NoRequest{}, on_member);
+  return list("members", NoBody{}, on_member);
 }
 
 std::expected<void, Error> RpcClient::hosted(const OnMember& on_member) {
-  return list("hosted", NoRequest{}, on_member);
+  return list("hosted", NoBody{}, on_member);
 }
 
 std::expected<std::string, Error> RpcClient::event(const EventRequest& request) {
-  const auto response = call("event", request, Body::none);
+  const auto response = checked(exchange("event", request, Body::none));
   if (!response) return std::unexpected(response.error());
-  if (!response->error.empty()) return std::unexpected(Error{response->code, response->error});
   return response->warning;
-}
-
-std::expected<void, std::string> RpcClient::force_leave(const ForceLeaveRequest& request) {
-  return call_plain("force-leave", request);
-}
-
-std::expected<std::int64_t, std::string> RpcClient::join(const JoinRequest& request) {
-  const auto response = call("join", request, Body::present);
-  if (!response) return std::unexpected(response.error());
-  if (!response->error.empty()) return std::unexpected(response->error);
-  const auto reached = decode_as<JoinResponseBody>(as_bytes(response->body));
-  if (!reached) return std::unexpected("invalid response from the agent");
-  return reached->count;
-}
-
-std::expected<void, std::string> RpcClient::leave() {
-  return call_plain("leave", NoRequest{});
-}
-
-std::expected<void, std::string> RpcClient::tags(const TagsRequest& request) {
-  return call_plain("tags", request);
-}
-
-std::expected<void, std::string> RpcClient::member_tags(const MemberTagsRequest& request) {
-  return call_plain("member-tags", request);
-}
-
-std::expected<void, std::string> RpcClient::host_member(const HostMemberRequest& request) {
-  return call_plain("host-member", request);
-}
-
-std::expected<void, std::string> RpcClient::update_check(const CheckUpdateRequest& request) {
-  return call_plain("check-update", request);
-}
-
-std::expected<void, std::string> RpcClient::unhost_member(const UnhostMemberRequest& request) {
-  return call_plain("unhost-member", request);
 }
 
 template <class Request>
 std::expected<RpcClient::KeysResponse, std::string> RpcClient::call_keys(std::string_view command,
                                                                          const Request& request) {
-  auto response = call(command, request, Body::present);
+  auto response = exchange(command, request, Body::present);
   if (!response) return std::unexpected(response.error());
   // The response to an unauthenticated client has no body.
   if (response->body.empty()) return std::unexpected(response->error);
@@ -360,69 +295,33 @@ std::expected<RpcClient::KeysResponse, std::string> RpcClient::change_keys(KeyCh
 std::expected<RpcClient::KeysResponse, std::string> RpcClient::list_keys(
     const std::string& base64_proof) {
   if (!base64_proof.empty()) return call_keys("list-keys-signed", KeyRequestBody{base64_proof});
-  return call_keys("list-keys", NoRequest{});
-}
-
-std::expected<CellsResponse, std::string> RpcClient::cells() {
-  auto response = call_decoded<CellsResponse>("cells", NoRequest{});
-  if (!response && response.error().text == "Unsupported command")
-    return std::unexpected("the agent does not support cells; it runs Serf or an older starling");
-  return response;
-}
-
-std::expected<incidents::Report, std::string> RpcClient::list_incidents() {
-  auto response = call_decoded<incidents::Report>("incidents", NoRequest{});
-  if (!response && response.error().text == "Unsupported command")
-    return std::unexpected("the agent locates no faults; it runs Serf or an older starling");
-  return response;
+  return call_keys("list-keys", NoBody{});
 }
 
 std::expected<Stats, std::string> RpcClient::stats() {
-  return call_decoded<Stats>("stats", NoRequest{});
-}
-
-std::expected<ExplainResponse, std::string> RpcClient::explain(const ExplainRequest& request) {
-  return call_decoded<ExplainResponse>("explain", request);
-}
-
-std::expected<BenchResponse, std::string> RpcClient::bench(const BenchRequest& request) {
-  return call_decoded<BenchResponse>("bench", request);
-}
-
-std::expected<EventTrace, std::string> RpcClient::trace_event(const TraceEventRequest& request) {
-  return call_decoded<EventTrace>("trace-event", request);
+  const auto response = checked(exchange("stats", NoBody{}, Body::present));
+  if (!response) return std::unexpected(response.error());
+  const auto stats = decode_stats(as_bytes(response->body));
+  if (!stats) return std::unexpected("invalid response from the agent");
+  return *stats;
 }
 
 std::expected<PublishResult, std::string> RpcClient::publish(const PublishRequest& request) {
-  const auto response = call("publish", request, Body::present);
+  const auto response = checked(exchange("publish", request, Body::present));
   if (!response) return std::unexpected(response.error());
-  if (!response->error.empty()) return std::unexpected(response->error);
   const auto published = decode_as<Published>(as_bytes(response->body));
   if (!published) return std::unexpected("invalid response from the agent");
   return PublishResult{.published = *published, .warning = response->warning};
-}
-
-std::expected<void, std::string> RpcClient::commit(const CommitRequest& request) {
-  return call_plain("commit", request);
-}
-
-std::expected<TopicsResponse, std::string> RpcClient::topics(const TopicsRequest& request) {
-  return call_decoded<TopicsResponse>("topics", request);
 }
 
 std::expected<std::uint64_t, std::string> RpcClient::follow(const FollowRequest& request) {
   return subscribe("follow", request);
 }
 
-std::expected<KvResponse, Error> RpcClient::kv(const KvRequest& request) {
-  return call_decoded<KvResponse>("kv", request);
-}
-
 std::expected<std::optional<Coordinate>, std::string> RpcClient::coordinate(
     const CoordinateRequest& request) {
-  const auto response = call("get-coordinate", request, Body::present);
+  const auto response = checked(exchange("get-coordinate", request, Body::present));
   if (!response) return std::unexpected(response.error());
-  if (!response->error.empty()) return std::unexpected(response->error);
   const auto known = decode_coordinate(as_bytes(response->body));
   if (!known) return std::unexpected("invalid response from the agent");
   return *known;
@@ -438,10 +337,6 @@ std::expected<std::uint64_t, std::string> RpcClient::monitor(const MonitorReques
 
 std::expected<std::uint64_t, std::string> RpcClient::query(const QueryRequest& request) {
   return subscribe("query", request);
-}
-
-std::expected<void, std::string> RpcClient::stop(std::uint64_t subscription) {
-  return call_plain("stop", StopRequest{.stop = subscription});
 }
 
 bool RpcClient::has_input(Duration limit) const {

@@ -16,10 +16,9 @@
 #include <string>
 #include <string_view>
 
-#include "agent/api/bench_requests.h"
+#include "agent/api/rpc/bench_messages.h"
+#include "agent/api/rpc/explain_messages.h"
 #include "agent/api/rpc/order_messages.h"
-#include "agent/status/explain_response.h"
-#include "node/incidents/incident.h"
 #include "node/member/keys/key_change.h"
 
 namespace starling::agent::cli {
@@ -40,6 +39,20 @@ class RpcClient {
   // Returns the non-blocking socket, for a caller that pipelines its own requests.
   int socket() const { return socket_; }
 
+  // Executes an operation that has one request and one response; see agent/api/operations.h.
+  template <class Request, class Result = ResponseOf<Request>>
+  std::expected<Result, Error> call(const Request& request) {
+    const auto response = checked(exchange(form_of<Request>.name, request,
+                                           std::is_empty_v<Result> ? Body::none : Body::present));
+    if (!response) return std::unexpected(response.error());
+    Result result;
+    if constexpr (!std::is_empty_v<Result>) {
+      if (!decode_into(as_bytes(response->body), result))
+        return std::unexpected("invalid response from the agent");
+    }
+    return result;
+  }
+
   // Member lists are decoded incrementally: `on_member` is called once per member, in the order
   // sent. A call that fails may already have delivered some members. ErrorCode::not_ready
   // means that no directory is available.
@@ -52,24 +65,7 @@ class RpcClient {
   std::expected<std::string, Error> event(const EventRequest& request);
   // The result's error is empty.
   std::expected<PublishResult, std::string> publish(const PublishRequest& request);
-  std::expected<void, std::string> commit(const CommitRequest& request);
-  std::expected<TopicsResponse, std::string> topics(const TopicsRequest& request);
-  std::expected<void, std::string> force_leave(const ForceLeaveRequest& request);
-  std::expected<std::int64_t, std::string> join(const JoinRequest& request);
-  std::expected<void, std::string> leave();
-  std::expected<void, std::string> tags(const TagsRequest& request);
-  std::expected<void, std::string> member_tags(const MemberTagsRequest& request);
-  std::expected<void, std::string> host_member(const HostMemberRequest& request);
-  std::expected<void, std::string> update_check(const CheckUpdateRequest& request);
-  std::expected<void, std::string> unhost_member(const UnhostMemberRequest& request);
   std::expected<Stats, std::string> stats();
-  // May take several seconds if the backbone is down.
-  std::expected<CellsResponse, std::string> cells();
-  std::expected<incidents::Report, std::string> list_incidents();
-  std::expected<ExplainResponse, std::string> explain(const ExplainRequest& request);
-  std::expected<EventTrace, std::string> trace_event(const TraceEventRequest& request);
-  std::expected<KvResponse, Error> kv(const KvRequest& request);
-  std::expected<BenchResponse, std::string> bench(const BenchRequest& request);
   // Returns nullopt if the agent has no coordinate for the member.
   std::expected<std::optional<Coordinate>, std::string> coordinate(
       const CoordinateRequest& request);
@@ -87,7 +83,6 @@ class RpcClient {
   std::expected<std::uint64_t, std::string> monitor(const MonitorRequest& request);
   // The subscription delivers QueryRecords; the last has the type "done".
   std::expected<std::uint64_t, std::string> query(const QueryRequest& request);
-  std::expected<void, std::string> stop(std::uint64_t subscription);
 
   struct Record {
     std::uint64_t subscription = 0;
@@ -110,12 +105,16 @@ class RpcClient {
 
   explicit RpcClient(int socket) : socket_(socket) {}
   template <class Request>
-  std::expected<Response, std::string> call(std::string_view command, const Request& request,
-                                            Body body);
-  template <class Request>
-  std::expected<void, std::string> call_plain(std::string_view command, const Request& request);
-  template <class Message, class Request>
-  std::expected<Message, Error> call_decoded(std::string_view command, const Request& request);
+  std::expected<Response, std::string> exchange(std::string_view command, const Request& request,
+                                                Body body) {
+    std::string bytes;
+    append(bytes, RequestHeader{.command = std::string(command), .sequence = ++sequence_});
+    append(bytes, request);
+    return exchange_bytes(bytes, body);
+  }
+  std::expected<Response, std::string> exchange_bytes(std::string_view bytes, Body body);
+  // Turns the agent's error into an unexpected value.
+  static std::expected<Response, Error> checked(std::expected<Response, std::string> response);
   template <class Request>
   std::expected<KeysResponse, std::string> call_keys(std::string_view command,
                                                      const Request& request);

@@ -26,10 +26,8 @@ struct Pair {
 int print(const Pair& nodes, Duration round_trip, const FormatFlag& format, Console& console) {
   const double ms = seconds_of(round_trip) * 1000;
   if (format.json()) {
-    const nlohmann::ordered_json shown{
-        {"node1", nodes.from}, {"node2", nodes.to}, {"rtt_ns", round_trip.count()}};
-    // Names may contain invalid UTF-8.
-    console.out << shown.dump(2, ' ', true, nlohmann::json::error_handler_t::replace) << "\n";
+    print_json(console.out,
+               {{"node1", nodes.from}, {"node2", nodes.to}, {"rtt_ns", round_trip.count()}});
     return 0;
   }
   console.out << fmt::format("Estimated {} <-> {} rtt: {:.3f} ms\n", nodes.from, nodes.to, ms);
@@ -44,7 +42,6 @@ int run_rtt(std::span<const std::string> arguments, Console& console) {
   if (positional->empty() || positional->size() > 2) {
     return refuse("One or two node names must be specified", rtt_help(), console);
   }
-  if (const auto error = options.format.validate()) return console.fail(*error);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   Pair nodes{.from = positional->front(), .to = positional->back()};

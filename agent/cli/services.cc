@@ -4,6 +4,8 @@
 #include <set>
 #include <span>
 
+#include <fmt/ranges.h>
+
 #include "agent/base/dns/addresses.h"
 #include "agent/cli/columns.h"
 #include "agent/cli/command.h"
@@ -38,17 +40,21 @@ Help services_help() {
 
 struct ListedInstance {
   std::string service, member, id, address, state;
+  std::vector<std::string> tags;
+  Tags meta;
   friend auto operator<=>(const ListedInstance&, const ListedInstance&) = default;
 };
 
 ListedInstance listed_instance(const MemberInfo& member, const ServiceTag& tag) {
   const Endpoint endpoint = tag.endpoint(member.address);
-  const std::string state = tag.up ? "up" : tag.state;
+  const std::string state = tag.state.empty() ? "up" : tag.state;
   return {.service = tag.name,
           .member = member.name,
           .id = tag.instance_id(),
           .address = tag.port == 0 ? format_address(endpoint.address) : format_endpoint(endpoint),
-          .state = member.status == "alive" ? state : "member " + member.status};
+          .state = member.status == "alive" ? state : "member " + member.status,
+          .tags = tag.tags,
+          .meta = tag.meta};
 }
 
 void print_instances_json(const std::set<ListedInstance>& instances, Console& console) {
@@ -58,7 +64,9 @@ void print_instances_json(const std::set<ListedInstance>& instances, Console& co
                     {"member", one.member},
                     {"id", one.id},
                     {"addr", one.address},
-                    {"state", one.state}});
+                    {"state", one.state},
+                    {"tags", one.tags},
+                    {"meta", one.meta}});
   }
   print_json(console.out, {{"instances", list}});
 }
@@ -66,11 +74,15 @@ void print_instances_json(const std::set<ListedInstance>& instances, Console& co
 void print_instances(const std::set<ListedInstance>& instances, Console& console) {
   Columns columns;
   for (const ListedInstance& one : instances) {
-    columns.add({{one.service},
-                 {one.member},
-                 {one.id},
-                 {one.address},
-                 {one.state, one.state == "up" ? Color::green : Color::red}});
+    Row row{{one.service},
+            {one.member},
+            {one.id},
+            {one.address},
+            {one.state, one.state == "up"               ? Color::green
+                        : is_available_state(one.state) ? Color::yellow
+                                                        : Color::red}};
+    if (!one.tags.empty()) row.push_back({fmt::format("{}", fmt::join(one.tags, ","))});
+    columns.add(row);
   }
   columns.print(console.out, console.colored);
   if (!instances.empty()) console.out << "\n";
@@ -81,9 +93,6 @@ int run_services(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, services_help(), console);
   if (!positional) return positional.error();
-  if (const auto error = options.request.format.validate()) return console.fail(*error);
-  if (!positional->empty())
-    return refuse("Use -service to select a service.", services_help(), console);
   if (!options.service.empty() && !is_valid_service_name(options.service)) {
     return console.fail("Invalid service name: use letters, digits, '-' and '_'");
   }
@@ -92,7 +101,7 @@ int run_services(std::span<const std::string> arguments, Console& console) {
   if (!client) return 1;
   std::set<ListedInstance> instances;
   const InstanceFilter filter{.service = to_lower(options.service),
-                              .status = "(alive|leaving|failed|unreachable)",
+                              .status = "(alive|leaving|failed)",
                               .value_tags = options.value_tags};
   const auto done =
       visit_instances(*client, filter, [&](const MemberInfo& member, const ServiceTag& tag) {

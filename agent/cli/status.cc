@@ -55,12 +55,9 @@ int run_status(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, status_help(), console);
   if (!positional) return positional.error();
-  if (!positional->empty()) return refuse("status takes no arguments", status_help(), console);
-  if (const auto error = options.format.validate()) return console.fail(*error);
-  std::optional<RpcClient> client = connect(options.rpc, console);
-  if (!client) return 1;
-  const auto report = client->list_incidents();
-  if (!report) return console.fail("Error listing incidents: " + report.error());
+  const auto report =
+      call_agent(options.rpc, console, "Error listing incidents", IncidentsRequest{});
+  if (!report) return 1;
   if (options.format.json()) {
     print_json(console.out, nlohmann::ordered_json::parse(incidents::json_of(*report)));
   } else {

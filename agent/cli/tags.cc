@@ -34,22 +34,21 @@ int run_tags(std::span<const std::string> arguments, Console& console) {
   const auto positional = parse_flags(flags, arguments, tags_help(), console);
   if (!positional) return positional.error();
   if (options.set_pairs.empty() && options.delete_keys.empty()) {
-    if (console.json) return console.fail("At least one of -set or -delete must be specified");
-    console.errors() << tags_help() << "\n";
-    return 1;
+    return refuse(
+        console.as_serf && !console.json ? "" : "At least one of -set or -delete must be specified",
+        tags_help(), console);
   }
-  if (const auto error = options.format.validate()) return console.fail(*error);
   const auto tags = parse_tags(options.set_pairs);
   if (!tags) return console.fail("Error: " + tags.error());
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   const auto done =
       options.member.empty()
-          ? client->tags({.tags = *tags, .delete_tags = options.delete_keys})
-          : client->member_tags(
-                {.member = options.member, .tags = *tags, .delete_tags = options.delete_keys});
+          ? client->call(TagsRequest{.tags = *tags, .delete_tags = options.delete_keys})
+          : client->call(MemberTagsRequest{
+                .member = options.member, .tags = *tags, .delete_tags = options.delete_keys});
   if (!done) {
-    return console.fail("Error setting tags: " + done.error());
+    return console.fail("Error setting tags: " + done.error().text);
   }
   if (options.format.json()) {
     print_json(console.out,

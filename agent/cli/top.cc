@@ -5,8 +5,10 @@
 #include <mutex>
 #include <thread>
 
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <termios.h>
 #include <unistd.h>
 
 #include "agent/cli/command.h"
@@ -60,13 +62,22 @@ Help top_help() {
       options.flags());
 }
 
-// Switches to the terminal's alternate screen and hides the cursor. The destructor restores both.
+// Switches to the terminal's alternate screen and hides the cursor. Keys arrive without Enter.
+// The destructor restores the terminal.
 class AlternateScreen {
  public:
   AlternateScreen(std::ostream& out, bool colored) : out_(out), colored_(colored) {
     out_ << "\x1b[?1049h\x1b[?25l\x1b[2J";
+    if (termios mode{}; tcgetattr(STDIN_FILENO, &mode) == 0) {
+      saved_ = mode;
+      mode.c_lflag &= ~tcflag_t{ICANON | ECHO};
+      tcsetattr(STDIN_FILENO, TCSANOW, &mode);
+    }
   }
-  ~AlternateScreen() { out_ << "\x1b[?1049l\x1b[?25h" << std::flush; }
+  ~AlternateScreen() {
+    if (saved_) tcsetattr(STDIN_FILENO, TCSANOW, &*saved_);
+    out_ << "\x1b[?1049l\x1b[?25h" << std::flush;
+  }
   AlternateScreen(const AlternateScreen&) = delete;
   AlternateScreen& operator=(const AlternateScreen&) = delete;
 
@@ -86,7 +97,19 @@ class AlternateScreen {
     out_ << page << "\x1b[J" << std::flush;
   }
 
+  // Waits for `time`. Returns true after an interrupt or the key q. Another key only ends the wait.
+  bool quits(const InterruptDescriptor& interrupt, std::chrono::milliseconds time) const {
+    std::array<pollfd, 2> inputs{
+        {{interrupt.descriptor(), POLLIN, 0}, {saved_ ? STDIN_FILENO : -1, POLLIN, 0}}};
+    poll(inputs.data(), inputs.size(),
+         static_cast<int>(std::min<std::int64_t>(time.count(), INT32_MAX)));
+    char key = 0;
+    return interrupt.interrupted() ||
+           (inputs[1].revents != 0 && (::read(STDIN_FILENO, &key, 1) != 1 || key == 'q'));
+  }
+
  private:
+  std::optional<termios> saved_;
   std::ostream& out_;
   bool colored_;
 };
@@ -110,7 +133,7 @@ class CellPoller {
  private:
   void run(std::future<void> stopped) {
     do {
-      auto cells = client_.cells();
+      auto cells = client_.call(CellsRequest{});
       const std::lock_guard lock(mutex_);
       latest_.emplace(std::move(cells));
     } while (stopped.wait_for(std::chrono::seconds(3)) == std::future_status::timeout);
@@ -128,8 +151,6 @@ int run_top(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, top_help(), console);
   if (!positional) return positional.error();
-  if (!positional->empty()) return refuse("top takes no arguments", top_help(), console);
-  if (const auto error = options.format.validate()) return console.fail(*error);
   if (options.count && *options.count < 1) {
     return console.fail("-count must be at least 1");
   }
@@ -175,7 +196,7 @@ int run_top(std::span<const std::string> arguments, Console& console) {
                                sampled_at - previous_sampled_at);
       // An agent without the command would close the connection.
       if ((*stats)["starling"].contains("incidents")) {
-        if (auto report = client->list_incidents()) top.report = std::move(*report);
+        if (auto report = client->call(IncidentsRequest{})) top.report = std::move(*report);
       }
       show(std::move(top));
     }
@@ -185,7 +206,8 @@ int run_top(std::span<const std::string> arguments, Console& console) {
     const Duration interval =
         sample == 0 ? std::min(options.interval, first_interval_max) : options.interval;
     const Duration left = std::max<Duration>(interval - (Clock::now() - sampled_at), Duration{});
-    if (interrupt.wait(std::chrono::ceil<std::chrono::milliseconds>(left))) return 0;
+    const auto pause = std::chrono::ceil<std::chrono::milliseconds>(left);
+    if (page ? page->quits(interrupt, pause) : interrupt.wait(pause)) return 0;
   }
 }
 

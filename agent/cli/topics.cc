@@ -86,16 +86,15 @@ int run_topics(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, topics_help(), console);
   if (!positional) return positional.error();
-  if (!positional->empty()) return refuse("topics takes no arguments", topics_help(), console);
-  if (const auto error = options.format.validate()) return console.fail(*error);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   if (options.delete_consumer) {
-    const auto deleted = client->commit({.consumer = *options.delete_consumer, .remove = true});
-    if (!deleted) return console.fail("Error deleting the consumer: " + deleted.error());
+    const auto deleted =
+        client->call(CommitRequest{.consumer = *options.delete_consumer, .remove = true});
+    if (!deleted) return console.fail("Error deleting the consumer: " + deleted.error().text);
   }
-  const auto topics = client->topics({.skip = options.skip});
-  if (!topics) return console.fail("Error listing topics: " + topics.error());
+  const auto topics = client->call(TopicsRequest{.skip = options.skip});
+  if (!topics) return console.fail("Error listing topics: " + topics.error().text);
   if (options.format.json()) {
     show_topics_json(*topics, console.out);
   } else {

@@ -209,13 +209,11 @@ int run_trace(std::span<const std::string> arguments, Console& console) {
   if (options.sample < 1 || options.sample > trace_sample_max) {
     return refuse("-sample must be between 1 and 250.", trace_help(), console);
   }
-  if (const auto error = options.format.validate()) return console.fail(*error);
-  std::optional<RpcClient> client = connect(options.rpc, console);
-  if (!client) return 1;
   const std::string name = positional->empty() ? "" : positional->front();
-  const auto trace =
-      client->trace_event({.name = name, .sample = static_cast<std::uint64_t>(options.sample)});
-  if (!trace) return console.fail("Error tracing the event: " + trace.error());
+  const auto trace = call_agent(
+      options.rpc, console, "Error tracing the event",
+      TraceEventRequest{.name = name, .sample = static_cast<std::uint64_t>(options.sample)});
+  if (!trace) return 1;
   if (options.format.json()) {
     print_json(console.out, trace_json(*trace));
   } else if (name.empty() || trace->events.empty()) {

@@ -21,20 +21,18 @@ int run_unhost(std::span<const std::string> arguments, Console& console) {
   FlagSet flags;
   format.define(flags);
   rpc.define(flags);
-  const auto name = parse_flags_and_name(flags, arguments, unhost_help(), console);
+  const auto name = parse_flags(flags, arguments, unhost_help(), console);
   if (!name) return name.error();
-  if (name->empty()) return refuse("A name must be specified to unhost.", unhost_help(), console);
-  if (const auto error = format.validate()) return console.fail(*error);
-  std::optional<RpcClient> client = connect(rpc, console);
-  if (!client) return 1;
-  if (const auto done = client->unhost_member({.name = *name}); !done) {
-    return console.fail("Error unhosting " + *name + ": " + done.error());
-  }
+  if (name->size() != 1)
+    return refuse("A name must be specified to unhost.", unhost_help(), console);
+  if (!call_agent(rpc, console, "Error unhosting " + name->front(),
+                  UnhostMemberRequest{.name = name->front()}))
+    return 1;
   if (format.json()) {
-    print_json(console.out, {{"unhosted", *name}});
+    print_json(console.out, {{"unhosted", name->front()}});
     return 0;
   }
-  console.out << *name << " has left\n";
+  console.out << name->front() << " has left\n";
   return 0;
 }
 

@@ -21,7 +21,6 @@ int run_version(std::span<const std::string> arguments, Console& console) {
   format.define(flags);
   const auto positional = parse_flags(flags, arguments, version_help(), console);
   if (!positional) return positional.error();
-  if (const auto error = format.validate()) return console.fail(*error);
   if (format.json()) {
     print_json(console.out, {{"version", program_version},
                              {"protocol", node::serf_protocol_max},

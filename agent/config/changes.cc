@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "agent/config/option_types.h"
-#include "agent/config/services.h"
 
 namespace starling::agent {
 namespace {
@@ -59,8 +58,7 @@ Tags reloaded_tags(Tags now, const Tags& before, const Tags& fresh) {
   for (const auto& [key, value] : before) {
     const auto at = now.find(key);
     if (fresh.contains(key) || at == now.end()) continue;
-    // A checked service is configured as down, and its check changes the value.
-    if (at->second == value || is_marked_down(key, value)) now.erase(at);
+    if (at->second == value) now.erase(at);
   }
   for (const auto& [key, value] : fresh) {
     const auto at = before.find(key);

@@ -11,9 +11,11 @@
 #include "agent/base/log/syslog.h"
 #include "agent/config/event_rules.h"
 #include "agent/config/file.h"
+#include "agent/config/join_token.h"
 #include "agent/config/journal_options.h"
 #include "agent/config/service_tag.h"
 #include "agent/config/services.h"
+#include "agent/config/setup.h"
 #include "agent/config/shard_choice.h"
 #include "agent/handlers/filter.h"
 #include "core/api/options.h"
@@ -29,7 +31,7 @@ void merge(Config& config, const PartialConfig& over) {
   for (const Option& option : all_options) merge(option, config, over.values);
 }
 
-void define_agent_flags(FlagSet& flags, AgentFlags& target) {
+void define_file_flags(FlagSet& flags, AgentFlags& target) {
   const auto path = [&target](bool directory) {
     return [&target, directory](std::string_view value) {
       target.files.push_back({std::string(value), directory});
@@ -41,6 +43,10 @@ void define_agent_flags(FlagSet& flags, AgentFlags& target) {
                 "Directory whose *.json files are read as configuration,\n"
                 "in order of name. May be repeated."},
                path(true));
+}
+
+void define_agent_flags(FlagSet& flags, AgentFlags& target) {
+  define_file_flags(flags, target);
   for (std::size_t i = 0; i < all_options.size(); ++i) {
     if (all_options[i].flag.name.empty()) continue;
     define_flag(all_options[i], flags, target.config.values, target.faults[i]);
@@ -59,12 +65,11 @@ Tags own_tags(const Config& config) {
   }
   if (!config.zone.empty()) tags.try_emplace(std::string(zone_tag), config.zone);
   if (!config.cell.empty()) tags[fleet::cell_tag] = config.cell;
-  tags.merge(service_tags(config.services));
-  // A service with a health check starts as down, even if a configured tag has the same key.
-  for (const ServiceSpec& service : valid_services(config.services)) {
-    if (service.check) tags[service_key(service)] = service_value(service, false);
-  }
   return tags;
+}
+
+std::vector<ServiceSpec> configured_services(const Config& config) {
+  return read_services(config.services, config.checks).value_or(std::vector<ServiceSpec>());
 }
 
 std::optional<std::string> validate_node_name(std::string_view name) {
@@ -109,6 +114,9 @@ std::optional<std::string> validate_dns_options(Config& config) {
 }
 
 std::optional<std::string> validate_join_options(const Config& config) {
+  if (std::ranges::any_of(config.start_join, looks_like_join_token) ||
+      std::ranges::any_of(config.retry_join, looks_like_join_token))
+    return "A join token is not an address; use the key join_token";
   for (const std::string& entry : config.start_join) {
     if (const auto error = validate_join_entry(entry)) return "Invalid start_join entry " + *error;
   }
@@ -141,7 +149,7 @@ std::optional<std::string> check(Config& config, std::vector<std::string>& warni
   for (const std::string& line : config.event_gossip) {
     if (const auto rule = parse_event_rule(line); !rule) return rule.error();
   }
-  if (auto error = validate_services(config.services)) return error;
+  if (auto error = validate_services(config.services, config.checks)) return error;
   if (auto error = validate_cell_options(config)) return error;
   if (auto error = validate_dns_options(config)) return error;
   if (!config.sequencer.empty() && config.journal.empty() && !config.data_dir.empty())
@@ -199,9 +207,19 @@ std::expected<LoadedConfig, ConfigError> load(const std::vector<ConfigPath>& pat
                                               const PartialConfig* flags, LoadFor purpose) {
   const auto files = read_config_files(paths);
   if (!files) return std::unexpected(ConfigError{.text = files.error()});
-  LoadedConfig loaded;
-  for (const PartialConfig& file : *files) merge(loaded.config, file);
-  if (flags != nullptr) merge(loaded.config, *flags);
+  const auto merged = [&](Config config) {
+    for (const PartialConfig& file : *files) merge(config, file);
+    if (flags != nullptr) merge(config, *flags);
+    return config;
+  };
+  const Config given = merged({});
+  const auto defaults = setup_defaults(given);
+  if (!defaults)
+    return std::unexpected(ConfigError{.text = defaults.error(), .log_json = given.log_json});
+  LoadedConfig loaded{merged(*defaults), {}};
+  for (std::string* address : {&loaded.config.http_addr, &loaded.config.dns_addr}) {
+    if (*address == "off") address->clear();
+  }
   if (const auto fault = check(loaded.config, loaded.warnings, purpose)) {
     return std::unexpected(ConfigError{.text = *fault,
                                        .warnings = std::move(loaded.warnings),
@@ -213,21 +231,29 @@ std::expected<LoadedConfig, ConfigError> load(const std::vector<ConfigPath>& pat
 }  // namespace
 
 std::expected<LoadedConfig, ConfigError> load_config(std::span<const std::string> arguments,
-                                                     LoadFor purpose) {
+                                                     LoadFor purpose, FlagSet::Syntax syntax) {
   using Kind = ConfigError::Kind;
   AgentFlags target;
   FlagSet flags;
   define_agent_flags(flags, target);
-  const auto positional = flags.parse(arguments);
+  const auto positional = flags.parse(arguments, syntax);
   const auto fail = [&](ConfigError failure) {
     failure.log_json = failure.log_json || target.config.values.log_json;
     return std::unexpected(std::move(failure));
   };
+  if (std::ranges::any_of(arguments, looks_like_join_token))
+    return fail({.text = "Every user can read the command line; pass the join token in "
+                         "STARLING_JOIN_TOKEN or with -join-token-file"});
+  if (flags.given("join-token-file") && flags.value("join-token-file") == "")
+    return fail({.text = "-join-token-file is empty"});
   if (!positional) {
     const FlagError& error = positional.error();
     return fail(
         ConfigError{.kind = error.help_requested ? Kind::help : Kind::flags, .text = error.text});
   }
+  if (syntax != FlagSet::Syntax::go && !positional->empty())
+    return fail({.kind = Kind::flags,
+                 .text = "agent takes no arguments; repeat a flag for each of its values"});
 
   for (const std::string& fault : target.faults) {
     if (!fault.empty()) return fail(ConfigError{.text = "Error: " + fault});

@@ -16,6 +16,7 @@
 #include "agent/base/flags.h"
 #include "agent/config/option_types.h"
 #include "agent/config/options.h"
+#include "agent/config/services.h"
 
 namespace starling::agent {
 
@@ -40,6 +41,7 @@ struct AgentFlags {
   std::array<std::string, all_options.size()> faults;
   std::vector<ConfigPath> files;  // -config-file and -config-dir, in command-line order
 };
+void define_file_flags(FlagSet& flags, AgentFlags& target);  // only -config-file and -config-dir
 void define_agent_flags(FlagSet& flags, AgentFlags& target);
 
 struct ConfigError {
@@ -61,15 +63,19 @@ enum class LoadFor : std::uint8_t {
   start,
   reload,  // an unknown log level is not an error; the agent keeps the old level
 };
-// Parses the command line, reads the files, merges and validates.
+// Parses the command line, reads the files, merges and validates. Only Go's syntax tolerates a
+// positional argument.
 std::expected<LoadedConfig, ConfigError> load_config(std::span<const std::string> arguments,
-                                                     LoadFor purpose = LoadFor::start);
+                                                     LoadFor purpose = LoadFor::start,
+                                                     FlagSet::Syntax syntax = FlagSet::Syntax::go);
 // Loads files only, for `starling config check`.
 std::expected<LoadedConfig, std::string> load_config_files(const std::vector<ConfigPath>& paths);
 
 // Returns the configured tags of the local member: `tags` (unless a tags file is used), `detect`
-// (unless `tags` sets it) and the service tags.
+// (unless `tags` sets it) and the zone and cell. See also publish_tags().
 Tags own_tags(const Config& config);
+// Returns the services of a validated configuration.
+std::vector<ServiceSpec> configured_services(const Config& config);
 // Returns the `detect` option, or its default of one second for a sequencer with an etcd journal.
 std::string own_detect_time(const Config& config);
 

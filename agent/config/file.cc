@@ -57,10 +57,19 @@ std::vector<std::string> read_object(const Json& object, std::string_view group,
     if (group.empty() && grouped) groups.insert(option_group);
     if (option_group != group || option.key.empty()) continue;
     const std::string_view key = grouped ? option.key.substr(dot + 1) : option.key;
+    // As in Consul, the singular of the key takes one object.
+    const auto single = items.find(std::string(key.substr(0, key.size() - 1)));
+    if (option.traits.objects && single != items.end()) {
+      unknown.erase(single->second.key());
+      read_json(option, single->first, Json::array({*single->second}), into.values, faults);
+    }
     const auto item = items.find(std::string(key));
     if (item == items.end()) continue;
     unknown.erase(item->second.key());
     const Json& value = *item->second;
+    // An unset variable in a template must not start an unencrypted agent.
+    if (key.starts_with("join_token") && value == "")
+      faults.errors.push_back(fmt::format("'{}' is empty", key));
     if (!value.is_null()) read_json(option, key_path_of(key), value, into.values, faults);
   }
   for (const std::string_view name : groups) {
@@ -85,8 +94,10 @@ std::vector<std::string> read_object(const Json& object, std::string_view group,
   return {unknown.begin(), unknown.end()};
 }
 
-// Returns nlohmann's message without its error id.
+// Returns nlohmann's message without its error id, and without the quoted input, which may be a
+// secret.
 std::string parse_error_text(std::string_view what) {
+  what = what.substr(0, what.find("; last read"));
   const std::size_t bracket = what.find("] ");
   return std::string(bracket == std::string_view::npos ? what : what.substr(bracket + 2));
 }
@@ -99,6 +110,7 @@ std::expected<std::vector<std::string>, std::string> json_files_of(const std::st
   std::vector<std::string> paths;
   while (const dirent* const entry = readdir(handle)) {
     const std::string name = entry->d_name;
+    if (name.starts_with(".#")) continue;  // an editor's lock
     if (name.ends_with(".json") && entry->d_type != DT_DIR) paths.push_back(directory + "/" + name);
   }
   closedir(handle);

@@ -132,8 +132,11 @@ void unset(int& value) {
   value = number_unset;
 }
 void read(const FileValue& from, int& value) {
-  if (!from.json.is_number()) return from.wrong_type("int");
-  value = static_cast<int>(std::clamp(std::trunc(from.json.get<double>()), -2e9, 2e9));
+  // A string needs a unit, as in "64MiB", because Serf refuses "5".
+  const std::string text = from.json.is_string() ? from.json.get<std::string>() : "";
+  const auto number = from.json.is_number() ? from.json.get<double>() : whole_in(text);
+  if (!number || number_in(text)) return from.wrong_type("int");
+  value = static_cast<int>(std::clamp(std::trunc(*number), -2e9, 2e9));
 }
 void define(const NewFlag& flag, int& value) {
   flag.flags.integer(flag.text, value);
@@ -210,7 +213,7 @@ std::string text_of(const std::string& value) {
   return value;
 }
 Fault fault_of(const Option& option, const std::string& value) {
-  const auto& [key, member, flag, traits] = option;
+  const auto& [key, member, flag, traits, use, heading] = option;
   if (auto error = node::bounds_error(key, traits.bounds(), value)) return error;
   if (!traits.choice) return std::nullopt;
   std::string choices;

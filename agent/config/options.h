@@ -24,6 +24,8 @@
 namespace starling::agent {
 
 struct Config : node::Options {
+  bool dev = false, bootstrap = false;  // see setup.h
+  std::string join_token, join_token_file;
   std::string role;
   std::string tags_file;
   std::string view = "cell";
@@ -49,10 +51,10 @@ struct Config : node::Options {
   std::string dns_addr;                     // empty: no DNS server
   std::string dns_domain = "starling";
   Duration dns_ttl = std::chrono::seconds(1);
-  std::vector<std::string> services;      // see services.h
-  std::vector<std::string> service_tags;  // empty: "role"
-  std::string shards = "1";               // see shard_count()
-  bool pin_shards = false;                // see io::ShardGroup
+  std::vector<std::string> services, checks;  // see services.h
+  std::vector<std::string> service_tags;      // empty: "role"
+  std::string shards = "1";                   // see shard_count()
+  bool pin_shards = false;                    // see io::ShardGroup
   std::string wait = "auto";
   std::string io = "auto";
   std::string dpdk_args;
@@ -122,6 +124,17 @@ struct Option {
   Member member;
   FlagText flag;  // {flag, hint, help}; the flag is empty for an option that only files can set
   OptionTraits traits = {};
+  enum class Use : std::uint8_t { ordinary, common, tuning };
+  Use use = Use::ordinary;
+  std::string_view heading = {};  // of the group that this row begins
+
+  // The brief help lists the option.
+  consteval Option common() const { return {key, member, flag, traits, Use::common, heading}; }
+  // The option is unstable: a minor release may change or remove it.
+  consteval Option tuning() const { return {key, member, flag, traits, Use::tuning, heading}; }
+  consteval Option begins(std::string_view group) const {
+    return {key, member, flag, traits, use, group};
+  }
 };
 
 // Returns the row of an option of node::option_table, which has its type and bounds.
@@ -143,12 +156,39 @@ consteval Option shared(std::string_view key, FlagText flag,
 // All options, in the order of the help text. If several values are invalid, the first in this
 // order is reported, as in Serf.
 inline constexpr auto all_options = std::to_array<Option>({
-    // The local member.
+    Option{"dev",
+           &Config::dev,
+           {"dev", "",
+            "Run on loopback, with the web page on port 7380 and DNS on\n"
+            "port 8600. Nothing is saved or encrypted."}}
+        .common()
+        .begins("This member"),
+    Option{"bootstrap",
+           &Config::bootstrap,
+           {"bootstrap", "",
+            "Create an encrypted cluster, unless this host has a key or\n"
+            "a join token. Both this flag and a token enable -rejoin,\n"
+            "the page and DNS on loopback, and a -data-dir:\n"
+            "/var/lib/starling for root, else ~/.local/state/starling."}}
+        .common(),
+    Option{"join_token_file",
+           &Config::join_token_file,
+           {"join-token-file", "path",
+            "File with the output of 'starling token'. Default: the\n"
+            "variable STARLING_JOIN_TOKEN, or the token that the agent\n"
+            "has saved in its data directory."}}
+        .common(),
+    {"join_token",
+     &Config::join_token,
+     {"", "token", "The output of 'starling token'."},
+     {.secret = true}},
     shared("node_name", {"node", "name",
                          "Name of this member, unique in the cluster. Default: the\n"
-                         "hostname."}),
+                         "hostname."})
+        .common(),
     shared("tags", {"tag", "key=value", "Tag of this member. May be repeated."},
-           TakesEffect::at_reload),
+           TakesEffect::at_reload)
+        .common(),
     {"role", &Config::role, {"role", "name", "Deprecated form of -tag role=name."}},
     {"tags_file",
      &Config::tags_file,
@@ -159,7 +199,8 @@ inline constexpr auto all_options = std::to_array<Option>({
            {"zone", "name",
             "Network zone of this member, such as a data center. Sets\n"
             "the tag 'zone'. An event crosses to each zone once."},
-           TakesEffect::at_reload),
+           TakesEffect::at_reload)
+        .common(),
     shared("detect",
            {"detect", "1s",
             "Target time for the cluster to detect this member's\n"
@@ -168,7 +209,8 @@ inline constexpr auto all_options = std::to_array<Option>({
             "only log and count detections. 'off' leaves only SWIM.\n"
             "Default: 10s without a tag, which also detects a crash in\n"
             "milliseconds; 50s with -profile wan; 1s with an etcd journal."},
-           TakesEffect::at_reload),
+           TakesEffect::at_reload)
+        .common(),
     shared("detect_others", {"detect-others", "1s",
                              "Detection time for members that this agent observes and\n"
                              "that have no 'detect' tag, with the syntax of -detect.\n"
@@ -182,11 +224,11 @@ inline constexpr auto all_options = std::to_array<Option>({
                              "exempts Consul servers. Set it on every starling agent. May\n"
                              "be repeated; one matching tag is enough."}),
 
-    // Cells.
     shared("cell", {"cell", "name|auto",
                     "Cell of this member. 'auto' takes a cell of -zone that has\n"
                     "capacity. -join then accepts an agent of any cell.\n"
-                    "Default: none; the cluster is flat."}),
+                    "Default: none; the cluster is flat."})
+        .begins("Cells"),
     shared("cell_serf", {"cell-serf", "",
                          "Let Serf agents, and starling agents without -cell, be\n"
                          "members of the named cell. The cell may span zones."}),
@@ -207,31 +249,36 @@ inline constexpr auto all_options = std::to_array<Option>({
                          "as svc.web, and run handlers for them. May be repeated."}),
     shared("directory_rows_max", {"", "",
                                   "Members that a directory or subscriber stores, up to\n"
-                                  "16777216. Default: 2097152."}),
+                                  "16777216. Default: 2097152."})
+        .tuning(),
     shared("fleet_event_rate", {"", "",
                                 "Bytes per second that all senders together broadcast to\n"
                                 "all cells. An event counts as its size plus 200 bytes.\n"
-                                "Further events wait. Default: 4000000."}),
+                                "Further events wait. Default: 4000000."})
+        .tuning(),
 
-    // The network.
     shared("bind", {"bind", "0.0.0.0:7946",
                     "Address to listen on for gossip: host, host:port, [v6] or\n"
                     "[v6]:port. 0.0.0.0 and [::] listen on IPv4 and IPv6.\n"
-                    "Default: 0.0.0.0:7946."}),
+                    "Default: 0.0.0.0:7946."})
+        .common()
+        .begins("Addresses"),
     shared("advertise", {"advertise", "host:port",
                          "Address to advertise to other members. Default: the bind\n"
-                         "address, or for a wildcard, the one that reaches the seeds."}),
+                         "address, or for a wildcard, the one that reaches the seeds."})
+        .common(),
     {"interface",
      &Config::interface,
      {"iface", "name",
       "Network interface to bind to. If -bind names an address,\n"
       "the interface must have that address."}},
-    {"rpc_addr",
-     &Config::rpc_addr,
-     {"rpc-addr", "127.0.0.1:7373",
-      "Address to listen on for RPC: host:port, or a UNIX socket\n"
-      "such as /run/starling.sock or unix:starling.sock. Default:\n"
-      "127.0.0.1:7373."}},
+    Option{"rpc_addr",
+           &Config::rpc_addr,
+           {"rpc-addr", "127.0.0.1:7373",
+            "Address to listen on for RPC: host:port, or a UNIX socket\n"
+            "such as /run/starling.sock or unix:starling.sock. Default:\n"
+            "127.0.0.1:7373."}}
+        .begins("RPC and HTTP"),
     {"rpc_socket_mode",
      &Config::rpc_socket_mode,
      {"rpc-socket-mode", "0600",
@@ -247,12 +294,12 @@ inline constexpr auto all_options = std::to_array<Option>({
      &Config::rpc_auth_file,
      {"", "path",
       "File with the token of RPC administrators, instead of\n"
-      "rpc_auth. Reread on SIGHUP."}},
+      "rpc_auth. Changes apply."}},
     {"rpc_read_auth_file",
      &Config::rpc_read_auth_file,
      {"", "path",
       "File with the token of read-only RPC clients. If it is set,\n"
-      "every RPC client needs a token. Reread on SIGHUP."}},
+      "every RPC client needs a token. Changes apply."}},
     {"read_only",
      &Config::read_only,
      {"read-only", "",
@@ -269,45 +316,50 @@ inline constexpr auto all_options = std::to_array<Option>({
      {.min = 1, .max = 900}},
     // The minimum must fit the largest allowed event or query. There is a maximum because each
     // request is buffered whole.
-    {"rpc_request_bytes_max",
-     &Config::rpc_request_bytes_max,
-     {"", "",
-      "Maximum size in bytes of an RPC request header or body, 16\n"
-      "KiB to 64 MiB. An event may always have 16 MiB. Default: 1\n"
-      "MiB."},
-     {.min = 16 << 10, .max = 64 << 20}},
-    {"rpc_handshake_timeout",
-     &Config::rpc_handshake_timeout,
-     {"", "",
-      "Time limit for an RPC client's handshake and\n"
-      "authentication. 0s disables it. Default: 10s."}},
-    {"rpc_request_timeout",
-     &Config::rpc_request_timeout,
-     {"", "",
-      "Time limit for receiving an RPC request, from its first\n"
-      "byte to its last. 0s disables it. Default: 10s."}},
-    {"rpc_stall_timeout",
-     &Config::rpc_stall_timeout,
-     {"", "",
-      "Time an RPC client may leave responses unread before it is\n"
-      "disconnected. 0s disables the limit. Default: 1m."}},
+    Option{"rpc_request_bytes_max",
+           &Config::rpc_request_bytes_max,
+           {"", "",
+            "Maximum size in bytes of an RPC request header or body, 16\n"
+            "KiB to 64 MiB. An event may always have 16 MiB. Default: 1\n"
+            "MiB."},
+           {.min = 16 << 10, .max = 64 << 20}}
+        .tuning(),
+    Option{"rpc_handshake_timeout",
+           &Config::rpc_handshake_timeout,
+           {"", "",
+            "Time limit for an RPC client's handshake and\n"
+            "authentication. 0s disables it. Default: 10s."}}
+        .tuning(),
+    Option{"rpc_request_timeout",
+           &Config::rpc_request_timeout,
+           {"", "",
+            "Time limit for receiving an RPC request, from its first\n"
+            "byte to its last. 0s disables it. Default: 10s."}}
+        .tuning(),
+    Option{"rpc_stall_timeout",
+           &Config::rpc_stall_timeout,
+           {"", "",
+            "Time an RPC client may leave responses unread before it is\n"
+            "disconnected. 0s disables the limit. Default: 1m."}}
+        .tuning(),
     // Off by default: a drop-in replacement must not open a port that Serf does not open.
-    {"http_addr",
-     &Config::http_addr,
-     {"http-addr", "127.0.0.1:7380",
-      "Address to listen on for HTTP: web page, health checks,\n"
-      "metrics and API. Default: disabled."}},
+    Option{"http_addr",
+           &Config::http_addr,
+           {"http-addr", "127.0.0.1:7380",
+            "Address to listen on for HTTP: web page, health checks,\n"
+            "metrics and API. Default: off."}}
+        .common(),
     {"http_auth_file",
      &Config::http_auth_file,
      {"", "path",
       "File with the HTTP bearer token, which is required for\n"
       "writes and for reads on non-loopback addresses, except\n"
-      "health checks and metrics. Reread on SIGHUP."}},
+      "health checks and metrics. Changes apply."}},
     {"http_read_auth_file",
      &Config::http_read_auth_file,
      {"", "path",
       "File with a second HTTP bearer token, which allows only\n"
-      "reads. Reread on SIGHUP."}},
+      "reads. Changes apply."}},
     {"http_hosts",
      &Config::http_hosts,
      {"", "name",
@@ -325,12 +377,14 @@ inline constexpr auto all_options = std::to_array<Option>({
       "PEM certificate file that enables HTTPS. Requires\n"
       "http_tls_key. Default: plain HTTP."}},
     {"http_tls_key", &Config::http_tls_key, {"", "path", "Private key file for http_tls_cert."}},
-    {"dns_addr",
-     &Config::dns_addr,
-     {"dns-addr", "127.0.0.1:8600",
-      "Address to listen on for DNS queries about services and\n"
-      "members, such as web.service.starling. Default: disabled."},
-     {.takes_effect = TakesEffect::at_reload}},
+    Option{"dns_addr",
+           &Config::dns_addr,
+           {"dns-addr", "127.0.0.1:8600",
+            "Address to listen on for DNS queries about services and\n"
+            "members, such as web.service.starling. Default: off."},
+           {.takes_effect = TakesEffect::at_reload}}
+        .common()
+        .begins("Service discovery"),
     {"dns_domain",
      &Config::dns_domain,
      {"", "starling", "Domain that the DNS server answers for. Default: starling."},
@@ -339,23 +393,32 @@ inline constexpr auto all_options = std::to_array<Option>({
      &Config::dns_ttl,
      {"", "1s", "TTL of DNS answers, at most 24h. Default: 1s."},
      {.takes_effect = TakesEffect::at_reload}},
-    {"services",
-     &Config::services,
-     {"service", "name:port",
-      "Service instance of this member: name:port or name:ip:port.\n"
-      "May be repeated. In a file, it can have an id and a check."},
+    Option{"services",
+           &Config::services,
+           {"service", "name:port",
+            "Service instance of this member: name:port or name:ip:port.\n"
+            "May be repeated. Files take Consul's definitions, also\n"
+            "under the key 'service'."},
+           {.secret = true, .objects = true, .takes_effect = TakesEffect::at_reload}}
+        .common(),
+    {"checks",
+     &Config::checks,
+     {"", "[]",
+      "Checks in Consul's format, also under the key 'check'. Each\n"
+      "applies to its service_id, or else to all services."},
      {.secret = true, .objects = true, .takes_effect = TakesEffect::at_reload}},
     {"service_tags",
      &Config::service_tags,
      {"", "role",
       "Tags whose values are also treated as service names.\n"
       "Default: role."}},
-    {"shards",
-     &Config::shards,
-     {"shards", "N|auto",
-      "Number of shards, 1 to 32. Each is a thread that handles\n"
-      "part of the member table. 'auto' uses one per available\n"
-      "physical core. Default: 1."}},
+    Option{"shards",
+           &Config::shards,
+           {"shards", "N|auto",
+            "Number of shards, 1 to 32. Each is a thread that handles\n"
+            "part of the member table. 'auto' uses one per available\n"
+            "physical core. Default: 1."}}
+        .begins("Data plane"),
     // Off by default: agents on the same host would all pin their shards to the same cores.
     {"pin_shards",
      &Config::pin_shards,
@@ -363,14 +426,15 @@ inline constexpr auto all_options = std::to_array<Option>({
       "Pin each shard to its own physical core, starting with the\n"
       "first, or on the NUMA node of the DPDK device. Do not use\n"
       "with several agents on one host."}},
-    {"wait",
-     &Config::wait,
-     {"wait", "auto|block|adaptive|busy",
-      "How an idle shard waits: 'block' sleeps at once,\n"
-      "'adaptive' spins for 50 us first, and 'busy' never sleeps.\n"
-      "'auto' is 'busy' with -io=dpdk, otherwise 'block'.\n"
-      "Default: auto."},
-     {.choice = true}},
+    Option{"wait",
+           &Config::wait,
+           {"wait", "auto|block|adaptive|busy",
+            "How an idle shard waits: 'block' sleeps at once,\n"
+            "'adaptive' spins for 50 us first, and 'busy' never sleeps.\n"
+            "'auto' is 'busy' with -io=dpdk, otherwise 'block'.\n"
+            "Default: auto."},
+           {.choice = true}}
+        .tuning(),
     {"io",
      &Config::io,
      {"io", "auto|uring|sockets|dpdk",
@@ -393,12 +457,13 @@ inline constexpr auto all_options = std::to_array<Option>({
       "VLAN tag of all frames on the DPDK device, from 1 to 4094.\n"
       "Default: 0, untagged."},
      {.min = 0, .max = 4094}},
-    {"encrypt_key",
-     &Config::encrypt_key,
-     {"encrypt", "key",
-      "Gossip encryption key: 16, 24 or 32 bytes, base64-encoded.\n"
-      "Cannot be combined with -keyring-file."},
-     {.secret = true}},
+    Option{"encrypt_key",
+           &Config::encrypt_key,
+           {"encrypt", "key",
+            "Gossip encryption key: 16, 24 or 32 bytes, base64-encoded.\n"
+            "Cannot be combined with -keyring-file."},
+           {.secret = true}}
+        .begins("Encryption and packets"),
     {"keyring_file",
      &Config::keyring_file,
      {"keyring-file", "path",
@@ -446,15 +511,16 @@ inline constexpr auto all_options = std::to_array<Option>({
      {"", "", "Has no effect, as in Serf. See -disable-compression."},
      {.takes_effect = TakesEffect::never}},
 
-    // The cluster.
     shared("start_join", {"join", "address",
                           "Address of a member to join at startup, or a DNS SRV name\n"
                           "such as _serf._tcp.example.com. May be repeated. The agent\n"
-                          "exits if no address can be reached."}),
+                          "exits if no address can be reached."})
+        .begins("Joining and restarting"),
     shared("retry_join", {"retry-join", "address",
                           "Like -join, but retries until a join succeeds. Names are\n"
                           "resolved on each attempt. exec=COMMAND runs a shell command\n"
-                          "that prints addresses. May be repeated."}),
+                          "that prints addresses. May be repeated."})
+        .common(),
     shared("reconnect_interval", {"", "",
                                   "Interval between attempts to reconnect to a failed member.\n"
                                   "Default: 30s."}),
@@ -487,7 +553,8 @@ inline constexpr auto all_options = std::to_array<Option>({
                         "Directory for all that survives a restart: peers, clocks,\n"
                         "rotated keys, tags set at run time, the KV store and a\n"
                         "sequencer's journal. Created if missing, and locked.\n"
-                        "Options that name a file take precedence. Default: none."}),
+                        "Options that name a file take precedence. Default: none."})
+        .common(),
     {"snapshot_path",
      &Config::snapshot_path,
      {"snapshot", "path",
@@ -498,28 +565,36 @@ inline constexpr auto all_options = std::to_array<Option>({
                                   "Requires -snapshot."}),
     shared("profile", {"profile", "lan|wan|local",
                        "Timing profile for failure detection and gossip. Default:\n"
-                       "lan."}),
+                       "lan."})
+        .begins("Protocol and limits"),
     shared("probe_interval", {"", "",
                               "Time between SWIM probes.\n"
-                              "Default: that of -profile."}),
+                              "Default: that of -profile."})
+        .tuning(),
     shared("probe_timeout", {"", "",
                              "Wait for the direct ack of a probe.\n"
-                             "Default: that of -profile."}),
+                             "Default: that of -profile."})
+        .tuning(),
     shared("suspicion_mult", {"", "",
                               "Factor of the suspicion timeout, 1 to 10.\n"
-                              "Default: that of -profile."}),
+                              "Default: that of -profile."})
+        .tuning(),
     shared("gossip_interval", {"", "",
                                "Time between gossip rounds.\n"
-                               "Default: that of -profile."}),
+                               "Default: that of -profile."})
+        .tuning(),
     shared("gossip_nodes", {"", "",
                             "Peers per gossip round, 1 to 14.\n"
-                            "Default: that of -profile."}),
+                            "Default: that of -profile."})
+        .tuning(),
     shared("push_pull_interval", {"", "",
                                   "Time between anti-entropy exchanges.\n"
-                                  "Default: that of -profile."}),
+                                  "Default: that of -profile."})
+        .tuning(),
     shared("tcp_timeout", {"", "",
                            "Limit for one TCP exchange with a peer.\n"
-                           "Default: that of -profile."}),
+                           "Default: that of -profile."})
+        .tuning(),
     shared("protocol", {"protocol", "5", "Serf protocol version, 2 to 5. Default: 5."}),
     shared("broadcast_timeout", {"broadcast-timeout", "5s",
                                  "Time that a leave waits for its broadcast, at least 1s.\n"
@@ -558,31 +633,37 @@ inline constexpr auto all_options = std::to_array<Option>({
                            "Capacity of the member table, 1 to 16777216. Unused rows\n"
                            "take only address space. A full table evicts departed\n"
                            "members, then refuses new ones. Default: 131072."}),
-    shared("streams_max", {"", "", "Concurrent TCP streams with peers, 4 to 4096. Default: 64."}),
+    shared("streams_max", {"", "", "Concurrent TCP streams with peers, 4 to 4096. Default: 64."})
+        .tuning(),
     shared("stream_buffer_bytes",
-           {"", "", "Buffers of all TCP streams with peers, 1 MiB to 1 GiB, in bytes."}),
+           {"", "", "Buffers of all TCP streams with peers, 1 MiB to 1 GiB, in bytes."})
+        .tuning(),
     shared("sender_logs_max", {"", "",
                                "Senders of user events that each shard tracks, 16 to\n"
-                               "1048576. Default: 16384."}),
+                               "1048576. Default: 16384."})
+        .tuning(),
     shared("broadcast_queue_bytes", {"", "",
                                      "Storage for each shard's queued membership updates, 1 MiB\n"
-                                     "to 1 GiB, in bytes. Default: 16777216."}),
+                                     "to 1 GiB, in bytes. Default: 16777216."})
+        .tuning(),
     shared("disable_coordinates",
            {"", "", "Disable network coordinates, which 'starling rtt' needs."}),
     shared("coordinates_max", {"", "",
                                "Maximum number of network coordinates to store, up to\n"
                                "16777216. Default: 0, which means the smaller of\n"
-                               "members_max and 16384."}),
-    {"host_members",
-     &Config::host_members,
-     {"host-members", "FILE|PREFIX:COUNT",
-      "Additional members to host, each of which appears as a\n"
-      "separate agent. PREFIX:COUNT hosts PREFIX-0001 and so on.\n"
-      "FILE holds a JSON array of\n"
-      "{\"name\": ..., \"tags\": {...}, \"advertise\": \"ip[:port]\",\n"
-      "\"pid_file\": \"/run/web.pid\"}. A member with a pid_file is\n"
-      "alive while that process runs. Read at startup only; use\n"
-      "'starling host' and 'starling unhost' later."}},
+                               "members_max and 16384."})
+        .tuning(),
+    Option{"host_members",
+           &Config::host_members,
+           {"host-members", "FILE|PREFIX:COUNT",
+            "Additional members to host, each of which appears as a\n"
+            "separate agent. PREFIX:COUNT hosts PREFIX-0001 and so on.\n"
+            "FILE holds a JSON array of\n"
+            "{\"name\": ..., \"tags\": {...}, \"advertise\": \"ip[:port]\",\n"
+            "\"pid_file\": \"/run/web.pid\"}. A member with a pid_file is\n"
+            "alive while that process runs. Read at startup only; use\n"
+            "'starling host' and 'starling unhost' later."}}
+        .begins("Hosted members"),
     {"hosted_max",
      &Config::hosted_max,
      {"hosted-max", "64",
@@ -591,18 +672,19 @@ inline constexpr auto all_options = std::to_array<Option>({
       "at least 64."},
      {.max = 1 << 20}},
 
-    // Events, ordering, the KV store, logging and discovery.
-    {"event_handlers",
-     &Config::event_handlers,
-     {"event-handler", "[filters=]command",
-      "Shell command to run on events. May be repeated. Filters\n"
-      "are a comma-separated list of member-join, member-leave,\n"
-      "member-failed, member-update, member-reap, user,\n"
-      "user:NAME, query, query:NAME, ordered:TOPIC,\n"
-      "optimistic:TOPIC and *. A member filter can have a delay:\n"
-      "member-failed+30s runs after 30 s, for the members that\n"
-      "are still failed."},
-     {.takes_effect = TakesEffect::at_reload}},
+    Option{"event_handlers",
+           &Config::event_handlers,
+           {"event-handler", "[filters=]command",
+            "Shell command to run on events. May be repeated. Filters\n"
+            "are a comma-separated list of member-join, member-leave,\n"
+            "member-failed, member-update, member-reap, user,\n"
+            "user:NAME, query, query:NAME, ordered:TOPIC,\n"
+            "optimistic:TOPIC and *. A member filter can have a delay:\n"
+            "member-failed+30s runs after 30 s, for the members that\n"
+            "are still failed."},
+           {.takes_effect = TakesEffect::at_reload}}
+        .common()
+        .begins("Events"),
     {"event_handler_timeout",
      &Config::event_handler_timeout,
      {"event-handler-timeout", "0s",
@@ -616,25 +698,27 @@ inline constexpr auto all_options = std::to_array<Option>({
       "event -help' for the rules. May be repeated; the first\n"
       "match wins."},
      {.takes_effect = TakesEffect::at_reload}},
-    {"event_gossip_rate",
-     &Config::event_gossip_rate,
-     {"event-gossip-rate", "250",
-      "Events with a stop rule that this agent sends per second, 1\n"
-      "to 50000. Further events wait. A higher rate risks losses\n"
-      "without a gap. Default: 250."},
-     {.min = 1, .max = 50'000}},
+    Option{"event_gossip_rate",
+           &Config::event_gossip_rate,
+           {"event-gossip-rate", "250",
+            "Events with a stop rule that this agent sends per second, 1\n"
+            "to 50000. Further events wait. A higher rate risks losses\n"
+            "without a gap. Default: 250."},
+           {.min = 1, .max = 50'000}}
+        .tuning(),
     shared("event_rate_limit", {"event-rate-limit", "bytes",
                                 "Maximum bytes per second of the user events sent through\n"
                                 "this agent. Further events wait. Default: 0 (no limit)."}),
     shared("event_retention", {"event-retention", "bytes",
                                "Memory per shard for recent user events, which serves repair\n"
                                "and slow consumers, 256 KiB to 1 GiB. Default: 64 MiB."}),
-    {"consumer_memory",
-     &Config::consumer_memory,
-     {"consumer-memory", "bytes",
-      "Memory for the events that wait for handlers and clients, 32\n"
-      "MiB to 1 GiB. Each may use a quarter. Default: 256 MiB."},
-     {.min = 32 << 20, .max = 1 << 30}},
+    Option{"consumer_memory",
+           &Config::consumer_memory,
+           {"consumer-memory", "bytes",
+            "Memory for the events that wait for handlers and clients, 32\n"
+            "MiB to 1 GiB. Each may use a quarter. Default: 256 MiB."},
+           {.min = 32 << 20, .max = 1 << 30}}
+        .tuning(),
     {"disable_bench",
      &Config::disable_bench,
      {"disable-bench", "",
@@ -647,11 +731,12 @@ inline constexpr auto all_options = std::to_array<Option>({
                                "Memory for recent ordered events, per sequencer group,\n"
                                "64 KiB to 1 GiB. Consumers read older total order events\n"
                                "from the journal. Default: 16 MiB."}),
-    {"kv_file",
-     &Config::kv_file,
-     {"kv-file", "path",
-      "File that persists the KV store, so that it survives a\n"
-      "restart of the whole cluster."}},
+    Option{"kv_file",
+           &Config::kv_file,
+           {"kv-file", "path",
+            "File that persists the KV store, so that it survives a\n"
+            "restart of the whole cluster."}}
+        .begins("KV store"),
     shared("kv_keys_max", {"", "",
                            "This agent refuses new keys once the KV store holds this\n"
                            "many, 1 to 65536. Default: 4096."}),
@@ -665,7 +750,8 @@ inline constexpr auto all_options = std::to_array<Option>({
                                     "Default: 24h."}),
     shared("order_verified", {"order-verified", "topic",
                               "Topic on which only events ordered by a sequencer are\n"
-                              "delivered. May be repeated."}),
+                              "delivered. May be repeated."})
+        .begins("Sequencer"),
     {"sequencer",
      &Config::sequencer,
      {"sequencer", "topics",
@@ -728,12 +814,14 @@ inline constexpr auto all_options = std::to_array<Option>({
       "Private key with which this sequencer signs events, from\n"
       "'starling keygen -sign'."},
      {.secret = true}},
-    {"log_level",
-     &Config::log_level,
-     {"log-level", "info",
-      "Minimum level to log: trace, debug, info, warn or err.\n"
-      "Default: info."},
-     {.any_case = true, .takes_effect = TakesEffect::at_reload}},
+    Option{"log_level",
+           &Config::log_level,
+           {"log-level", "info",
+            "Minimum level to log: trace, debug, info, warn or err.\n"
+            "Default: info."},
+           {.any_case = true, .takes_effect = TakesEffect::at_reload}}
+        .common()
+        .begins("Logs and metrics"),
     {"log_json",
      &Config::log_json,
      {"log-json", "",
@@ -750,11 +838,12 @@ inline constexpr auto all_options = std::to_array<Option>({
     {"statsd_addr",
      &Config::statsd_addr,
      {"", "host:port", "Address of a statsd server to send metrics to, over UDP."}},
-    {"discover",
-     &Config::discover,
-     {"discover", "name",
-      "Cluster name for mDNS discovery. The agent joins members\n"
-      "that use the same name."}},
+    Option{"discover",
+           &Config::discover,
+           {"discover", "name",
+            "Cluster name for mDNS discovery. The agent joins members\n"
+            "that use the same name."}}
+        .begins("Multicast DNS"),
     {"mdns.interface",
      &Config::mdns_interface,
      {"mdns-iface", "name",

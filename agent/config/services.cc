@@ -21,7 +21,8 @@ namespace {
 using Json = nlohmann::json;
 using FieldError = std::string;  // empty on success
 
-constexpr int check_threshold_max = 100;
+constexpr std::array<std::string_view, 3> check_status_names{"passing", "warning", "critical"};
+constexpr Duration longest_interval = std::chrono::hours(24 * 365);
 constexpr Duration shortest_interval = std::chrono::milliseconds(100);
 
 FieldError read_text(std::string_view field, const Json& value, std::string& into) {
@@ -31,8 +32,8 @@ FieldError read_text(std::string_view field, const Json& value, std::string& int
 }
 
 FieldError read_number(std::string_view field, const Json& value, int max_value, int& into) {
-  if (!value.is_number_integer() || value < 1 || value > max_value) {
-    return fmt::format("{} must be a number from 1 to {}", field, max_value);
+  if (!value.is_number_integer() || value < 0 || value > max_value) {
+    return fmt::format("{} must be a number from 0 to {}", field, max_value);
   }
   into = value.get<int>();
   return "";
@@ -41,8 +42,8 @@ FieldError read_number(std::string_view field, const Json& value, int max_value,
 FieldError read_time(std::string_view field, const Json& value, Duration& into) {
   const auto time =
       value.is_string() ? parse_duration(value.get<std::string>()) : std::unexpected(std::string());
-  if (!time || *time < shortest_interval) {
-    return fmt::format("{} must be a duration such as 10s, at least {}", field,
+  if (!time || *time < shortest_interval || *time > longest_interval) {
+    return fmt::format("{} must be a duration such as 10s, from {} to a year", field,
                        format_duration(shortest_interval));
   }
   into = *time;
@@ -84,18 +85,30 @@ FieldError read_check_headers(const Json& object, std::vector<std::string>& into
   return "";
 }
 
-// Converts an argument list to a shell command in which every argument is quoted.
-FieldError read_check_arguments(const Json& list, std::string& command) {
-  constexpr const char* usage = "args must be a list of strings";
+FieldError read_texts(std::string_view field, const Json& list, std::vector<std::string>& into) {
+  const std::string usage = fmt::format("{} must be a list of strings", field);
   if (!list.is_array()) return usage;
-  for (const Json& argument : list) {
-    if (!argument.is_string()) return usage;
-    command += command.empty() ? "'" : " '";
-    for (const char c : argument.get<std::string>())
-      command += c == '\'' ? std::string(R"('\'')") : std::string(1, c);
-    command += '\'';
+  for (const Json& item : list) {
+    if (!read_text(field, item, into.emplace_back()).empty()) return usage;
   }
   return "";
+}
+
+// Returns the fields of an object that are not null. Consul's files and its HTTP API spell them
+// differently, so each key is converted: "TLSSkipVerify" to "tls_skip_verify".
+Json in_snake_case(const Json& object) {
+  Json fields = Json::object();
+  for (const auto& [key, value] : object.items()) {
+    const auto lower_at = [&key](std::size_t i) { return key[i] >= 'a' && key[i] <= 'z'; };
+    std::string name;
+    for (std::size_t i = 0; i < key.size(); ++i) {
+      const bool capital = i > 0 && key[i] >= 'A' && key[i] <= 'Z' && key[i - 1] != '_';
+      if (capital && (lower_at(i - 1) || lower_at(i + 1))) name += '_';
+      name += key[i];
+    }
+    if (!value.is_null()) fields[to_lower(name)] = value;
+  }
+  return fields;
 }
 
 FieldError read_http_check_field(const std::string& key, const Json& value,
@@ -114,21 +127,34 @@ FieldError read_http_check_field(const std::string& key, const Json& value,
 
 FieldError read_check_field(const std::string& key, const Json& value, CheckSpec& check) {
   if (key == "http" || key == "tcp" || key == "script") return read_text(key, value, check.what);
-  if (key == "args") return read_check_arguments(value, check.what);
+  if (key == "args") return read_texts(key, value, check.arguments);
   if (key == "ttl") return read_time(key, value, check.ttl);
   if (key == "interval") return read_time(key, value, check.interval);
   if (key == "timeout") return read_time(key, value, check.timeout);
-  if (key == "rise" || key == "success_before_passing")
-    return read_number(key, value, check_threshold_max, check.rise);
-  if (key == "fall" || key == "failures_before_critical")
-    return read_number(key, value, check_threshold_max, check.fall);
+  if (key == "success_before_passing")
+    return read_number(key, value, check_threshold_max, check.success_before_passing);
+  if (key == "failures_before_warning")
+    return read_number(key, value, check_threshold_max, check.failures_before_warning);
+  if (key == "failures_before_critical")
+    return read_number(key, value, check_threshold_max, check.failures_before_critical);
+  if (key == "id" || key == "check_id") return read_text(key, value, check.id);
+  if (key == "service_id" || key == "serviceid") return read_text(key, value, check.service_id);
+  if (std::string unused; key == "name" || key == "notes") return read_text(key, value, unused);
+  if (key == "status") {
+    const auto status = check_status_from(value.is_string() ? value.get<std::string>() : "");
+    check.initial = status.value_or(check.initial);
+    return status ? "" : "status must be passing, warning or critical";
+  }
   if (key == "grpc") return "grpc checks are not supported; run grpc_health_probe with args";
   return read_http_check_field(key, value, check.http);
 }
 
 FieldError validate_probed_check(const CheckSpec& check) {
   using Kind = CheckSpec::Kind;
-  if (check.what.empty()) return "the check's address or command is empty";
+  if (check.failures_before_warning > check.failures_before_critical)
+    return "failures_before_warning must not exceed failures_before_critical";
+  if (check.what.empty() && check.arguments.empty())
+    return "the check's address or command is empty";
   if (check.kind != Kind::http && check.http != HttpCheckOptions())
     return "HTTP and TLS options need an http check";
   if (check.kind == Kind::http && !check.what.starts_with("http://") &&
@@ -146,14 +172,16 @@ FieldError validate_probed_check(const CheckSpec& check) {
   return "";
 }
 
-FieldError read_check(const Json& value, CheckSpec& check) {
+FieldError read_check(const Json& object, CheckSpec& check) {
   using Kind = CheckSpec::Kind;
   constexpr std::array<std::pair<const char*, Kind>, 5> kinds{{{"http", Kind::http},
                                                                {"tcp", Kind::tcp},
                                                                {"script", Kind::script},
                                                                {"args", Kind::script},
                                                                {"ttl", Kind::ttl}}};
-  if (!value.is_object()) return "check must be an object";
+  if (!object.is_object()) return "check must be an object";
+  const Json value = in_snake_case(object);
+  if (value.contains("script") || value.contains("args")) check.timeout = std::chrono::seconds(30);
   for (const auto& [key, field] : value.items()) {
     if (FieldError error = read_check_field(key, field, check); !error.empty()) return error;
   }
@@ -164,14 +192,54 @@ FieldError read_check(const Json& value, CheckSpec& check) {
     check.kind = kind;
   }
   if (kinds_given != 1) return "a check needs exactly one of http, tcp, script, args and ttl";
+  // As in Consul, a TCP address without a host is local.
+  if (check.kind == Kind::tcp && check.what.starts_with(':')) check.what = "localhost" + check.what;
+  check.id = to_lower(check.id);
   if (check.kind != Kind::ttl) return validate_probed_check(check);
-  return value.size() == 1 ? "" : "a ttl check has no other fields";
+  for (const auto& [key, field] : value.items()) {
+    constexpr std::array allowed{"ttl",   "id",     "check_id",  "service_id", "name",
+                                 "notes", "status", "serviceid", "timeout"};
+    if (std::ranges::count(allowed, key) == 0) return "a ttl check has no field " + key;
+  }
+  return "";
+}
+
+FieldError read_checks(const Json& list, ServiceSpec& service) {
+  if (!list.is_array()) return "checks must be a list of objects";
+  for (const Json& object : list) {
+    if (FieldError error = read_check(object, service.checks.emplace_back()); !error.empty())
+      return error;
+  }
+  return "";
+}
+
+FieldError read_service_meta(const Json& object, ServiceSpec& service) {
+  constexpr const char* usage =
+      "meta must map keys of letters, digits, '-', '_' and '.' to strings";
+  if (!object.is_object()) return usage;
+  for (const auto& [key, value] : object.items()) {
+    if (!is_http_word(key) || !read_text(key, value, service.meta[key]).empty()) return usage;
+  }
+  return "";
 }
 
 FieldError read_service_field(const std::string& key, const Json& value, ServiceSpec& service) {
   if (key == "name") return read_text(key, value, service.name);
   if (key == "id") return read_text(key, value, service.id);
-  if (key == "check") return read_check(value, service.check.emplace());
+  if (key == "check") return read_check(value, service.checks.emplace_back());
+  if (key == "checks") return read_checks(value, service);
+  if (key == "tags") return read_texts(key, value, service.tags);
+  if (key == "meta") return read_service_meta(value, service);
+  if (key == "pid_file") {
+    service.checks.insert(service.checks.begin(),
+                          {.kind = CheckSpec::Kind::process, .id = "pid_file"});
+    return value == "" ? "pid_file is empty" : read_text(key, value, service.checks[0].what);
+  }
+  // Consul's defaults.
+  if (((key == "address" || key == "token" || key == "kind") && value == "") ||
+      (key == "enable_tag_override" && value == false) ||
+      (key == "weights" && in_snake_case(value) == Json{{"passing", 1}, {"warning", 1}}))
+    return "";
   if (key == "port") {
     int port = 0;
     FieldError error = read_number(key, value, 65'535, port);
@@ -181,19 +249,19 @@ FieldError read_service_field(const std::string& key, const Json& value, Service
   if (key == "address") {
     if (value.is_string())
       service.address = parse_service_address(value.get<std::string>()).value_or(IpAddress());
-    return service.address.empty() ? "address must be a specific IPv4 or IPv6 address" : "";
+    return service.address.empty()
+               ? "address must be a specific IPv4 or IPv6 address; omit it for the member's own"
+               : "";
   }
-  if (key == "checks") return "checks is not supported; set one check, or combine them in a script";
-  if (key == "tags" || key == "meta")
-    return key + " is not supported; use member tags or another service name";
-  return fmt::format("unsupported field {}; use name, id, address, port and check", go_quote(key));
+  return fmt::format("unsupported field {}; remove it", go_quote(key));
 }
 
 // Reads all fields even after an error, so that the message can name the service.
 FieldError read_object(const Json& object, ServiceSpec& service) {
   if (!object.is_object()) return "not JSON";
   FieldError first;
-  for (const auto& [key, field] : object.items()) {
+  const Json fields = in_snake_case(object);
+  for (const auto& [key, field] : fields.items()) {
     FieldError error = read_service_field(key, field, service);
     if (first.empty()) first = std::move(error);
   }
@@ -202,12 +270,39 @@ FieldError read_object(const Json& object, ServiceSpec& service) {
 
 FieldError read_service_flag(std::string_view text, ServiceSpec& service) {
   service.name = text.substr(0, text.find(':'));
-  if (service.name == text) return "";
+  if (service.name == text) return "a port is required, as in web:8080";
   const auto endpoint = parse_service_endpoint(text.substr(service.name.size() + 1));
-  if (!endpoint) return "use the form web:8080, web:10.0.0.1:8080 or web:[fd00::1]:8080";
+  if (!endpoint || endpoint->port == 0)
+    return "use the form web:8080, web:10.0.0.1:8080 or web:[fd00::1]:8080";
   service.address = endpoint->address;
   service.port = endpoint->port;
   return "";
+}
+
+// Gives the checks of a definition Consul's default ids.
+void name_checks(ServiceSpec& service) {
+  const auto count = std::ranges::count_if(service.checks, [](const CheckSpec& check) {
+    return check.kind != CheckSpec::Kind::process;
+  });
+  for (int number = 0; CheckSpec & check : service.checks) {
+    if (check.kind != CheckSpec::Kind::process) ++number;
+    if (check.id.empty())
+      check.id = "service:" + service.instance_id() + (count > 1 ? fmt::format(":{}", number) : "");
+  }
+}
+
+FieldError add_separate_check(const Json& object, std::span<ServiceSpec> services) {
+  CheckSpec check;
+  if (FieldError error = read_check(object, check); !error.empty()) return error;
+  if (check.id.empty()) check.id = to_lower(in_snake_case(object).value("name", ""));
+  if (check.id.empty()) return "a check outside a service needs an id or a name";
+  bool used = check.service_id.empty();
+  for (ServiceSpec& service : services) {
+    if (!check.service_id.empty() && to_lower(check.service_id) != service.instance_id()) continue;
+    service.checks.push_back(check);
+    used = true;
+  }
+  return used ? "" : printable(check.id) + " applies to no service of this agent; see service_id";
 }
 
 }  // namespace
@@ -217,10 +312,11 @@ std::expected<ServiceSpec, std::string> read_service(std::string_view text) {
   FieldError error = text.starts_with('{') ? read_object(Json::parse(text, nullptr, false), service)
                                            : read_service_flag(text, service);
   if (error.empty() &&
-      !(is_valid_service_name(service.name) && is_valid_service_name(service.instance_id()))) {
-    error = "the name and the id must have 1 to 63 letters, digits, '-' and '_'";
+      !(is_valid_service_name(service.name) && is_valid_instance_id(service.instance_id()))) {
+    error =
+        "the name and the id must have 1 to 63 letters, digits, '-' and '_'; an id may also have "
+        "'.', ':' and '/'";
   }
-  if (error.empty() && service.port == 0) error = "a port is required, as in web:8080";
   if (!error.empty()) {
     const std::string id = service.instance_id().empty() ? "without a name" : service.instance_id();
     return std::unexpected(fmt::format("Invalid service {}: {}", printable(id), error));
@@ -231,7 +327,7 @@ std::expected<ServiceSpec, std::string> read_service(std::string_view text) {
 }
 
 std::expected<std::vector<ServiceSpec>, std::string> read_services(
-    std::span<const std::string> texts) {
+    std::span<const std::string> texts, std::span<const std::string> checks) {
   if (texts.size() > own_services_max) {
     return std::unexpected(fmt::format(
         "Too many services: the limit is {}; move services to a second agent on this host",
@@ -246,7 +342,7 @@ std::expected<std::vector<ServiceSpec>, std::string> read_services(
     if (!service) return std::unexpected(service.error());
     const auto first = find(service->name);
     if (service->id.empty() && first != services.end() &&
-        service_value(*first, true) != service_value(*service, true)) {
+        service_value(*first) != service_value(*service)) {
       const std::string id = fmt::format("{}-{}", service->name, service->port);
       if (is_valid_service_name(id)) service->id = id;
     }
@@ -255,53 +351,54 @@ std::expected<std::vector<ServiceSpec>, std::string> read_services(
           "Duplicate service id {}: give each instance its own id in a configuration file",
           service->instance_id()));
     }
-    services.push_back(std::move(*service));
+    name_checks(services.emplace_back(std::move(*service)));
+  }
+  for (const std::string& text : checks) {
+    const FieldError error = add_separate_check(Json::parse(text, nullptr, false), services);
+    if (!error.empty()) return std::unexpected("Invalid check: " + error);
   }
   return services;
 }
 
-std::vector<ServiceSpec> valid_services(std::span<const std::string> texts) {
-  return read_services(texts).value_or(std::vector<ServiceSpec>());
-}
-
-std::optional<std::string> validate_services(std::span<const std::string> texts) {
-  const auto services = read_services(texts);
+std::optional<std::string> validate_services(std::span<const std::string> texts,
+                                             std::span<const std::string> checks) {
+  const auto services = read_services(texts, checks);
   if (!services) return services.error();
   for (const ServiceSpec& service : *services) {
-    if (!service.check) continue;
-    const HttpCheckOptions& http = service.check->http;
-    for (const std::string& path : {http.ca_file, http.cert_file, http.key_file}) {
-      if (path.empty() || ::access(path.c_str(), R_OK) == 0) continue;
-      return fmt::format("Invalid service {}: {} is missing or not readable", service.instance_id(),
-                         printable(path));
+    const std::string invalid = "Invalid service " + service.instance_id() + ": ";
+    for (const CheckSpec& check : service.checks) {
+      if (std::ranges::count(service.checks, check.id, &CheckSpec::id) > 1)
+        return invalid + "two checks have the id " + printable(check.id);
+      for (const std::string& path :
+           {check.http.ca_file, check.http.cert_file, check.http.key_file}) {
+        if (!path.empty() && ::access(path.c_str(), R_OK) != 0)
+          return invalid + printable(path) + " is missing or not readable";
+      }
     }
   }
   return std::nullopt;
 }
 
-std::string service_key(const ServiceSpec& service) {
-  const std::string key = std::string(service_tag_prefix) + service.name;
-  return service.instance_id() == service.name ? key : key + "." + service.id;
+std::string_view to_text(CheckStatus status) {
+  return check_status_names[std::to_underlying(status)];
 }
 
-std::string service_value(const ServiceSpec& service, bool up, std::string_view reason) {
-  const std::string endpoint = service.address.empty()
-                                   ? std::to_string(service.port)
-                                   : format_endpoint({service.address, service.port});
-  return up ? endpoint : fmt::format("{} down{}{}", endpoint, reason.empty() ? "" : " ", reason);
+std::optional<CheckStatus> check_status_from(std::string_view text) {
+  const auto found = std::ranges::find(check_status_names, text);
+  if (found == check_status_names.end()) return std::nullopt;
+  return static_cast<CheckStatus>(found - check_status_names.begin());
 }
 
-bool is_marked_down(std::string_view key, std::string_view value) {
-  const auto tag = service_of(key, value);
-  return tag && (tag->state == "down" || tag->state.starts_with("down "));
+std::string state_text(CheckStatus status, std::string_view reason) {
+  if (status == CheckStatus::passing) return "";
+  return fmt::format("{}{}{}", status == CheckStatus::warning ? "warning" : "down",
+                     reason.empty() ? "" : " ", reason);
 }
 
-Tags service_tags(std::span<const std::string> texts) {
-  Tags tags;
-  for (const ServiceSpec& service : valid_services(texts)) {
-    tags[service_key(service)] = service_value(service, !service.check);
-  }
-  return tags;
+std::string initial_state(const ServiceSpec& service) {
+  CheckStatus worst = CheckStatus::passing;
+  for (const CheckSpec& check : service.checks) worst = std::max(worst, check.initial);
+  return state_text(worst);
 }
 
 }  // namespace starling::agent

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/config/config.h"
 #include "agent/config/service_tag.h"
 #include "agent/config/services.h"
 #include "node/member/mirror/tag_sets.h"
@@ -12,23 +13,6 @@
 
 namespace starling::agent {
 namespace {
-
-void drop_check_reason(Tags& tags, const ServiceSpec& service) {
-  const auto tag = tags.find(service_key(service));
-  if (tag != tags.end() && is_marked_down(tag->first, tag->second))
-    tag->second = service_value(service, false);
-}
-
-// Returns the longest form that the checks can require.
-Tags with_services_down(Tags tags, const std::vector<ServiceSpec>& checked) {
-  for (const ServiceSpec& service : checked) {
-    drop_check_reason(tags, service);
-    const std::string down = service_value(service, false);
-    std::string& value = tags[service_key(service)];
-    if (value.size() < down.size()) value = down;
-  }
-  return tags;
-}
 
 std::string tag_space_advice(const Tags& tags) {
   const std::size_t bytes = 1 + encode_tags(tags).size();  // metadata starts with a magic byte
@@ -46,21 +30,59 @@ std::string tag_space_advice(const Tags& tags) {
 
 }  // namespace
 
-std::expected<node::FittedTags, std::string> fit_tags(Tags tags, const Config& config) {
-  const auto protocol = static_cast<std::uint8_t>(config.protocol);
-  std::vector<ServiceSpec> checked = valid_services(config.services);
-  std::erase_if(checked, [](const ServiceSpec& service) { return !service.check; });
-  const Tags longest = with_services_down(tags, checked);
-  if (const auto fits = metadata_of(longest, protocol); !fits) {
-    return std::unexpected(fits.error() + ": " + tag_space_advice(longest));
+ServiceState service_state(const ServiceSpec& service, std::string state) {
+  return {service_key(service), service_value(service), std::move(state)};
+}
+
+std::vector<ServiceState> initial_states(const Config& config) {
+  std::vector<ServiceState> all;
+  for (const ServiceSpec& service : configured_services(config))
+    all.push_back(service_state(service, initial_state(service)));
+  return all;
+}
+
+std::vector<std::string> selectors_of(const ServiceState& service) {
+  const ServiceTag instance = *service_of(service.key, service.value);
+  return {instance.instance_id(), fmt::format("{}-{}", instance.name, instance.port), instance.name,
+          ""};
+}
+
+std::string maintenance_state(const Tags& own, const ServiceState& service) {
+  if (const auto tag = own.find(service.key); tag != own.end()) {
+    if (const auto manual = service_of(tag->first, tag->second); manual && !manual->up)
+      return manual->state;
   }
-  auto meta = metadata_of(tags, protocol);
-  for (; !meta && !checked.empty(); checked.pop_back()) {
-    drop_check_reason(tags, checked.back());
-    meta = metadata_of(tags, protocol);
+  for (const std::string& selector : selectors_of(service)) {
+    if (const auto tag = own.find(maintenance_key(selector)); tag != own.end()) return tag->second;
   }
-  if (!meta) return std::unexpected(meta.error());
-  return node::FittedTags{.tags = std::move(tags), .meta = std::move(*meta)};
+  return "";
+}
+
+std::expected<PublishedTags, std::string> publish_tags(const Tags& own,
+                                                       std::span<const ServiceState> services,
+                                                       int protocol) {
+  PublishedTags result{{own, ""}};
+  std::erase_if(result.tags,
+                [](const auto& tag) { return tag.first.starts_with(maintenance_key("")); });
+  const auto encode = [&] { return metadata_of(result.tags, static_cast<std::uint8_t>(protocol)); };
+  for (const ServiceState& service : services) result.tags[service.key] = service.value + " down";
+  if (const auto fits = encode(); !fits)
+    return std::unexpected(fits.error() + ": " + tag_space_advice(result.tags));
+  Tags detailed;
+  for (const ServiceState& service : services) {
+    const std::string manual = maintenance_state(own, service);
+    const std::string& state = manual.empty() ? service.state : manual;
+    if (is_available_state(state)) result.tags[service.key] = service.value;
+    if (!state.empty()) detailed[service.key] = service.value + " " + state;
+  }
+  for (auto& [key, value] : detailed) {
+    std::swap(result.tags[key], value);
+    if (encode()) continue;
+    result.tags[key] = value;
+    result.shortened = true;
+  }
+  result.meta = *encode();
+  return result;
 }
 
 }  // namespace starling::agent

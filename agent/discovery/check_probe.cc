@@ -41,6 +41,10 @@ std::string url_part(const CurlUrl& url, CURLUPart part) {
   return copy;
 }
 
+CheckStatus status_of_result(bool passes, bool warns) {
+  return passes ? CheckStatus::passing : warns ? CheckStatus::warning : CheckStatus::critical;
+}
+
 std::string script_reason(const ScriptResult& result) {
   using End = ScriptResult::End;
   if (result.end == End::exited) return fmt::format("exit {}", result.status);
@@ -109,12 +113,16 @@ void CheckProbe::answer(Answer answer) {
 }
 
 void CheckProbe::run_script() {
-  scripts_.run({.command = check_.what, .environment = environment_, .input = {}},
-               {.on_slow = {}, .on_start = {}, .on_end = [this](const ScriptResult& result) {
-                  answer({.healthy = result.succeeded(),
-                          .text = to_text(result),
-                          .reason = script_reason(result)});
-                }});
+  scripts_.run(
+      {.command = check_.what,
+       .environment = environment_,
+       .input = {},
+       .arguments = check_.arguments},
+      {.on_slow = {}, .on_start = {}, .on_end = [this](const ScriptResult& result) {
+         answer({.status = status_of_result(result.succeeded(), script_reason(result) == "exit 1"),
+                 .text = to_text(result),
+                 .reason = script_reason(result)});
+       }});
 }
 
 void CheckProbe::transfer() {
@@ -269,8 +277,8 @@ void CheckProbe::end(CURLcode result) {
     return answer(
         {.text = curl_easy_strerror(result), .reason = transfer_reason(result, os_error)});
   if (check_.kind == CheckSpec::Kind::tcp)
-    return answer({.healthy = true, .text = "connection accepted"});
-  answer({.healthy = status >= 200 && status < 300,
+    return answer({.status = CheckStatus::passing, .text = "connection accepted"});
+  answer({.status = status_of_result(status >= 200 && status < 300, status == 429),
           .text = fmt::format("HTTP {}", status),
           .reason = fmt::format("http {}", status)});
 }

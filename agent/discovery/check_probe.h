@@ -1,7 +1,7 @@
 // Runs the health check of one service: an HTTP request, a TCP connection or a command.
 //
 // One check runs at a time and completes within its timeout. libcurl, driven by the loop, handles
-// HTTP and TCP; commands run like event handlers (agent/base/script.h). Owned by ServiceChecks.
+// HTTP and TCP; commands run like event handlers (agent/base/script.h). Owned by CheckRunner.
 // Call only on the loop's thread, which must block SIGPIPE.
 #pragma once
 
@@ -22,7 +22,7 @@ class CheckProbe {
  public:
   // `text` describes the result: "HTTP 503", "exit status 1".
   struct Answer {
-    bool healthy = false;
+    CheckStatus status = CheckStatus::critical;
     std::string text;
     std::string reason = {};  // a failure's code for the tag, at most 8 bytes: "http 503", "exit 1"
   };

@@ -23,17 +23,7 @@ Discovery::Discovery(const Parts& parts)
       contact_(
           parts.backend.members(), parts.advertise,
           SwimOptions::of(profile_from(parts.config.profile).value_or(Profile::lan)).probe_interval,
-          &parts.backend.cell_members(), parts.retains_remote),
-      checks_(parts.loop, parts.backend.log(),
-              [this](TagsRequest change, auto done) {
-                // Keep a configured tag when its service's check is removed.
-                std::erase_if(change.delete_tags, [this](const std::string& key) {
-                  return parts_.config.tags.contains(key);
-                });
-                if (change.tags.empty() && change.delete_tags.empty()) return done("");
-                parts_.backend.change_tags(change, std::move(done));
-              },
-              {}) {
+          &parts.backend.cell_members(), parts.retains_remote) {
   const Config& config = parts.config;
   MembersMirror& members = parts.backend.members();
   if (config.http_addr.empty() && config.view != "all") {
@@ -90,7 +80,6 @@ void Discovery::configure_answers() {
 std::expected<std::unique_ptr<Discovery>, std::string> Discovery::open(const Parts& parts) {
   std::unique_ptr<Discovery> opened(new Discovery(parts));
   if (const auto started = opened->reload_dns(); !started) return std::unexpected(started.error());
-  opened->reload();
   return opened;
 }
 
@@ -131,44 +120,13 @@ void Discovery::add_incidents(std::vector<incidents::Incident>& out) const {
   }
 }
 
-std::string Discovery::metrics() const {
-  const auto gauge = [](std::string_view name, std::string_view help, std::size_t value) {
-    return fmt::format("# HELP {0} {1}\n# TYPE {0} gauge\n{0} {2}\n", name, help, value);
-  };
-  std::string lines = gauge("starling_discovery_stale",
-                            "Whether discovery serves the last known instances after losing "
-                            "contact with most peers (1) or not (0).",
-                            view().stale ? 1 : 0);
-  lines += gauge("starling_discovery_retained_members",
-                 "Failed members that stale discovery still serves.", contact_.retained());
-  const auto services = read_services(parts_.config.services);
-  if (!services || services->empty()) return lines;
-  lines +=
-      "# HELP starling_service_up Whether a local service passes its health check (1) or not "
-      "(0).\n# TYPE starling_service_up gauge\n";
-  for (const ServiceSpec& service : *services) {
-    const bool up = !service.check || checks_.is_up(service.instance_id());
-    lines += fmt::format("starling_service_up{{service=\"{}\",id=\"{}\"}} {}\n", service.name,
-                         service.instance_id(), up ? 1 : 0);
-  }
-  return lines;
-}
-
-void Discovery::reload() {
-  const auto services = read_services(parts_.config.services);
-  if (!services) return;
-  MembersMirror& members = parts_.backend.members();
-  const auto pass_tags_on = [this, &members] {
-    if (const auto self = members.find(parts_.config.node_name))
-      checks_.on_tags_changed(decode_tags(self->tags));
-  };
-  pass_tags_on();
-  checks_.set(*services);
-  own_tags_ = {};
-  if (services->empty()) return;
-  own_tags_ = members.changes().add([this, pass_tags_on](const MembersMirror::Change& change) {
-    if (change.event.name == parts_.config.node_name) pass_tags_on();
-  });
+void Discovery::collect(MetricSink& sink) const {
+  sink.detail("members_incomplete", view().incomplete.empty() ? 0 : 1);
+  sink.add("starling_discovery_stale", view().stale ? 1 : 0,
+           "Whether discovery serves the last known instances after losing "
+           "contact with most peers (1) or not (0).");
+  sink.add("starling_discovery_retained_members", contact_.retained(),
+           "Failed members that stale discovery still serves.");
 }
 
 }  // namespace starling::agent

@@ -1,4 +1,4 @@
-// Service discovery: the service index, the DNS server, and the health checks of local services.
+// Service discovery: the service index and the DNS server.
 //
 // Owns and connects these parts. Owned by Servers; control thread only.
 #pragma once
@@ -9,9 +9,9 @@
 #include <string>
 
 #include "agent/api/backend.h"
+#include "agent/base/metric_sink.h"
 #include "agent/config/config.h"
 #include "agent/discovery/dns_server.h"
-#include "agent/discovery/service_checks.h"
 #include "agent/discovery/service_index.h"
 #include "agent/discovery/service_pages.h"
 #include "node/incidents/incident.h"
@@ -44,9 +44,7 @@ class Discovery {
   // Makes the DNS server pass its questions to `forwarder` instead of dns_answers().
   void forward_dns(DnsServer::Forwarder forwarder) { dns_forwarder_ = std::move(forwarder); }
   void add_to(HttpRoutes& routes);
-  // Returns Prometheus metrics that show whether discovery is stale and which local services are
-  // up.
-  std::string metrics() const;
+  void collect(MetricSink& sink) const;
   // Call for each engine event, and with the statistics once per second.
   void on_event(const Event& event) { contact_.apply(event); }
   void on_stats(const starling::Stats& stats);
@@ -55,10 +53,6 @@ class Discovery {
   void add_incidents(std::vector<incidents::Incident>& out) const;
   // Returns whether the member `name` has failed and is still served; see ContactMonitor.
   bool retains(std::string_view name) const;
-  // See ServiceChecks::update().
-  Error update_check(const CheckUpdateRequest& request) { return checks_.update(request); }
-  // Applies a changed configuration.
-  void reload();
 
  private:
   explicit Discovery(const Parts& parts);
@@ -75,9 +69,8 @@ class Discovery {
   DnsServer::Forwarder dns_forwarder_;
   std::unique_ptr<DnsServer> dns_;
   std::string dns_address_;  // as configured; empty while dns_ is null
-  ServiceChecks checks_;
   bool saw_service_tag_ = false;
-  CallbackHandle own_tags_, service_tags_;
+  CallbackHandle service_tags_;
 };
 
 }  // namespace starling::agent

@@ -44,6 +44,14 @@ std::optional<Endpoint> record_endpoint(const ServiceIndex::Instance& instance, 
 
 }  // namespace
 
+std::string service_in_question(std::string_view labels) {
+  const std::size_t dot = labels.find("._");
+  if (!labels.starts_with('_') || dot == std::string_view::npos || dot != labels.rfind('.'))
+    return std::string(labels);
+  const std::string name(labels.substr(1, dot - 1)), tag(labels.substr(dot + 2));
+  return tag == "tcp" || tag == "udp" ? name : tag + "." + name;
+}
+
 std::string address_label(const IpAddress& address) {
   std::string label;
   for (const std::byte each : address.bytes()) {
@@ -116,15 +124,8 @@ DnsOutcome DnsAnswers::fill(std::string_view name, const DnsQuestion& question,
        {"", "service", "node", "addr", "_tcp.service", "_udp.service"}) {
     if (name == part) return DnsOutcome::fine;
   }
-  if (const auto word = before(name, "service")) {
-    for (const std::string_view protocol : {"_tcp", "_udp"}) {
-      const auto of_protocol = before(*word, protocol);
-      if (of_protocol && of_protocol->starts_with('_')) {
-        return service(of_protocol->substr(1), question, requester, answer);
-      }
-    }
-    return service(*word, question, requester, answer);
-  }
+  if (const auto word = before(name, "service"))
+    return service(service_in_question(*word), question, requester, answer);
   if (const auto word = before(name, "node")) return node(*word, question, answer);
   const auto word = before(name, "addr");
   const auto address = word ? address_in(*word) : std::nullopt;

@@ -26,6 +26,10 @@
 
 namespace starling::agent {
 
+// Converts the labels before ".service" to a name in the ServiceIndex: "_web._tcp" (RFC 2782) to
+// "web", and "_web._v2" to "v2.web".
+std::string service_in_question(std::string_view labels);
+
 class DnsAnswers {
  public:
   struct Options {

@@ -1,6 +1,22 @@
 #include "agent/discovery/service_index.h"
 
+#include <set>
+
+#include "node/member/base/go_text.h"
+
 namespace starling::agent {
+namespace {
+
+// Returns the name of each Service that includes the instance.
+std::set<std::string> index_names(const ServiceTag& instance) {
+  std::set<std::string> names{instance.name};
+  for (const std::string& tag : instance.tags) {
+    if (is_valid_instance_id(tag)) names.insert(to_lower(tag) + "." + instance.name);
+  }
+  return names;
+}
+
+}  // namespace
 
 ServiceIndex::ServiceIndex(MembersMirror& members, Options options)
     : members_(members), options_(std::move(options)) {
@@ -12,8 +28,9 @@ ServiceIndex::ServiceIndex(MembersMirror& members, Options options)
 }
 
 const ServiceIndex::Service* ServiceIndex::find(std::string_view name) const {
-  const auto at = services_.find(name);
-  return at == services_.end() ? nullptr : &at->second;
+  const auto& index = name.contains('.') ? tagged_ : services_;
+  const auto at = index.find(name);
+  return at == index.end() ? nullptr : &at->second;
 }
 
 std::optional<MemberView> ServiceIndex::member_at(RowSet::Row row) const {
@@ -29,7 +46,8 @@ std::vector<ServiceIndex::Instance> ServiceIndex::instances(const Service& servi
   const auto member = member_at(row);
   if (!member) return found;
   for (const ServiceTag& tag : services_of(member->tags, options_.value_tags)) {
-    if (tag.name != service.name) continue;
+    if (tag.name != service.name && (tag.tags.empty() || !index_names(tag).contains(service.name)))
+      continue;
     found.push_back({.member = *member, .tag = tag, .up = tag.up && service.up.contains(row)});
   }
   return found;
@@ -48,11 +66,13 @@ ServiceIndex::Offer ServiceIndex::offer_of(const MemberView& member, RowSet::Row
       member.status == MemberStatus::alive ||
       (member.status == MemberStatus::failed && options_.contact && options_.contact->retains(row));
   for (const ServiceTag& tag : services_of(member.tags, options_.value_tags)) {
-    Service& service = services_[tag.name];
-    service.name = tag.name;
-    Counts& counts = offer[&service];
-    ++counts.instances;
-    if (tag.up && serving) ++counts.up;
+    for (const std::string& name : index_names(tag)) {
+      Service& service = (name == tag.name ? services_ : tagged_)[name];
+      service.name = name;
+      Counts& counts = offer[&service];
+      ++counts.instances;
+      if (tag.up && serving) ++counts.up;
+    }
   }
   return offer;
 }
@@ -82,7 +102,8 @@ void ServiceIndex::replace(RowSet::Row row, Offer offer) {
     if (now != nullptr && now->first.contains(service)) continue;
     service->rows.erase(row);
     service->up.erase(row);
-    if (service->rows.empty()) services_.erase(services_.find(service->name));
+    auto& index = service->name.contains('.') ? tagged_ : services_;
+    if (service->rows.empty()) index.erase(index.find(service->name));
   }
   if (--before->second == 0) offers_.erase(offers_.find(before->first));
 }

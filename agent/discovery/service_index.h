@@ -29,9 +29,9 @@ class ServiceIndex {
     ContactMonitor* contact = nullptr;               // if set, must outlive the index
   };
   struct Service {
-    std::string name;
-    RowSet rows;  // members that offer the service and have not left
-    RowSet up;    // the subset that is alive or retained, and has an instance that is up
+    std::string name;  // NAME, or TAG.NAME for the instances that have a tag
+    RowSet rows;       // members that offer the service and have not left
+    RowSet up;         // the subset that is alive or retained, and has an instance that is up
     std::size_t instances = 0, instances_up = 0;
   };
   struct Instance {
@@ -46,7 +46,8 @@ class ServiceIndex {
   ServiceIndex(const ServiceIndex&) = delete;
   ServiceIndex& operator=(const ServiceIndex&) = delete;
 
-  // Looks up a lower-case name. Returns nullptr if no member offers it. Valid until members change.
+  // Looks up a lower-case Service::name. Returns nullptr if no member offers it. Valid until
+  // members change.
   const Service* find(std::string_view name) const;
   const std::map<std::string, Service, std::less<>>& all() const { return services_; }
   // Returns the instances in a row of service.rows. Valid until members change.
@@ -68,7 +69,7 @@ class ServiceIndex {
 
   const MembersMirror& members_;
   const Options options_;
-  std::map<std::string, Service, std::less<>> services_;
+  std::map<std::string, Service, std::less<>> services_, tagged_;
   std::map<Offer, std::uint32_t> offers_;
   std::vector<HeldOffer*> of_row_;  // nullptr: the member offers no service
   CallbackHandle subscription_, retention_;

@@ -7,6 +7,8 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <nlohmann/json.hpp>
 
 #include "agent/api/http/member_cursor.h"
 #include "agent/api/http/member_json.h"
@@ -67,8 +69,9 @@ class InstancesBody : public HttpBody {
           R"(, "id": "{}", "address": "{}", "port": {}, "up": {}, "status": "{}", "state": )",
           instance.tag.instance_id(), format_address(instance.endpoint().address),
           instance.tag.port, instance.up, to_text(member.status));
-      append_json(out, instance.tag.up ? std::string_view("up") : instance.tag.state);
-      out += '}';
+      append_json(out, instance.tag.state.empty() ? std::string_view("up") : instance.tag.state);
+      out += fmt::format(R"(, "tags": {}, "meta": {}}})", line_of(instance.tag.tags),
+                         line_of(instance.tag.meta));
       if (left_ > 0) --left_;
       return left_ > 0 && out.size() < service_piece_bytes;
     });
@@ -129,9 +132,12 @@ std::string target_json(const MemberView& member, const ServiceTag& service) {
                        service.name, service.instance_id());
   }
   std::map<std::string, std::string> labels;  // two keys may become one label
-  for (const auto& [key, value] : decode_tags(member.tags)) labels[label_of(key)] = value;
+  for (const auto& [key, value] : decode_tags(member.tags)) labels["tag_" + label_of(key)] = value;
+  for (const auto& [key, value] : service.meta) labels["service_meta_" + label_of(key)] = value;
+  if (!service.tags.empty())
+    labels["service_tags"] = fmt::format(",{},", fmt::join(service.tags, ","));
   for (const auto& [label, value] : labels) {
-    out += ", \"__meta_starling_tag_" + label + "\": ";
+    out += ", \"__meta_starling_" + label + "\": ";
     append_json(out, value);
   }
   return out + "}}";
@@ -189,24 +195,16 @@ HttpHandler ServicePages::guarded(HttpHandler handler) const {
 }
 
 void ServicePages::add_to(HttpRoutes& routes) {
-  routes.add(
-      {.method = "GET",
-       .path = "/v1/services",
-       .description = "Lists services and how many instances of each are up.",
-       .handler = guarded([this](const HttpRequest&, const HttpDone& done) { services(done); })});
-  routes.add({.method = "GET",
-              .path = "/v1/services/NAME",
-              .description = "Lists the instances of a service, paginated.",
-              .handler = guarded([this](const HttpRequest& request, const HttpDone& done) {
-                instances(request, done);
-              })});
-  routes.add({.method = "GET",
-              .path = "/v1/sd/prometheus",
-              .description =
-                  "Lists http_sd_configs targets: instances of ?service=, or members at ?port=.",
-              .handler = guarded([this](const HttpRequest& request, const HttpDone& done) {
-                targets(request, done);
-              })});
+  routes.serve("GET /v1/services",
+               guarded([this](const HttpRequest&, const HttpDone& done) { services(done); }));
+  routes.serve("GET /v1/services/NAME",
+               guarded([this](const HttpRequest& request, const HttpDone& done) {
+                 instances(request, done);
+               }));
+  routes.serve("GET /v1/sd/prometheus",
+               guarded([this](const HttpRequest& request, const HttpDone& done) {
+                 targets(request, done);
+               }));
 }
 
 void ServicePages::services(const HttpDone& done) const {

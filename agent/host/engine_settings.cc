@@ -9,6 +9,7 @@
 #include "agent/base/random_seed.h"
 #include "agent/config/service_tag.h"
 #include "agent/config/services.h"
+#include "agent/config/setup.h"
 #include "agent/config/shard_choice.h"
 #include "agent/config/tag_space.h"
 #include "agent/handlers/saved_runs.h"
@@ -79,7 +80,9 @@ std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
   // Serf's files have their own formats and errors.
   io::StatePaths paths = state_paths(config);
   if (!config.tags_file.empty()) paths.tags.clear();
-  if (!config.keyring_file.empty()) paths.keyring.clear();
+  const bool needs_keyring =
+      !config.keyring_file.empty() && !config.bootstrap && config.join_token.empty();
+  if (needs_keyring) paths.keyring.clear();
   auto saved = io::read_state_files(paths);
   if (!saved) return std::unexpected(saved.error());
   NamedFiles files{.tags = saved->tags.applied_to(own_tags(config)),
@@ -106,11 +109,14 @@ std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
     tags->merge(files.tags);  // on conflict the file's value wins
     files.tags = std::move(*tags);
   }
-  if (!config.keyring_file.empty()) {
+  if (needs_keyring) {
     auto keyring = io::read_keyring_file(config.keyring_file);
     if (!keyring) return std::unexpected(keyring.error());
     files.keyring = *keyring;
   }
+  const auto keys = setup_keys(config, files.keyring);
+  if (!keys) return std::unexpected(keys.error());
+  files.keyring = *keys;
   auto policy = read_policy_file(config);
   if (!policy) return std::unexpected(policy.error());
   files.policy = std::move(*policy);
@@ -130,14 +136,6 @@ Tags tags_for_file(Tags tags, const Config& config) {
     tags.erase(order::sequencer_tag);
     tags.erase(order::since_tag);
     tags.erase(member::sequencer_proof_tag);
-  }
-  // A check result is stale after a restart, so it is not stored. The only service tag stored is
-  // that of a service that has no check and is down, because an operator set that state.
-  for (const ServiceSpec& service : valid_services(config.services)) {
-    const auto tag = tags.find(service_key(service));
-    if (tag == tags.end()) continue;
-    const auto state = service_of(tag->first, tag->second);
-    if (service.check || !state || state->up) tags.erase(tag);
   }
   const auto detect = tags.find(std::string(detect_tag));
   if (detect != tags.end() && detect->second == own_detect_time(config)) tags.erase(detect);
@@ -208,10 +206,10 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
     later[order::since_tag] = "1700000000000000";
     if (!in.config.sequencer_key.empty())
       later[member::sequencer_proof_tag] = std::string(member::sequencer_proof_bytes, 'x');
-    const auto fits = fit_tags(later, in.config);
+    const auto fits = publish_tags(later, initial_states(in.config), in.config.protocol);
     if (!fits) return std::unexpected(fits.error());
   }
-  auto fitted = fit_tags(in.files.tags, in.config);
+  auto fitted = publish_tags(in.files.tags, initial_states(in.config), in.config.protocol);
   if (!fitted && in.files.runtime_tags.current != in.files.runtime_tags.configured)
     return std::unexpected(fitted.error() + "; to drop the tags set at run time, remove " +
                            state_paths(in.config).tags);

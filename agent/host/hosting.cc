@@ -47,7 +47,8 @@ Hosting::Hosting(EngineRunner& engine, Log& log, Options options, std::vector<Ho
       log_(log),
       options_(std::move(options)),
       processes_(engine.loop(), {.on_start = std::bind_front(&Hosting::started, this),
-                                 .on_end = std::bind_front(&Hosting::ended, this)}) {
+                                 .on_end = std::bind_front(&Hosting::ended, this),
+                                 .log = &log}) {
   for (HostedSpec& spec : initial) {
     if (spec.pid_file.empty()) {
       members_.emplace(std::move(spec.name), Member{.tags = std::move(spec.tags)});

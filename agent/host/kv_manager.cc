@@ -78,9 +78,34 @@ std::vector<KvEntry> KvManager::list(std::string_view prefix, std::string_view a
   return entries;
 }
 
-void KvManager::add_stats(Tags& numbers) const {
-  numbers["kv_ready"] = replica().ready() ? "true" : "false";
-  for (const auto& [name, value] : store_.counters()) numbers[name] = std::to_string(value);
+void KvManager::collect(MetricSink& sink) const {
+  for (const auto& [name, value] : store_.counters()) sink.detail(name, value);
+  const kv::LwwMap& map = replica().map();
+  const kv::KvReplica::Counters& counters = replica().counters();
+  sink.add("starling_kv_ready", replica().ready(), "1 if the KV replica serves reads, else 0.");
+  sink.add("starling_kv_keys", map.keys(), "Live keys in the KV store.");
+  sink.add("starling_kv_keys_max", map.limits().keys_max, "The agent's kv_keys_max.");
+  sink.add("starling_kv_bytes", map.bytes(),
+           "Bytes of live KV keys, their values and writer names.");
+  sink.add("starling_kv_bytes_max", map.limits().bytes_max, "The agent's kv_bytes_max.");
+  sink.add("starling_kv_tombstones", map.tombstones(),
+           "Deleted or expired keys that the KV store remembers.");
+  sink.add("starling_kv_tombstones_evicted_total", map.tombstones_evicted(),
+           "KV tombstones dropped early because there were too many.");
+  sink.add("starling_kv_writes_refused_total", counters.writes_refused,
+           "Client writes refused because the KV replica was full, busy or not ready.");
+  sink.add("starling_kv_entries_refused_total", counters.entries_refused,
+           "Entries from peers or the file refused because the KV store was full.");
+  sink.add("starling_kv_timestamps_rejected_total", counters.timestamps_rejected,
+           "Entries from peers or the file rejected because their timestamp was above the limit.");
+  sink.add("starling_kv_timestamps_lowered_total", counters.timestamps_lowered,
+           "Entries whose timestamps were lowered because a clock had been ahead.");
+  sink.add("starling_kv_broadcasts_failed_total", counters.broadcasts_failed,
+           "Batches of KV writes that the engine rejected and that are left to anti-entropy.");
+  sink.add("starling_kv_messages_malformed_total", counters.messages_malformed,
+           "KV messages from peers that could not be decoded.");
+  sink.add("starling_kv_file_errors_total", file_errors(),
+           "Failed attempts to write or rename the KV file.");
 }
 
 }  // namespace starling::agent

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "agent/base/metric_sink.h"
 #include "agent/host/requests.h"
 #include "node/member/base/callback_list.h"
 #include "node/store.h"
@@ -36,8 +37,7 @@ class KvManager {
 
   const kv::KvReplica& replica() const { return store_.replica(); }
   std::uint64_t file_errors() const { return node_.kv_file.errors(); }
-  // Adds statistics for `starling info`.
-  void add_stats(Tags& numbers) const;
+  void collect(MetricSink& sink) const;
 
  private:
   void notify(const KvChange& change);

@@ -88,9 +88,14 @@ void ProcessWatch::forget(const std::string& member) {
   watched_.erase(at);
 }
 
-std::optional<ProcessWatch::PidFile> ProcessWatch::read(const std::string& path) {
+std::optional<ProcessWatch::PidFile> ProcessWatch::read(Watched& watched) const {
   // O_NONBLOCK: the path could be a FIFO or a device, and must not block the control thread.
-  const io::File file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
+  const io::File file(::open(watched.path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
+  const int error = file.open() || errno == ENOENT ? 0 : errno;
+  if (std::exchange(watched.open_error, error) != error && error != 0 && callbacks_.log != nullptr)
+    callbacks_.log->warn(
+        "agent: Cannot read a pid file, so its process counts as stopped: file={}: {}",
+        watched.path, io::errno_text(error));
   struct stat status {};
   if (!file.open() || ::fstat(file.descriptor(), &status) != 0 || !S_ISREG(status.st_mode)) {
     return std::nullopt;
@@ -119,7 +124,7 @@ void ProcessWatch::detach(Watched& watched) {
 }
 
 bool ProcessWatch::find_next(const std::string& member, Watched& watched) {
-  const std::optional<PidFile> file = read(watched.path);
+  const std::optional<PidFile> file = read(watched);
   if (!file || *file == watched.ended) return false;
   auto process = open_process(file->pid);
   if (!process) {

@@ -5,7 +5,8 @@
 // privileges and is immune to pid reuse. While a pid file's process is not running, the file is
 // polled. After an exit, the file is ignored until it is rewritten, because its pid may be reused.
 //
-// Owned by Hosting; control thread only. Bounded by hosted_processes_max.
+// Owned by Hosting, and by LocalServices with instance ids as members; control thread only. Bounded
+// by hosted_processes_max.
 #pragma once
 
 #include <sys/types.h>
@@ -18,6 +19,7 @@
 #include <string>
 
 #include "agent/base/event_loop.h"
+#include "agent/base/log/log.h"
 #include "io/file.h"
 
 namespace starling::agent {
@@ -27,8 +29,9 @@ class ProcessWatch {
   using OnChange = std::function<void(const std::string& member)>;
   // Called from the event loop, never from within a method of this class.
   struct Callbacks {
-    OnChange on_start;  // the member's pid file names a running process
-    OnChange on_end;    // the member no longer has a running process
+    OnChange on_start;   // the member's pid file names a running process
+    OnChange on_end;     // the member no longer has a running process
+    Log* log = nullptr;  // receives a warning for a pid file that cannot be opened
   };
   ProcessWatch(EventLoop& loop, Callbacks callbacks,
                Duration poll_interval = std::chrono::seconds(1));
@@ -60,8 +63,9 @@ class ProcessWatch {
     io::File process;      // closed if no process is running
     std::string path;      // the pid file, or empty
     PidFile named, ended;  // the file versions that named the current and the previous process
+    int open_error = 0;    // the last errno that was logged
   };
-  static std::optional<PidFile> read(const std::string& path);
+  std::optional<PidFile> read(Watched& watched) const;
 
   void attach(const std::string& member, Watched& watched, io::File process);
   void detach(Watched& watched);

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "agent/base/member_names.h"
+#include "node/incidents/incident.h"
 #include "node/member/keys/key_change.h"
 #include "node/member/mirror/info.h"
 
@@ -47,9 +48,29 @@ struct ForceLeaveRequest {
   bool prune = false;
 };
 
+struct LeaveRequest {};
+struct CellsRequest {
+  using Response = struct CellsResponse;
+};
+struct IncidentsRequest {
+  using Response = incidents::Report;
+};
+
+struct JoinResponseBody {
+  std::uint64_t count = 0;  // number of addresses reached
+};
 struct JoinRequest {
+  using Response = JoinResponseBody;
   std::vector<std::string> existing;
   bool replay = false;
+};
+
+struct JoinTokenResponse {
+  std::string token;
+};
+struct JoinTokenRequest {
+  using Response = JoinTokenResponse;
+  std::vector<std::string> seeds;  // empty: the agent chooses them
 };
 
 struct MembersFilteredRequest {
@@ -87,9 +108,21 @@ struct UnhostMemberRequest {
 
 // The result of a TTL check.
 struct CheckUpdateRequest {
-  std::string id;      // the id of a local service instance
-  std::string status;  // "passing" or "critical"
+  std::string id;      // of a check, or of the instance that has only this TTL check
+  std::string status;  // "passing", "warning" or "critical"
   std::string output;  // logged if the state changes
+};
+
+struct MaintenanceResponse {
+  std::vector<std::string> instances;  // the selected ids, except for the following
+  std::vector<std::string> remaining;  // after an end: those that another maintenance covers
+  bool stored = false;                 // the decision survives a restart
+};
+struct MaintenanceRequest {
+  using Response = MaintenanceResponse;
+  std::string service;  // a selector; see maintenance_key()
+  bool enable = false;
+  std::string reason = {};
 };
 
 struct MemberTagsRequest {
@@ -114,10 +147,12 @@ struct CoordinateRequest {
 };
 
 struct ExplainRequest {
+  using Response = struct ExplainResponse;
   std::string node;
 };
 
 struct TraceEventRequest {
+  using Response = struct EventTrace;
   std::string name;          // event name; empty lists the newest events on this agent
   std::uint64_t sample = 0;  // number of members to query, or of events to list
 };
@@ -149,6 +184,7 @@ struct EventTrace {
 
 // A request to the KV store.
 struct KvRequest {
+  using Response = struct KvResponse;
   std::string operation;  // "get", "set" or "delete" a key; "list" or "sum" a key prefix
   std::string key;
   std::string value = {};   // for set

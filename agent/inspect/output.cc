@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "agent/api/http/member_json.h"
-#include "agent/api/http/metrics_page.h"
+#include "agent/base/metric_sink.h"
 #include "node/member/base/address_text.h"
 #include "node/member/base/go_text.h"
 #include "node/member/mirror/info.h"
@@ -35,25 +35,21 @@ Json versions_json(unsigned min, unsigned max, unsigned current) {
   return {{"min", min}, {"max", max}, {"version", current}};
 }
 
-void append_ping_metrics(std::string& page, const Report& report) {
-  std::string times;
-  append_series(page, "starling_inspect_reachable", "gauge",
-                "1 if the address acked the last ping, otherwise 0.");
-  append_series(times, "starling_inspect_rtt_seconds", "gauge",
-                "Round-trip time of the last ping, if the address acked it.");
-  const auto add = [&](const Endpoint& peer, std::string_view transport, const PingResult& ping) {
-    const std::string labels =
-        fmt::format(R"({{address="{}",transport="{}"}})", format_endpoint(peer), transport);
-    page += fmt::format("starling_inspect_reachable{} {}\n", labels, ping ? 1 : 0);
-    if (!ping) return;
-    times += fmt::format("starling_inspect_rtt_seconds{} {}\n", labels,
-                         std::chrono::duration<double>(*ping).count());
-  };
-  for (const auto& [peer, reached] : report.pings) {
-    add(peer, "udp", reached.udp);
-    add(peer, "tcp", reached.tcp);
-  }
-  page += times;
+void collect_pings(MetricSink& sink, const Report& report) {
+  const auto each_ping =
+      [&](const std::function<void(MetricSink::Labels, const PingResult&)>& add) {
+        for (const auto& [peer, reached] : report.pings) {
+          add({{"address", format_endpoint(peer)}, {"transport", "udp"}}, reached.udp);
+          add({{"address", format_endpoint(peer)}, {"transport", "tcp"}}, reached.tcp);
+        }
+      };
+  sink.family("starling_inspect_reachable", "1 if the address acked the last ping, otherwise 0.");
+  each_ping([&](auto labels, const PingResult& ping) { sink.sample(labels, ping.has_value()); });
+  sink.family("starling_inspect_rtt_seconds",
+              "Round-trip time of the last ping, if the address acked it.");
+  each_ping([&](auto labels, const PingResult& ping) {
+    if (ping) sink.sample(labels, std::chrono::duration<double>(*ping).count());
+  });
 }
 
 // Returns "" if the member is unchanged.
@@ -137,23 +133,18 @@ std::string report_json(const Report& report) {
 }
 
 std::string report_metrics(const Report& report) {
-  std::string page;
-  append_scalar(page, "starling_inspect_views", "gauge", "Member tables read in the last round.",
-                static_cast<double>(report.views_read()));
-  if (report.views_read() == 0) return page;  // the other values would be stale
-  append_series(page, "starling_inspect_members", "gauge", "Members by status.");
-  for (std::size_t state = 0; state < state_names.size(); ++state) {
-    page += fmt::format("starling_inspect_members{{status=\"{}\"}} {}\n", state_names[state],
-                        report.count(static_cast<MemberState>(state)));
-  }
-  append_series(page, "starling_inspect_problems", "gauge", "Current problems by kind.");
+  MetricSink sink;
+  sink.add("starling_inspect_views", report.views_read(), "Member tables read in the last round.");
+  if (report.views_read() == 0) return sink.page();  // the other values would be stale
+  sink.family("starling_inspect_members", "Members by status.");
+  for (std::size_t state = 0; state < state_names.size(); ++state)
+    sink.sample({{"status", state_names[state]}}, report.count(static_cast<MemberState>(state)));
+  sink.family("starling_inspect_problems", "Current problems by kind.");
   const std::vector<Problem> problems = report.problems();
-  for (const std::string_view kind : problem_kinds) {
-    page += fmt::format("starling_inspect_problems{{kind=\"{}\"}} {}\n", kind,
-                        std::ranges::count(problems, kind, &Problem::kind));
-  }
-  append_ping_metrics(page, report);
-  return page;
+  for (const std::string_view kind : problem_kinds)
+    sink.sample({{"kind", kind}}, std::ranges::count(problems, kind, &Problem::kind));
+  collect_pings(sink, report);
+  return sink.page();
 }
 
 std::vector<Change> ChangeTracker::update(const Report& report) {

@@ -45,12 +45,12 @@ io::TransportStats TransportMonitor::total() const {
   return sum;
 }
 
-void TransportMonitor::add_stats(Tags& numbers) const {
+void TransportMonitor::collect(MetricSink& sink) const {
   const io::TransportStats stats = total();
-  for (const TransportStatistic& each : transport_statistics()) {
-    numbers[std::string(each.name)] = std::to_string(stats.*each.field);
-  }
-  numbers["transport_link_up"] = std::to_string(stats.link_up ? 1 : 0);
+  for (const TransportStatistic& each : transport_statistics())
+    sink.add(fmt::format("starling_{}_total", each.name), stats.*each.field, each.help);
+  sink.add("starling_transport_link_up", stats.link_up ? 1 : 0,
+           "0 if the link of the DPDK device is down, otherwise 1.");
 }
 
 void TransportMonitor::check(Instant now, Log& log) {

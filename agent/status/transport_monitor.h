@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "agent/base/log/log.h"
+#include "agent/base/metric_sink.h"
 #include "io/transport.h"
 #include "node/member/mirror/info.h"
 
@@ -32,8 +33,7 @@ class TransportMonitor {
   void add(const io::Transport& transport) { transports_.push_back(&transport); }
   // Returns the current sum over all shards.
   io::TransportStats total() const;
-  // Adds total() to `numbers`, a section of `info`.
-  void add_stats(Tags& numbers) const;
+  void collect(MetricSink& sink) const;
   // Logs a change of the link state, and the losses since the last warning. Call it once per
   // second.
   void check(Instant now, Log& log);

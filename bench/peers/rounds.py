@@ -52,7 +52,7 @@ class Agent:
 
     def info(self, key):
         sections = json.loads(subprocess.check_output(self.command("info", "-format=json")))
-        return next(json.loads(section[key]) for section in sections.values() if key in section)
+        return next(json.loads(str(section[key]).lower()) for section in sections.values() if key in section)
 
     def count_members(self, *flags):
         with subprocess.Popen(self.command("members", *flags), stdout=subprocess.PIPE) as process:

@@ -16,6 +16,7 @@
 #include "core/state/row_digest.h"
 #include "core/state/urgent_queue.h"
 #include "core/swim/rules.h"
+#include "core/swim/service_state.h"
 #include "core/swim/versions.h"
 #include "wire/tags.h"
 
@@ -142,10 +143,12 @@ void carry_out(MembershipState& membership, Instant now, Slot slot, NameHash has
     // Refutations are sent in full. So is a hosted member's first alive message, because peers need
     // it to detect a name conflict.
     const bool changed = before == MemberState::alive && meta_changed;
-    const bool by_id = changed || (is_new && origin.bootstrap == nullptr);
+    // For its clients, the removal of a service instance is a failure.
+    const bool removal = changed && removes_service_instance(shard.members.meta(slot), alive.meta);
+    const bool by_id = (changed && !removal) || (is_new && origin.bootstrap == nullptr);
     shard.broadcasts.enqueue(subject_of(slot), forwarded, origin.ticket);
     if (by_id) announce_by_id(shard, subject_of(slot));
-    if (rejoins) make_urgent(shard, now, subject_of(slot));
+    if (rejoins || removal) make_urgent(shard, now, subject_of(slot));
   }
 
   const bool versions_changed = shard.members.versions(slot) != versions;

@@ -293,6 +293,9 @@ Store::Appended FileStore::append(const Journal::Record& record, std::uint64_t n
       (segment.bytes == 0 && fsync(directory_.descriptor()) != 0)) {
     return fail(journal_error("sync", path(segment.name), errno));
   }
+  // A deleted file still accepts writes, which the next start would not find.
+  if (struct stat status{}; fstat(file_.descriptor(), &status) == 0 && status.st_nlink == 0)
+    return fail(journal_error("write to", path(segment.name), ENOENT));
   segment.bytes += segment_head_bytes + record.content->size();
   segment.last = record.number;
   // The next append repeats a failed deletion.

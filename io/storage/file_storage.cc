@@ -27,6 +27,18 @@ std::expected<std::string, std::string> keep_damaged_file(const std::string& giv
   return file_failure("link", path, error.value());
 }
 
+// Copies a link's target or a mount point, which must stay in place.
+std::expected<void, std::string> set_file_aside(const std::string& path) {
+  const std::string aside = path + node::set_aside_suffix;
+  std::error_code ignored;
+  if (!std::filesystem::is_symlink(path, ignored)) {
+    if (std::rename(path.c_str(), aside.c_str()) == 0) return {};
+    if (errno != EBUSY) return file_failure("rename", path, errno);
+  }
+  const auto content = read_text_file(path);
+  return content ? write_text_file(aside, *content) : std::unexpected(content.error());
+}
+
 }  // namespace
 
 struct FileStorage::Shared {
@@ -75,8 +87,7 @@ SnapshotFile::Result FileStorage::Shared::execute(const std::string& path,
     case replace:
       return write_text_file(path, operation.bytes);
     case set_aside:
-      if (std::rename(path.c_str(), (path + node::set_aside_suffix).c_str()) == 0) return {};
-      return file_failure("rename", path, errno);
+      return set_file_aside(path);
     case append:
     case append_and_sync: {
       const SnapshotFile::Result result = snapshot->append(operation.bytes);

@@ -66,14 +66,22 @@ SnapshotFile::Result SnapshotFile::append(std::string_view lines) {
 }
 
 SnapshotFile::Result SnapshotFile::sync() {
+  // Restore a file that was deleted while it was open.
+  if (!file_exists(path_) && errno == ENOENT) {
+    File restored = create_replacement(path_, path_, 0600);
+    if (const int error = restored.open() ? overwrite_file(path_, file_.descriptor()) : errno) {
+      unlink(path_.c_str());
+      return file_failure("restore", path_, error);
+    }
+    file_ = std::move(restored);
+  }
   if (fsync(file_.descriptor()) != 0) return file_failure("sync", path_, errno);
   return {};
 }
 
 SnapshotFile::Result SnapshotFile::begin_compaction() {
   abandon_compaction();
-  fresh_ =
-      File(::open(fresh_path().c_str(), O_RDWR | O_APPEND | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
+  fresh_ = create_replacement(fresh_path(), path_, 0644);
   // If the directory is not writable, build the new file in memory.
   in_memory_ = !fresh_.open() && requires_in_place_write(errno);
   if (in_memory_) {

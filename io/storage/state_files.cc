@@ -15,10 +15,10 @@ namespace {
 
 // After another error, such as EIO, the file may exist and must not be overwritten.
 bool is_missing_file(const std::string& path) {
-  return !file_exists(path) && (errno == ENOENT || errno == ENOTDIR || errno == EACCES);
+  return !file_exists(path) && (errno == ENOENT || errno == ENOTDIR);
 }
 
-// Returns an empty result if the file is missing.
+// Returns an empty result if the file is missing, or empty as before a bind mount.
 template <class Tags>
 std::expected<Tags, std::string> read_tags(
     const std::string& path,
@@ -26,7 +26,7 @@ std::expected<Tags, std::string> read_tags(
   if (is_missing_file(path)) return Tags{};
   const auto text = read_text_file(path);
   if (!text) return std::unexpected("Failed to read tags file: " + text.error());
-  return decode(*text, path);
+  return text->empty() ? Tags{} : decode(*text, path);
 }
 
 }  // namespace
@@ -65,7 +65,7 @@ std::expected<File, std::string> lock_data_directory(const std::string& director
 
 std::expected<Keyring, std::string> read_keyring_file(const std::string& path) {
   // Serf calls stat before open, so its error names stat.
-  if (!file_exists(path)) return std::unexpected("stat " + path + ": no such file or directory");
+  if (!file_exists(path)) return file_failure("stat", path, errno);
   const auto text = read_text_file(path);
   if (!text) return std::unexpected("Failed to read keyring file: " + text.error());
   return node::decode_keyring(*text, path);
@@ -99,7 +99,9 @@ std::expected<StateFiles, std::string> read_state_files(const StatePaths& paths)
     return std::unexpected(error + "; move the file aside to start without it");
   };
   StateFiles files;
-  if (!is_missing_file(paths.keyring)) {
+  // A link to a volume that is not mounted must not disable encryption.
+  if (std::error_code ignored;
+      !is_missing_file(paths.keyring) || std::filesystem::is_symlink(paths.keyring, ignored)) {
     const auto keyring = read_keyring_file(paths.keyring);
     if (!keyring)
       return std::unexpected(keyring.error() + "; restore " + paths.keyring +
@@ -112,6 +114,7 @@ std::expected<StateFiles, std::string> read_state_files(const StatePaths& paths)
   if (is_missing_file(paths.kv)) return files;
   const auto content = read_text_file(paths.kv);
   if (!content) return std::unexpected("kv_file: " + content.error());
+  if (content->empty()) return files;
   auto map = kv::MapFile::read(*content);
   if (!map) return unusable("kv_file: " + paths.kv + " is " + map.error());
   files.kv = std::move(*map);

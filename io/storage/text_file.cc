@@ -59,10 +59,11 @@ std::expected<std::string, std::string> read_standard_input() {
   return read_to_end(STDIN_FILENO, "standard input", text_file_bytes_max);
 }
 
-std::expected<void, std::string> write_text_file(const std::string& path, std::string_view text) {
+std::expected<void, std::string> write_text_file(const std::string& path, std::string_view text,
+                                                 unsigned mode) {
   const std::string target = resolve_symlinks(path);
   if (is_special_file(target)) return std::unexpected(path + " is not a regular file");
-  const std::string temporary = target + ".new";
+  const std::string temporary = hidden_beside(target, ".new");
   const auto written = [&](const File& file) {
     return write_whole(file.descriptor(), text) &&
            ftruncate(file.descriptor(), static_cast<off_t>(text.size())) == 0 &&
@@ -70,10 +71,8 @@ std::expected<void, std::string> write_text_file(const std::string& path, std::s
   };
   int error = 0;
   {
-    const File file(open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-    // A crash may have left the temporary file behind, with any mode.
-    if (file.open() && fchmod(file.descriptor(), 0600) == 0 && written(file) &&
-        rename(temporary.c_str(), target.c_str()) == 0) {
+    const File file = create_replacement(temporary, target, mode);
+    if (file.open() && written(file) && rename(temporary.c_str(), target.c_str()) == 0) {
       sync_directory_of(target);
       return {};
     }
@@ -83,9 +82,33 @@ std::expected<void, std::string> write_text_file(const std::string& path, std::s
   }
   if (!requires_in_place_write(error)) return file_failure("write", path, error);
   const File file(open(target.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
-  if (!file.open()) return file_failure("open", path, errno);
+  if (error = errno; !file.open()) {
+    if (read_text_file(target) == text) return {};
+    return file_failure("open", path, error);
+  }
   if (!written(file)) return file_failure("write", path, errno);
   return {};
+}
+
+std::string hidden_beside(const std::string& path, std::string_view ending) {
+  const std::size_t name = path.rfind('/') + 1;
+  return path.substr(0, name) + "." + path.substr(name) + std::string(ending);
+}
+
+File create_replacement(const std::string& temporary, const std::string& target, unsigned mode) {
+  // A crash may have left the file behind, and another user may have made it a link.
+  if (unlink(temporary.c_str()) != 0 && errno != ENOENT) return {};
+  File file(open(temporary.c_str(), O_RDWR | O_APPEND | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!file.open()) return file;
+  if (struct stat old{}; stat(target.c_str(), &old) == 0) {
+    const bool same_group = fchown(file.descriptor(), old.st_uid, old.st_gid) == 0 ||
+                            fchown(file.descriptor(), static_cast<uid_t>(-1), old.st_gid) == 0;
+    if ((mode & S_IRWXO) == 0) old.st_mode &= ~mode_t{S_IRWXO};
+    // Another group gains no access.
+    mode = same_group ? old.st_mode & 07777 : (old.st_mode & 0707) | (old.st_mode & 7) << 3;
+  }
+  fchmod(file.descriptor(), mode);
+  return file;
 }
 
 void sync_directory_of(const std::string& path) {

@@ -20,10 +20,11 @@ std::expected<std::string, std::string> read_text_file(const std::string& path,
 // Like read_text_file(), for standard input.
 std::expected<std::string, std::string> read_standard_input();
 
-// Replaces the file atomically: writes a temporary file with mode 0600 and renames it, so a crash
-// leaves the old or the new content. Overwrites the file in place if its directory is not writable
-// or the file is a mount point.
-std::expected<void, std::string> write_text_file(const std::string& path, std::string_view text);
+// Replaces the file atomically: writes a temporary file from create_replacement() and renames it,
+// so a crash leaves the old or the new content. Overwrites the file in place if its directory is
+// not writable or the file is a mount point.
+std::expected<void, std::string> write_text_file(const std::string& path, std::string_view text,
+                                                 unsigned mode = 0600);
 
 // The output file of a long-running command. It is opened before the work starts, so that a bad
 // path fails early. The file keeps its old content until write(). Move-only.
@@ -39,6 +40,14 @@ class ResultFile {
   std::string path_;
   File file_;
 };
+
+// Creates the new file `temporary`, for reading and appending. It has the mode of `target` and, as
+// far as permitted, its owner and group; or `mode` if that is missing. Other users have access only
+// if `mode` gives them any. Sets errno on failure.
+File create_replacement(const std::string& temporary, const std::string& target, unsigned mode);
+// Returns the path of a hidden file in the same directory: ".NAME" plus `ending`. A visible file
+// could match a pattern such as "conf.d/*", or be the operator's own.
+std::string hidden_beside(const std::string& path, std::string_view ending);
 
 // Writes all of `text`. Returns false and sets errno on failure.
 bool write_whole(int descriptor, std::string_view text);

@@ -46,15 +46,10 @@ std::vector<incidents::Incident> LimitMonitor::reached(Instant now,
   return all;
 }
 
-std::string LimitMonitor::metrics() const {
-  std::string page =
-      "# HELP starling_limit_reached_total Items dropped, evicted or refused at each limit.\n"
-      "# TYPE starling_limit_reached_total counter\n";
-  for (std::size_t i = 0; i < states_.size(); ++i) {
-    page += "starling_limit_reached_total{limit=\"" + std::string(limit_table()[i].name) + "\"} " +
-            std::to_string(states_[i].total) + "\n";
-  }
-  return page;
+std::map<std::string_view, std::uint64_t> LimitMonitor::totals() const {
+  std::map<std::string_view, std::uint64_t> all;
+  for (std::size_t i = 0; i < states_.size(); ++i) all[limit_table()[i].name] = states_[i].total;
+  return all;
 }
 
 }  // namespace starling::node

@@ -2,6 +2,7 @@
 // Control thread only.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -23,8 +24,8 @@ class LimitMonitor {
   // Returns an incident for each limit, other than `lasting`, that was reached within the last
   // warning_interval.
   std::vector<incidents::Incident> reached(Instant now, std::string_view lasting) const;
-  // Returns the series for /metrics, as of the last check.
-  std::string metrics() const;
+  // Returns the count of each limit by name, as of the last check.
+  std::map<std::string_view, std::uint64_t> totals() const;
 
  private:
   struct State {

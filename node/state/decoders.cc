@@ -29,7 +29,11 @@ std::expected<member::Tags, std::string> tags_in(std::string_view text, const st
 }  // namespace
 
 std::expected<Keyring, std::string> decode_keyring(std::string_view text, const std::string& path) {
-  const nlohmann::json json = nlohmann::json::parse(text, nullptr, false);
+  // The output of `keygen` is a keyring with one key.
+  const std::string bare(member::trim_space(text));
+  const nlohmann::json json = member::decode_key(bare)
+                                  ? nlohmann::json::array({bare})
+                                  : nlohmann::json::parse(text, nullptr, false);
   const auto wrong = [&](const std::string& why) {
     return std::unexpected("Failed to decode keyring file: " + path + ": " + why);
   };

@@ -29,7 +29,9 @@ TEST(AgentBackend, ChangeTagsUpdatesOnlyTheGivenKeys) {
 
 TEST(AgentBackend, ReservesTagSpaceForServiceGoingDown) {
   BackendFixture f("a");
-  f.config.services = {R"({"name": "web", "port": 80, "check": {"tcp": "127.0.0.1:80"}})"};
+  f.config.services = {
+      R"({"name": "web", "port": 80, "check": {"ttl": "1h", "status": "passing"}})"};
+  f.service.reload_tags({}, {}, [](const Error&) {});
   const auto set = [&](const std::string& key, const std::string& value) {
     return f.answer(&Backend::change_tags, TagsRequest{.tags = {{key, value}}, .delete_tags = {}});
   };
@@ -42,19 +44,20 @@ TEST(AgentBackend, ReservesTagSpaceForServiceGoingDown) {
 // A full disk must not make peers keep sending requests to a service that is down.
 TEST(AgentBackend, PublishesCheckResultsWhenTagsFileIsUnwritable) {
   BackendFixture f("a", [&](Config& config) { config.tags_file = "/nonexistent/tags"; });
-  f.config.services = {R"({"name": "web", "port": 80, "check": {"tcp": "127.0.0.1:80"}})"};
-  EXPECT_EQ(f.answer(&Backend::change_tags,
-                     TagsRequest{.tags = {{"svc.web", "80 down"}}, .delete_tags = {}}),
-            "");
+  f.config.services = {
+      R"({"name": "web", "port": 80, "check": {"ttl": "1h", "status": "passing"}})"};
+  f.service.reload_tags({}, {}, [](const Error&) {});
   EXPECT_NE(f.answer(&Backend::change_tags, TagsRequest{.tags = {{"x", "1"}}, .delete_tags = {}}),
             "");
-  EXPECT_EQ(f.service.tags(), (Tags{{"role", "web"}, {"svc.web", "80 down"}, {"x", "1"}}));
+  f.answer(&Backend::update_check, CheckUpdateRequest{.id = "web", .status = "critical"});
+  EXPECT_TRUE(f.run_until([&] { return f.members.find("a")->tags.contains("80 down reported"); }));
 }
 
 TEST(AgentBackend, PersistsDrainedStateOfServiceWithoutCheck) {
   const test::TemporaryDirectory directory;
   BackendFixture f("a", [&](Config& config) { config.tags_file = directory.path("tags"); });
   f.config.services = {"web:80"};
+  f.service.reload_tags({}, {}, [](const Error&) {});
   const auto stored_after = [&](const std::string& value) {
     f.answer(&Backend::change_tags, TagsRequest{.tags = {{"svc.web", value}}, .delete_tags = {}});
     return io::read_tags_file(f.config.tags_file).value_or(Tags{});
@@ -123,9 +126,9 @@ TEST(AgentBackend, ClientLeaveStopsAgentAfterResponding) {
       errors.push_back(error);
     };
     const Instant begun = EventLoop::now();
-    f.service.leave(record);
+    f.service.leave({}, record);
     EXPECT_TRUE(f.node.is_leaving());
-    f.service.leave(record);
+    f.service.leave({}, record);
     late = EventLoop::now() - begun > std::chrono::milliseconds(500);
     EXPECT_TRUE(f.run_until([&] { return f.ends == 2; }));
     EXPECT_TRUE(f.node.has_left());

@@ -46,7 +46,7 @@ TEST(Agent, TwoAgentsJoinExchangeEventsAndLeave) {
   EXPECT_NE((*record)->body.find("now"), std::string::npos);
 
   // Tag changes propagate.
-  ASSERT_TRUE(to_a->tags({.tags = {{"x", "1"}}, .delete_tags = {"role"}}));
+  ASSERT_TRUE(to_a->call(TagsRequest{.tags = {{"x", "1"}}, .delete_tags = {"role"}}));
   EXPECT_TRUE(eventually([&] {
     bool seen = false;
     EXPECT_TRUE(
@@ -60,7 +60,7 @@ TEST(Agent, TwoAgentsJoinExchangeEventsAndLeave) {
   EXPECT_TRUE(eventually([&] { return !directory.read("seen").empty(); }));
   EXPECT_EQ(directory.read("seen"), "user now\n");
 
-  ASSERT_TRUE(to_b->leave());
+  ASSERT_TRUE(to_b->call(LeaveRequest{}));
   const std::string printed = b.finish();
   EXPECT_EQ(b.status, 0);
   EXPECT_TRUE(
@@ -93,7 +93,9 @@ TEST(Agent, InvalidRequestsReturnErrorsAndAgentKeepsRunning) {
   RunningAgent a("a");
   auto client = a.connect();
   ASSERT_TRUE(client);
-  EXPECT_EQ(client->tags({.tags = {{"x", std::string(600, 'y')}}, .delete_tags = {}}).error(),
+  EXPECT_EQ(client->call(TagsRequest{.tags = {{"x", std::string(600, 'y')}}, .delete_tags = {}})
+                .error()
+                .text,
             "Encoded length of tags exceeds limit of 512 bytes: 607 are needed; remove or shorten "
             "tags, or move large values to the KV store");
   EXPECT_EQ(client->event({.name = "e", .payload = std::string(600, 'x'), .gossip = "count"})
@@ -102,10 +104,10 @@ TEST(Agent, InvalidRequestsReturnErrorsAndAgentKeepsRunning) {
             "user event exceeds configured limit of 512 bytes before encoding");
   EXPECT_EQ(client->event({.name = "e", .payload = std::string(20000, 'x')}).value_or("failed"), "")
       << "the limit does not apply to sender logs without Serf members";
-  EXPECT_EQ(client->join({.existing = {"127.0.0.1:1"}, .replay = false}).error(),
+  EXPECT_EQ(client->call(JoinRequest{.existing = {"127.0.0.1:1"}, .replay = false}).error().text,
             "1 error occurred:\n\t* Failed to join 127.0.0.1: dial tcp 127.0.0.1:1: connect: "
             "connection refused\n\n");
-  EXPECT_TRUE(client->force_leave({.node = "unknown", .prune = false}));
+  EXPECT_TRUE(client->call(ForceLeaveRequest{.node = "unknown", .prune = false}));
   EXPECT_EQ(statuses(*client), "a:alive");
 }
 
@@ -280,12 +282,14 @@ TEST(Agent, PeersSeeHostedMembersJoinChangeAndLeave) {
   ASSERT_TRUE(to_b);
   EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive h1:alive h2:alive"));
 
-  EXPECT_TRUE(to_a->host_member({.name = "h3", .tags = {{"x", "y"}}, .advertise = ""}));
+  EXPECT_TRUE(to_a->call(HostMemberRequest{.name = "h3", .tags = {{"x", "y"}}, .advertise = ""}));
   EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive h1:alive h2:alive h3:alive"));
-  EXPECT_EQ(to_a->host_member({.name = "b", .tags = {}, .advertise = ""}).error(),
+  EXPECT_EQ(to_a->call(HostMemberRequest{.name = "b", .tags = {}, .advertise = ""}).error().text,
             "name is in use by another live member");
-  EXPECT_TRUE(to_a->member_tags({.member = "h1", .tags = {{"n", "1"}}, .delete_tags = {"k"}}));
-  EXPECT_TRUE(to_a->member_tags({.member = "a", .tags = {{"own", "1"}}, .delete_tags = {}}));
+  EXPECT_TRUE(
+      to_a->call(MemberTagsRequest{.member = "h1", .tags = {{"n", "1"}}, .delete_tags = {"k"}}));
+  EXPECT_TRUE(
+      to_a->call(MemberTagsRequest{.member = "a", .tags = {{"own", "1"}}, .delete_tags = {}}));
   std::vector<std::string> hosted;
   EXPECT_TRUE(to_a->hosted([&](const MemberInfo& member) {
     hosted.push_back(member.name + std::to_string(member.tags.size()));
@@ -295,9 +299,9 @@ TEST(Agent, PeersSeeHostedMembersJoinChangeAndLeave) {
   EXPECT_EQ(to_a->stats()->at("tags"), (Tags{{"own", "1"}}));
   EXPECT_EQ(to_a->stats()->at("starling").at("hosted"), "4");
 
-  EXPECT_TRUE(to_a->unhost_member({.name = "h2"}));
+  EXPECT_TRUE(to_a->call(UnhostMemberRequest{.name = "h2"}));
   EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive h1:alive h2:left h3:alive"));
-  ASSERT_TRUE(to_a->leave());
+  ASSERT_TRUE(to_a->call(LeaveRequest{}));
   EXPECT_TRUE(await_statuses(*to_b, "a:left b:alive h1:left h2:left h3:left"));
   EXPECT_NE(a.finish().find("\n                 Hosted members: 2\n"), std::string::npos);
 }
@@ -316,7 +320,8 @@ TEST(Agent, HostedMemberFailsWhenItsProcessExits) {
   auto to_b = b.connect();
   ASSERT_TRUE(to_b);
   ChildProcess web, db;
-  EXPECT_TRUE(to_a->host_member({.name = "web", .tags = {}, .advertise = "", .pid = web.pid()}));
+  EXPECT_TRUE(
+      to_a->call(HostMemberRequest{.name = "web", .tags = {}, .advertise = "", .pid = web.pid()}));
   EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive web:alive"));
   directory.write("db.pid", std::to_string(db.pid()) + "\n");
   EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive db:alive web:alive"));
@@ -324,7 +329,9 @@ TEST(Agent, HostedMemberFailsWhenItsProcessExits) {
   db.end();
   EXPECT_TRUE(await_statuses(*to_b, "a:alive b:alive db:failed web:failed"));
   EXPECT_EQ(
-      to_a->host_member({.name = "web", .tags = {}, .advertise = "", .pid = 1U << 31}).error(),
+      to_a->call(HostMemberRequest{.name = "web", .tags = {}, .advertise = "", .pid = 1U << 31})
+          .error()
+          .text,
       "no such process: 2147483648");
   const ChildProcess next;
   directory.write("db.pid", std::to_string(next.pid()) + "\n");
@@ -353,7 +360,7 @@ TEST(Agent, RejoinsFromSnapshotAfterRestart) {
     ASSERT_TRUE(to_a->event({.name = "once", .payload = "x", .coalesce = false}));
     const auto record = to_b->next_record(-1);
     ASSERT_TRUE(record && *record);
-    ASSERT_TRUE(to_b->leave());
+    ASSERT_TRUE(to_b->call(LeaveRequest{}));
     EXPECT_NE(b.finish().find("                       Snapshot: true\n"), std::string::npos);
   }
   const std::string text = directory.read("snapshot");
@@ -421,7 +428,7 @@ TEST(Agent, TagsFileSurvivesARestart) {
     RunningAgent a("a", {"-tags-file", path, "-detect", "1s"});
     auto client = a.connect();
     ASSERT_TRUE(client);
-    ASSERT_TRUE(client->tags({.tags = {{"k", "v"}}, .delete_tags = {}}));
+    ASSERT_TRUE(client->call(TagsRequest{.tags = {{"k", "v"}}, .delete_tags = {}}));
     EXPECT_EQ(client->stats()->at("tags"), (Tags{{"detect", "1s"}, {"k", "v"}}));
   }
   EXPECT_EQ(directory.read("tags.json"), "{\n  \"k\": \"v\"\n}");

@@ -19,8 +19,9 @@ TEST(MemberServices, LeavesEventsWithoutStampToTheCaller) {
   f.on_event = [&](const Event&) { received = true; };
   f.engine->member().route({.what = events::User{.name = "deploy"}});
   EXPECT_TRUE(received);
-  Tags numbers;
-  f.member_services.add_stats(numbers);
+  MetricSink sink;
+  f.member_services.collect(sink);
+  Tags numbers = sink.stats();
   EXPECT_FALSE(numbers.contains("sequencer"));
 }
 
@@ -72,8 +73,9 @@ TEST(MemberServices, SequencerAdvertisesItselfAndDeliversTheLargestEvent) {
   EXPECT_TRUE(f.ordered[0].position->verified);
   EXPECT_EQ(f.service.tags().at(order::sequencer_tag), "all");
   EXPECT_TRUE(f.service.tags().contains(order::since_tag));
-  Tags numbers;
-  f.member_services.add_stats(numbers);
+  MetricSink sink;
+  f.member_services.collect(sink);
+  Tags numbers = sink.stats();
   EXPECT_EQ(numbers["sequencer"], "serving");
 }
 

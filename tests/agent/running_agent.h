@@ -12,7 +12,7 @@ struct RunningAgent : AgentThread {
       : AgentThread(arguments_of(name, std::move(more))) {}
   ~RunningAgent() {
     if (!running()) return;
-    if (auto client = connect()) static_cast<void>(client->leave());
+    if (auto client = connect()) static_cast<void>(client->call(LeaveRequest{}));
     finish();
   }
   std::optional<cli::RpcClient> connect() {

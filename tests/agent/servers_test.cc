@@ -4,6 +4,7 @@
 #include <fstream>
 #include <thread>
 
+#include "agent/api/operations.h"
 #include "io/storage/text_file.h"
 #include "tests/agent/api/http/web_client.h"
 #include "tests/agent/host/kv_fixture.h"
@@ -134,36 +135,30 @@ TEST(Servers, OpenFailsIfAddressIsInUse) {
                                ": bind: address already in use");
 }
 
-// docs/reference/http-api.md must have one row per route, with the description from GET /v1/.
 TEST(Servers, EveryRouteIsClassifiedAndReadersOnlyGet) {
   ServersFixture f;
   ASSERT_EQ(f.open(), "");
   for (const HttpRoute& route : f.servers->routes().all()) {
     SCOPED_TRACE(route.path);
-    EXPECT_EQ(listed_privilege(route.method, route.path), route.privilege);
     EXPECT_EQ(route.privilege == Privilege::admin, route.method != "GET");
     EXPECT_EQ(route.privilege == Privilege::none, !route.path.starts_with("/v1/"));
   }
 }
 
-TEST(Servers, EveryRouteIsDocumented) {
+TEST(Servers, EveryDeclaredRouteIsServedAndRefusesUnknownParameters) {
   ServersFixture f;
   f.config.http_addr = "127.0.0.1:0";
-  EXPECT_EQ(f.open(), "");
-  const auto page = io::read_text_file(STARLING_SOURCE_DIR "/docs/reference/http-api.md");
-  ASSERT_TRUE(page);
-  std::size_t lines = 0;
-  for (const std::string_view start :
-       {"\n| `GET /", "\n| `POST /", "\n| `PUT /", "\n| `DELETE /"}) {
-    for (std::size_t at = page->find(start); at != std::string::npos;
-         at = page->find(start, at + 1))
-      ++lines;
-  }
-  EXPECT_EQ(lines, f.servers->routes().all().size());
-  for (const HttpRoute& route : f.servers->routes().all()) {
-    const std::string line = "\n| `" + std::string(route.method) + " " + std::string(route.path) +
-                             "` | " + std::string(route.description) + " |";
-    EXPECT_NE(page->find(line), std::string::npos) << line;
+  ASSERT_EQ(f.open(), "");
+  for (const Operation& row : all_operations()) {
+    if (!row.http.contains("/v1/")) continue;
+    const std::size_t space = row.http.find(' ');
+    const auto found =
+        f.servers->routes().find(row.http.substr(0, space), row.http.substr(space + 1));
+    ASSERT_NE(found.route, nullptr) << row.http;
+    std::string body;
+    found.route->handler({.arguments = {{"typo", ""}}},
+                         [&](HttpResponse response) { body = response.body; });
+    EXPECT_TRUE(body.contains("unknown parameter")) << row.http;
   }
 }
 

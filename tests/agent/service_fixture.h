@@ -38,7 +38,7 @@ struct BackendFixture : NodeFixture {
                  .engine = *engine,
                  .node = node,
                  .member_services = member_services,
-                 .add_stats = [](Tags& numbers) { numbers["more"] = "7"; },
+                 .collect = [](MetricSink& sink) { sink.detail("more", 7); },
                  .on_end = [this](bool) { ++ends; }},
                 options_of(*this), {.tags = {{"role", "web"}}, .keyring = {}, .hosted = {}}, {}) {
     on_event = [this](const Event& event) { history.apply(event); };

@@ -46,9 +46,12 @@ struct FakeBackend : Backend {
 
   void join(const JoinRequest& request, JoinDone done) override {
     record("join", std::to_string(request.existing.size()));
-    done(request.existing.size(), "");
+    done({request.existing.size()}, "");
   }
-  void leave(Done done) override { done(""); }
+  void leave(const LeaveRequest&, Done done) override { done(""); }
+  void update_check(const CheckUpdateRequest&, Done done) override { done(""); }
+  void maintenance(const MaintenanceRequest&, MaintenanceDone done) override { done({}, ""); }
+  void join_token(const JoinTokenRequest&, TokenDone done) override { done({}, ""); }
   void force_leave(const ForceLeaveRequest& request, Done done) override {
     record("force-leave", request.node);
     done("");

@@ -136,7 +136,7 @@ def access_reader_changes_nothing_and_obtains_no_key(stage, token, read_only):
     for by, commands in (("serf", SERF_WRITES), ("starling", SERF_WRITES + OWN_WRITES)):
         expect(agent.name in agent.do("members", auth, by=by), "a reader cannot list the members")
         for command, *arguments in commands:
-            done = agent.cli(command, auth, *arguments, by=by)
+            done = agent.cli(command, auth, *arguments, by=by, as_serf=True)
             expect(
                 done.returncode != 0 and "Permission denied" in done.stdout + done.stderr,
                 f"{by} {command}: {done.stdout}",
@@ -189,7 +189,7 @@ def access_revocation_ends_streams(stage):
     agent.do("event", "-rpc-auth=new", "-coalesce=false", "afterwards")
     read_until(kept, b"afterwards")
     expect(
-        "Invalid authentication token" in agent.cli("members", f"-rpc-auth={ADMIN}").stdout, "RPC accepts the old token"
+        "Invalid authentication token" in agent.cli("members", f"-rpc-auth={ADMIN}").stderr, "RPC accepts the old token"
     )
     expect_equal(fetch(agent, "/v1/leave", ADMIN, method="POST", body="{}").status, 401, "the old token")
     for server in ("rpc", "http"):
@@ -373,9 +373,9 @@ def access_packaged_socket_excludes_other_users(stage):
             lambda: (text in (seen := stage.run(as_user(UNPRIVILEGED, group, *command)).stdout), seen),
             20,
         )
-    refused = stage.run(as_user(UNPRIVILEGED, UNPRIVILEGED, "keys", "-list")).stdout
+    refused = stage.run(as_user(UNPRIVILEGED, UNPRIVILEGED, "keys", "-list")).stderr
     expect("permission denied" in refused and "usermod -aG starling" in refused, f"a user outside the group: {refused}")
     agent.terminate()
     agent.wait(30)
-    stopped = stage.run(as_user(0, 0, "members")).stdout
+    stopped = stage.run(as_user(0, 0, "members")).stderr
     expect("Start the agent" in stopped, f"while the agent is stopped: {stopped}")

@@ -12,7 +12,8 @@ def acks_and_responses(agent, *arguments, by=None):
     responses with an empty name. Serf's client prints them, so they are filtered out here; starling's client drops them.
     """
     result = json.loads(agent.do("query", "-format=json", *arguments, by=by))
-    acks, responses = result["Acks"] or [], result["Responses"] or {}
+    result = {key.lower(): value for key, value in result.items()}  # Serf's keys are capitalized
+    acks, responses = result["acks"] or [], result["responses"] or {}
     if agent.kind == "serf" and (by or agent.kind) == "serf":
         acks = [name for name in acks if name]
         responses = {name: text for name, text in responses.items() if name}

@@ -229,7 +229,7 @@ def rejected_render_leaves_nginx_config_unchanged(stage):
     rendered, template = directory / "conf.d/web.conf", directory / "upstream.mustache"
     template.write_text((EXAMPLES / "nginx/upstream.mustache").read_text())
     address = stage.addresses.take()
-    render_args = ["render", "-strict", "-service=web", f"-template={template}", f"-out={rendered}"]
+    render_args = ["render", "-service=web", f"-template={template}", f"-out={rendered}"]
     one.do(*render_args, "-once")
     command = start_nginx(
         stage,
@@ -296,7 +296,7 @@ def dig_resolves_services_and_members(stage):
                 {
                     "name": "db",
                     "port": 5432,
-                    "check": {"script": f"test -e {stage.directory}/db-healthy", "interval": "200ms"},
+                    "check": {"script": f"test -e {stage.directory}/db-healthy || exit 2", "interval": "200ms"},
                 }
             ]
         },
@@ -332,7 +332,7 @@ def dig_resolves_services_and_members(stage):
     )
 
     expect_equal(short("db.service.starling"), [], "addresses of a service whose health check fails")
-    one.expect_logged("Service db is not up yet: exit status 1")
+    one.expect_logged("service=db check=service:db: exit status 2")
     (pathlib.Path(stage.directory) / "db-healthy").write_text("")
     stage.wait(
         "the service resolves once its health check passes",

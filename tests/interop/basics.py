@@ -125,7 +125,7 @@ def join_at_startup_is_reported_once(stage, joiner, target):
 def join_of_unreachable_address_fails(stage, kind):
     """If no peer is reachable, the join command prints an error and exits with 1. An agent with -join also exits with 1."""
     one = stage.started(kind, "alone")
-    done = one.cli("join", stage.addresses.take())
+    done = one.cli("join", stage.addresses.take(), as_serf=True)
     expect_equal(done.returncode, 1, "exit status of join")
     expect(done.stdout.startswith("Error joining the cluster: "), f"output of join: {done.stdout[:200]}")
     two = stage.agent(kind, "lost", args=[f"-join={stage.addresses.take()}"])
@@ -145,7 +145,9 @@ def basic_operations_work(stage, first, setting):
     expect_tags(stage, agents, "one", {"role": "one", "padding": "x" * 200})
     encrypted = "true" if options.get("key") else "false"
     expect_equal(
-        json.loads(one.do("info", "-format=json"))["serf"]["encrypted"], encrypted, "the encrypted field of info"
+        json.loads(one.cli("info", "-format=json", as_serf=True).stdout)["serf"]["encrypted"],
+        encrypted,
+        "the encrypted field of info",
     )
 
     one.do("tags", "-set", "role=changed", "-delete", "padding")

@@ -105,7 +105,7 @@ def bench_gossips_to_serf_members_only_with_force(stage):
     serf = stage.started("serf", "serf-1", join=[first])
     stage.expect_all_alive([first, second, serf])
     refused = first.cli("bench", "-gossip=count")
-    expect(refused.returncode == 1 and "add -force" in refused.stdout, refused.stdout)
+    expect(refused.returncode == 1 and "add -force" in refused.stderr, refused.stderr)
     expect_equal(serf.events("user"), [], "events at the Serf member")
     bench_runs(first, "-gossip=count", "-order=fifo", "-rate=10", "-force")
     expect(b"user|_starling_bench|" in serf.event_file.read_bytes(), "the Serf member has handled no event")
@@ -133,7 +133,7 @@ def bench_removes_its_local_cluster_however_it_ends(stage):
     done = stage.run([*command, "-order=total", "-rate=100", "-time=200ms", f"-html={page}"], 60, env=environment)
     expect(done.returncode == 0 and "<svg" in page.read_text(), done.stdout)
     done = stage.run([*command, "-agent-flag=-mistyped"], env=environment)
-    expect(done.returncode == 1 and "mistyped" in done.stdout, done.stdout)
+    expect(done.returncode == 1 and "mistyped" in done.stderr, done.stderr)
     expect_equal(list(temporary.iterdir()), [], "remaining files")
     for number in (signal.SIGINT, signal.SIGKILL):
         log = stage.directory / f"{number.name}.log"

@@ -58,7 +58,7 @@ def cells_display_in_flat_cluster(stage):
     """Without cells, `cells` reports the reason and `top` has no fields for them."""
     starling, serf = stage.pair()
     expect_output(starling, "cells", "the agent runs without -cell")
-    expect_output(serf, "cells", "does not support cells", 1)
+    expect_output(serf, "cells", "runs Serf", 1)
     expect_equal(
         {"cell", "fleet"} & set(json.loads(starling.do("top", "-count=1", "-format=json"))), set(), "fields of top"
     )
@@ -76,8 +76,8 @@ def cells_display_in_commands(stage):
     expect_output(web, "rtt db-1 web-1", 'only for cell "eu-1"', 1)
     expect_output(web, "explain db-1", "incarnation")
     expect_output(web, "reachability", "live members: 6")
-    expect_output(web, "force-leave -strict cell:us-1", "is reachable", 1)
-    expect_output(web, "force-leave -strict cell:us-9", "unknown cell", 1)
+    expect_output(web, "force-leave cell:us-1", "is reachable", 1)
+    expect_output(web, "force-leave cell:us-9", "unknown cell", 1)
     for agent in lost:
         agent.pause()
     stage.expect_status([web], "db-1", "failed", 60)
@@ -95,7 +95,7 @@ def cells_display_in_commands(stage):
     stage.wait("top names the cell", lambda: ("; unreachable: us-1" in (seen := web.do("top", "-count=1")), seen), 10)
     expect_output(web, "reachability", "live members: 4")
     expect_output(web, "reachability -scope=cell", "live members: 2")
-    web.do("force-leave", "-strict", "cell:us-1")
+    web.do("force-leave", "cell:us-1")
     expect_cells(stage, client, europe)
 
 

@@ -31,7 +31,7 @@ def client_cannot_supply_discovery_command(stage):
     """A command in an RPC request does not run."""
     marker = stage.directory / "marker"
     done = stage.started("starling").cli("join", f"exec=touch '{marker}'")
-    expect("allowed only in" in done.stdout, done.stdout)
+    expect("allowed only in" in done.stderr, done.stderr)
     expect(not marker.exists(), "the agent ran a client's command")
 
 
@@ -68,5 +68,5 @@ def cloud_provider_entry_is_rejected(stage):
         for command in (["config", "check"], ["agent", f"-bind={stage.addresses.take()}", "-config-file"]):
             done = stage.run([BINARIES["starling"], *command, path])
             expect_equal(done.returncode, 1, f"exit status of {command[0]}")
-            expect(key in done.stdout and "exec=discover -q addrs provider=aws" in done.stdout, done.stdout)
-            expect("hunter" not in done.stdout, "the error contains the secret")
+            expect(key in done.stderr and "exec=discover -q addrs provider=aws" in done.stderr, done.stderr)
+            expect("hunter" not in done.stderr, "the error contains the secret")

@@ -24,7 +24,7 @@ def without_product_name(text):
 
 def both(agent, command, *arguments, **options):
     """Runs a command with each client. Returns the results by kind."""
-    return {by: agent.cli(command, *arguments, by=by, **options) for by in KINDS}
+    return {by: agent.cli(command, *arguments, by=by, as_serf=True, **options) for by in KINDS}
 
 
 def expect_same(results, what, change=lambda text: text):
@@ -128,7 +128,7 @@ def error_output_matches_serf(stage, kind):
         ("-nonsense",),
         ("event", "-h"),
     ):
-        results = {by: stage.run([BINARIES[by], *command]) for by in KINDS}
+        results = {by: stage.run([stage.as_serf(by), *command]) for by in KINDS}
         ours, theirs = results["starling"], results["serf"]
         what = "starling " + " ".join(command)
         expect_equal(ours.returncode, theirs.returncode, f"exit status of {what}")
@@ -155,8 +155,7 @@ def error_output_matches_serf(stage, kind):
 @check(60)
 def event_has_the_default_of_serf_only_under_its_name(stage):
     """`event` coalesces as Serf's client does if the program is invoked as `serf`."""
-    agent, link = stage.started("starling"), stage.directory / "serf"
-    link.symlink_to(BINARIES["starling"])
+    agent, link = stage.started("starling"), stage.as_serf("starling")
     linked = stage.run([link, "event", f"-rpc-addr={agent.rpc}", "purge"])
     expect_same({"starling": linked, "serf": agent.cli("event", "purge", by="serf")}, "event under the name serf")
     expect_equal(agent.do("event", "purge"), "Event 'purge' dispatched! Coalescing enabled: false\n", "event")
@@ -197,7 +196,8 @@ def commands_work_on_agent_of_other_kind(stage, kind):
         lambda: ("Successfully contacted all live nodes" in (seen := one.cli("reachability", by=by).stdout), seen),
         10,
     )
-    expect_equal(one.do("force-leave", "missing", by=by), "", "force-leave")
+    done = one.cli("force-leave", "missing", by=by, as_serf=True)
+    expect_equal((done.returncode, done.stdout), (0, ""), "force-leave")
     expect_equal(one.do("leave", by=by), "Graceful leave complete\n", "leave")
     one.expect_exit(0, 10)
     stage.expect_status([two], "one", "left", 10)
@@ -211,7 +211,7 @@ def info_output_matches_serf(stage, kind):
     stage.expect_all_alive([one, two])
 
     def keys(agent, by):
-        value = json.loads(agent.do("info", "-format=json", by=by))
+        value = json.loads(agent.cli("info", "-format=json", by=by, as_serf=True).stdout)
         runtime = {"goroutines"}  # implementation-specific, like the "starling" group
         return {
             group: sorted(set(fields) - runtime)
@@ -245,7 +245,7 @@ def version_and_keygen_match_serf(stage):
     """`version` and `keygen` work without an agent."""
     for kind in KINDS:
         for words in (["version"], ["-v"], ["--version"]):
-            done = stage.run([BINARIES[kind], *words])
+            done = stage.run([stage.as_serf(kind), *words])
             expect_equal(done.returncode, 0, f"exit status of {kind} {words[0]}")
             lines = done.stdout.splitlines()
             expect_equal(lines[1:], ["Agent Protocol: 5 (Understands back to: 2)"], f"second line of {kind} {words[0]}")

@@ -347,7 +347,7 @@ def detect_rack_failure(stage, how):
 
 
 def counter(agent, name):
-    found = re.search(rf'"{name}": "(\d+)"', agent.do("info", "-format=json"))
+    found = re.search(rf'"{name}":(\d+)', agent.do("info", "-format=json"))
     expect(found, f"{agent.name} has no counter {name}")
     return int(found[1])
 

@@ -116,7 +116,7 @@ def join_by_srv_name_contacts_all_targets(stage):
     stage.expect_all_alive([one, two, three])
     refused = three.cli("join", "_nothing._tcp.cluster.test")
     expect_equal(refused.returncode, 1, "exit status of joining an unknown SRV name")
-    expect("no such host" in refused.stdout, f"unexpected output of join: {refused.stdout!r}")
+    expect("no such host" in refused.stderr, f"unexpected output of join: {refused.stderr!r}")
 
 
 @check(60)
@@ -160,4 +160,4 @@ def srv_names_use_search_domains(stage):
     )
     for name in ("_serf._tcp", "_serf._tcp.cluster", SERVICE, f"{SERVICE}."):
         two.do("join", name)
-    expect("no such host" in two.cli("join", "_serf._tcp.").stdout, "an absolute name used the search domains")
+    expect("no such host" in two.cli("join", "_serf._tcp.").stderr, "an absolute name used the search domains")

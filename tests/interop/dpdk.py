@@ -115,7 +115,7 @@ def counters(star):
     return {
         name: int(value)
         for name, value in json.loads(star.do("info", "-format=json"))["starling"].items()
-        if value.isdigit()
+        if isinstance(value, int)
     }
 
 

@@ -254,8 +254,8 @@ def sender_is_told_when_serf_members_miss_an_event(stage):
     at_serf, at_two = Connection(stage, serf, "user:other"), Connection(stage, two, "user:large")
 
     refused = one.cli("event", "large", "x" * 2000)
-    expect("user event exceeds configured limit of 512 bytes before encoding" in refused.stdout, refused.stdout)
-    expect("-starling-only" in refused.stdout, f"no hint: {refused.stdout}")
+    expect("user event exceeds configured limit of 512 bytes before encoding" in refused.stderr, refused.stderr)
+    expect("-starling-only" in refused.stderr, f"no hint: {refused.stderr}")
     warned = one.cli("event", "-starling-only", "-coalesce=false", "large", "x" * 2000)
     expect_equal(warned.returncode, 0, "the exit status with -starling-only")
     expect("Warning: Serf members will not receive the event: members=1" in warned.stderr, warned.stderr)

@@ -331,7 +331,7 @@ def rtt_works_with_both_clients(stage, kind):
             milliseconds = float(text.split()[-2])
             expect(0 <= milliseconds < 1000, f"implausible loopback RTT: {text}")
             expect_equal(
-                agent.cli("rtt", "missing", by=by).stdout,
+                agent.cli("rtt", "missing", by=by, as_serf=True).stdout,
                 'Could not find a coordinate for node "missing"\n',
                 "rtt of an unknown member",
             )

@@ -129,7 +129,7 @@ def labels_keep_clusters_apart(stage):
     for kind, name, args in (("starling", "red", ["-label=red"]), ("starling", "plain", []), ("serf", "serf", [])):
         outsider = stage.started(kind, name, args=args)
         for joiner, target in ((outsider, blue[0]), (blue[0], outsider)):
-            done = joiner.cli("join", target.address)
+            done = joiner.cli("join", target.address, as_serf=True)
             expect_equal(done.returncode, 1, f"exit status of {joiner.name} joining {target.name}")
             if joiner.kind == "starling" and target.kind == "starling":
                 expect("EOF" in done.stdout, f"unexpected output of join: {done.stdout}")
@@ -187,7 +187,7 @@ def nonstandard_ipv4_notation_is_rejected(stage, kind):
     """Strings that libc would parse as 127.0.0.8 or 1.2.0.3 are treated as host names and fail to resolve."""
     agent = stage.started(kind)
     for text in ("127.0.0.010", "1.2.3"):
-        done = agent.cli("join", text)
+        done = agent.cli("join", text, as_serf=True)
         expect_equal(done.returncode, 1, f"exit status of joining {text}")
         expect("no such host" in done.stdout, f"joining {text}: {done.stdout}")
 
@@ -218,7 +218,7 @@ def encryption_mismatch_reports_the_cause(stage, joiner_kind, target_kind):
     ):
         joiner = stage.started(joiner_kind, key=keys.get(own))
         target = stage.started(target_kind, key=keys.get(other))
-        done = joiner.cli("join", target.address)
+        done = joiner.cli("join", target.address, as_serf=True)
         expect(
             f"Failed to join {target.address}: {join_error}\n" in done.stdout,
             f"unexpected output of join: {done.stdout}",

@@ -147,6 +147,14 @@ class Stage:
         self.expect_all_alive([one, two])
         return one, two
 
+    def as_serf(self, kind):
+        """Returns a path that runs the program of this kind under the name serf."""
+        link = self.directory / f"link-to-{kind}/serf"
+        with contextlib.suppress(FileExistsError):
+            link.parent.mkdir()
+            link.symlink_to(os.path.abspath(BINARIES[kind]))
+        return link
+
     def at_end(self, action):
         self._undo.append(action)
 
@@ -323,13 +331,15 @@ class Agent:
             if self.process.poll() is not None:
                 raise Failure(f"{self.name} exited with status {self.process.returncode} at startup: {self.log_tail()}")
             done = self.cli("members")
-            return done.returncode == 0, done.stdout.strip()
+            return done.returncode == 0, (done.stdout + done.stderr).strip()
 
         self.stage.wait(f"{self.name} responds to RPC", ready, 20)
 
-    def cli(self, command, *arguments, by=None, seconds=15, environment=None):
+    def cli(self, command, *arguments, by=None, seconds=15, environment=None, as_serf=False):
         """Runs a client command against this agent. `by` selects the kind of client; the default is the agent's kind."""
-        full = [*self.prefix, BINARIES[by or self.kind], command, f"-rpc-addr={self.rpc}", *arguments]
+        program = self.stage.as_serf(by or self.kind) if as_serf else BINARIES[by or self.kind]
+        address = [] if any(str(word).startswith("-rpc-addr") for word in arguments) else [f"-rpc-addr={self.rpc}"]
+        full = [*self.prefix, program, command, *address, *arguments]
         done = self.stage.run(full, seconds, env=os.environ | (environment or {}))
         # A Serf agent can send empty records at the end of a query, and Serf's client then panics after printing its result.
         if (self.kind, by or self.kind, command) == (

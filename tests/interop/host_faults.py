@@ -1,6 +1,7 @@
 """Faults of the agent's own host: its disk and its address."""
 import json
 import os
+import shutil
 import signal
 
 from harness import Space, check, expect, expect_equal, new_key
@@ -9,14 +10,18 @@ from readiness import expect_readyz, get, private_network, resolve, serving
 
 @check(60)
 def blocked_disk_delays_only_the_change_that_needs_it(stage):
-    """A pipe without a reader, in the place of each temporary file, blocks a write as a frozen disk does."""
+    """A preloaded library blocks each fsync while a file exists, as a frozen disk does."""
     data, key = stage.directory / "data", new_key()
-    data.mkdir()
-    pipes = [data / f"{name}.new" for name in ("keyring.json", "runtime-tags.json", "kv")]
-    for pipe in pipes:
-        os.mkfifo(pipe)
-    agent = serving(stage, "a", f"-data-dir={data}", "-service=web:80", key=new_key())
+    frozen, source, library = (stage.directory / name for name in ("frozen", "freeze.c", "freeze.so"))
+    source.write_text(
+        f'#include <unistd.h>\nint fsync(int f) {{ while (!access("{frozen}", F_OK)) usleep(9999); return fdatasync(f); }}'
+    )
+    stage.run(["cc", "-shared", "-fPIC", source, "-o", library], check=True)
+    agent = serving(
+        stage, "a", f"-data-dir={data}", "-service=web:80", key=new_key(), environment={"LD_PRELOAD": library}
+    )
     expect_readyz(stage, agent, "ready")
+    frozen.touch()
     expect(agent.cli("keys", "-install", key).returncode != 0, "a key that is not on disk was acknowledged")
     agent.do("kv", "set", "key", "saved")
     done = agent.cli("tags", "-set", "drained=yes")
@@ -28,11 +33,11 @@ def blocked_disk_delays_only_the_change_that_needs_it(stage):
         return json.loads(agent.do("info", "-format=json"))["starling"].get("storage_error")
 
     expect(fault(), "info reports no storage error")
-    for pipe in pipes:
-        pipe.read_bytes()
+    frozen.unlink()
     stage.wait("writing resumes", lambda: (not (seen := fault()), seen), 20)
     for name, text in (("keyring.json", key), ("runtime-tags.json", "drained"), ("kv", "saved")):
-        expect(text.encode() in (data / name).read_bytes(), f"{name} lacks the change")
+        file = data / name
+        stage.wait(f"{name} has the change", lambda: (file.exists() and text.encode() in file.read_bytes(), None), 5)
 
 
 @check(60)
@@ -89,3 +94,19 @@ def blocked_disk_delays_only_the_reload(stage):
     expect_equal((get(agent, "/readyz")[0], resolve(agent, "web.service")), (200, (0, 1, False)), "the answers")
     file.write_text('{"tags": {"read": "late"}}')
     stage.wait("the reload ends", lambda: ("read" in (seen := agent.members()["a"]["tags"]), seen), 10)
+
+
+@check(40)
+def deleted_or_unreachable_state_files_are_not_ignored(stage):
+    data = stage.directory / "data"
+    agent = serving(stage, "a", f"-data-dir={data}", "-sequencer=all")
+    agent.do("event", "-order=total", "-timeout=30s", "first")
+    shutil.rmtree(data / "journal")
+    (data / "snapshot").unlink()
+    done = agent.cli("event", "-order=total", "-timeout=2s", "second")
+    expect(done.returncode != 0 or any(data.glob("journal/*")), "an event in a deleted file was acknowledged")
+    agent.signal(signal.SIGTERM)
+    agent.process.wait(60)
+    expect((data / "snapshot").exists(), "the snapshot was not restored")
+    (data / "keyring.json").symlink_to("/unmounted/keyring.json")
+    expect_equal(stage.run(agent.command).returncode, 1, "the exit status without the linked keyring")

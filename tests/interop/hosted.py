@@ -58,7 +58,7 @@ def hosted_members_look_like_ordinary_members(stage, join_from):
     stage.hold("all members stay alive", all_alive, TWO_ROUNDS_SECONDS)
     expect_no_failure(stage, [one, two], "two rounds of probes")
     expect_equal(
-        json.loads(host.do("info", "-format=json"))["starling"]["probes_failed"], "0", "failed probes of the host"
+        json.loads(host.do("info", "-format=json"))["starling"]["probes_failed"], 0, "failed probes of the host"
     )
     probed = one.log().count("Failed ping") + one.log().count("Was able to connect to")
     expect_equal(probed, 0, "pings from serf-1 that were not acked")
@@ -181,11 +181,11 @@ def hosted_members_change_individually(stage):
     ):
         done = host.cli(*arguments)
         expect_equal(done.returncode, 1, f"exit status of {arguments}")
-        expect(reason in done.stdout, f"{arguments}: {done.stdout.strip()}")
+        expect(reason in done.stderr, f"{arguments}: {done.stderr.strip()}")
     refused = one.cli("hosted", by="starling")
     expect(
-        "Unsupported command" in refused.stdout,
-        f"unexpected output of hosted against a Serf agent: {refused.stdout.strip()}",
+        "Unsupported command" in refused.stderr,
+        f"unexpected output of hosted against a Serf agent: {refused.stderr.strip()}",
     )
 
     host.do("event", "-coalesce=false", "from-host", "x")
@@ -250,7 +250,7 @@ def hosted_member_moves_to_another_gateway(stage):
 
     refused = second.cli("host", "lamp")
     expect_equal(refused.returncode, 1, f"exit status of host while another gateway hosts the member: {refused.stdout}")
-    expect("name is in use by another live member" in refused.stdout, f"unexpected output of host: {refused.stdout}")
+    expect("name is in use by another live member" in refused.stderr, f"unexpected output of host: {refused.stderr}")
 
     first.kill()
     viewers = [one, two, second]

@@ -119,7 +119,7 @@ def incarnation_leap_changes_no_member(stage):
         )
     stage.hold("the members are unchanged", lambda: ((seen := agents[0].members()) == before, seen), 1)
     for agent in agents:
-        stage.wait("all are counted", lambda: ((seen := engine_info(agent)["incarnations_rejected"]) == "6", seen), 10)
+        stage.wait("all are counted", lambda: ((seen := engine_info(agent)["incarnations_rejected"]) == 6, seen), 10)
         agent.expect_logged("Rejected an incarnation above the limit")
 
 

@@ -143,7 +143,7 @@ def incident_is_the_same_in_every_display(stage):
 
 @check(120)
 def alerts_in_cells_fire_only_for_a_lost_zone(stage):
-    """Cells of different sizes cause no alert. Every agent reports the loss of a zone."""
+    """Cells of different sizes cause no alert. Every agent reports the loss of a zone and of its only service."""
     directory, client = start_in(stage, "eu-1", "directory-1", args=["-view=all"])
     europe = [start_in(stage, "eu-1", f"web-{number}", [directory]) for number in range(4)]
     lost = [start_in(stage, "us-1", f"db-{number}", [directory]) for number in range(2)]
@@ -158,8 +158,8 @@ def alerts_in_cells_fire_only_for_a_lost_zone(stage):
     for agent, _ in lost:
         agent.kill()
     for agent, _ in europe:
-        expect_incidents(stage, agent, ["zone-down us"], 30)
-    expect_alerts(stage, [client, europe[0][1]], ["us"])
+        expect_incidents(stage, agent, ["zone-down us", "service-down db"], 30)
+    expect_alerts(stage, [client, europe[0][1]], ["db", "us"])
 
 
 @check(60)

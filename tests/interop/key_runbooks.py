@@ -128,7 +128,7 @@ def runbook_removes_a_key_holder(stage):
         stage.wait("the thief reads the old key", lambda: (len(outputs) >= 3 and old in "".join(outputs), outputs), 20)
         for agent in agents:
             configure(agent, key_queries=False)
-            reload(agent, "key_queries", "false")
+            reload(agent, "key_queries", False)
         for keys in (old, new), (new, old), (new,):
             for agent in agents:
                 write_keys(agent, *keys)

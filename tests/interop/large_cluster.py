@@ -117,7 +117,7 @@ def join_completes_while_the_table_changes(stage, loss_percent):
         seconds = time.monotonic() - began
         expect_equal(get(agent, "/readyz")[0], 200, "the status of /readyz")
         expect_same_members(agent, seed, len(names) + 2)
-        expect_equal(json.loads(agent.do("info", "-format=json"))["starling"]["syncs_failed"], "0", "the failed pulls")
+        expect_equal(json.loads(agent.do("info", "-format=json"))["starling"]["syncs_failed"], 0, "the failed pulls")
         return f"ready after {seconds:.1f} s"
 
 

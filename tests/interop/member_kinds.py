@@ -12,6 +12,7 @@ import socket
 import sys
 import threading
 
+from answers import acks_and_responses
 from event_load import Connection
 from harness import BINARIES, ROOT, Agent, Failure, expect
 from kv_store import keys_of
@@ -54,7 +55,7 @@ class AgentMember(Agent):
         self.signal(signal.SIGINT)
 
     def counters(self):
-        return json.loads(self.do("info", "-format=json"))["starling"]
+        return json.loads(self.cli("info", "-format=json", as_serf=True).stdout)["starling"]
 
     def check_ready(self):
         reason = self.counters().get("not_ready")
@@ -72,8 +73,8 @@ class AgentMember(Agent):
 
     def query(self, tag, pattern):
         """Sends the query "whoami". Returns the names that acked, and the responses by name."""
-        result = json.loads(self.do("query", "-format=json", "-timeout=1s", f"-tag={tag}={pattern}", "whoami"))
-        return set(result["Acks"] or []), {name: text.strip() for name, text in (result["Responses"] or {}).items()}
+        acks, responses = acks_and_responses(self, "-timeout=1s", f"-tag={tag}={pattern}", "whoami")
+        return set(acks), {name: text.strip() for name, text in responses.items()}
 
     def kv(self, *words):
         self.do("kv", *words)

@@ -214,8 +214,7 @@ def packages_install_upgrade_and_purge(stage):
                printf '[Service]\\nWatchdogSec=2\\nTimeoutAbortSec=1\\nRestartSec=0\\n' >/run/systemd/system/starling.service.d/test.conf
                systemctl daemon-reload"""
     )  # a short watchdog timeout detects a hang quickly
-    key = machine.do("starling keygen")
-    machine.do("\n".join(begin).replace("KEY", key).replace("10.0.0.1", "127.0.0.1"))
+    machine.do("\n".join(begin))
     expect_equal(machine.show("ActiveState"), "active", "the unit")
     stage.wait(
         "the unit's status shows the member count",
@@ -311,7 +310,7 @@ def packages_install_upgrade_and_purge(stage):
     machine.do(block_after("log in again:").replace("USER", "daemon") + " && runuser -u daemon -- starling members")
     machine.do(block_after("use TCP with\na token:") + " && starling members")
     expect(
-        "Authentication required" in machine.run("starling members -rpc-addr=127.0.0.1:7373").stdout,
+        "Authentication required" in machine.run("starling members -rpc-addr=127.0.0.1:7373").stderr,
         "TCP needs no token",
     )
     machine.do("systemctl stop starling; rm /etc/starling/rpc.json /etc/starling/rpc-token")

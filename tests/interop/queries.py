@@ -19,9 +19,9 @@ def query_filters_select_members(stage, originator, other):
         (["-tag=role=web", "-tag=dc=west"], ["three"]),
         (["-node=one", "-node=two", "-tag=role=web"], ["one"]),
         (["-tag=role=("], []),
-        (["-node=unknown"], []),
     ]:
         expect_responses(one, [*filters, "whoami"], names, names, f"query with {filters}", seconds=0.9)
+    expect_responses(one, ["-node=unknown", "whoami"], [], [], "query of an unknown name", seconds=0.9, by="serf")
 
 
 @check(60, EACH_KIND)
@@ -80,7 +80,7 @@ def query_over_size_limit_is_rejected(stage, kind):
     """The size limit applies to the encoded query. Both kinds reject it with the same error."""
     one = stage.started(kind, "one")
     for by in (kind, OTHER[kind]):
-        done = one.cli("query", "load", "x" * 1000, by=by)
+        done = one.cli("query", "load", "x" * 1000, by=by, as_serf=True)
         expect_equal(
             (done.returncode, done.stdout), (1, "Error sending query: query exceeds limit of 1024 bytes\n"), f"by {by}"
         )

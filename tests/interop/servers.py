@@ -100,7 +100,7 @@ def rpc_works_over_unix_socket(stage):
     agent.expect_exit(0, 20)
     expect(not path.exists(), "the socket still exists after the agent exited")
     expect(
-        f"dial unix {path}: connect: no such file or directory" in agent.cli("members").stdout,
+        f"dial unix {path}: connect: no such file or directory" in agent.cli("members").stderr,
         "the error does not name the socket",
     )
 

@@ -236,8 +236,8 @@ def service_ttl_checks_follow_reports_and_expire(stage):
     expect_equal(call(host, "/v1/check", report, TOKEN)[0], 200, "status with the token")
     for name in "ac":
         host.do("check", name)
-    expect("no TTL check" in host.cli("check", "missing").stdout, "the agent accepted an unknown id")
-    expect("Permission denied" in viewer.cli("check", "a").stdout, "a read-only agent did not deny a report")
+    expect("no TTL check" in host.cli("check", "missing").stderr, "the agent accepted an unknown id")
+    expect("Permission denied" in viewer.cli("check", "a").stderr, "a read-only agent did not deny a report")
     expect_states(stage, viewer, {"a": "up", "b": "up", "c": "down ttl"})
     host.do("check", "a", "-fail", "-output=queue is full")
     expect_states(stage, viewer, {"a": "down reported", "b": "up", "c": "down ttl"})
@@ -262,7 +262,7 @@ def service_metadata_limit_is_explained_and_leaves_space_for_failure(stage):
     down = {one["id"]: "down" for one in instances("web", 20)}
     host.do("check", "web-10")
     expect_states(stage, host, down | {"web-10": "up"})
-    expect("513 are needed" in (seen := host.cli("tags", "-set", "dc=east1").stdout) and remedy in seen, seen)
+    expect("513 are needed" in (seen := host.cli("tags", "-set", "dc=east1").stderr) and remedy in seen, seen)
     host.do("tags", "-set", "dc=east")
     reload_services(host, instances("api", 21))
     host.expect_logged(remedy)

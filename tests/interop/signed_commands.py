@@ -132,14 +132,14 @@ def policy_admits_only_signed_commands(stage):
     admitted("event", agent, *event, *sign, "deploy", "event")
     admitted("query", agent, *query, *sign, "ask", "query")
     admitted("filtered", thief, *query, *sign, "-node=a", "ask", "filtered")
-    expect_equal(engine_info(agent)["keys"], "1", "keys after unsigned changes")
+    expect_equal(engine_info(agent)["keys"], 1, "keys after unsigned changes")
     agent.cli("keys", *sign, "-install", new_key())  # the member without a policy reports an error
-    expect_equal(engine_info(agent)["keys"], "2", "keys after a signed change")
+    expect_equal(engine_info(agent)["keys"], 2, "keys after a signed change")
     expect(f"{key}  [2/2]" in agent.do("keys", *sign, "-list"), "a signed list lacks the key")
 
     policy.write_text("\nnonsense\n")
     checked = stage.run([BINARIES["starling"], "config", "check", agent.directory / "config.json"])
-    expect("policy_file: line 2" in checked.stdout, checked.stdout)
+    expect("policy_file: line 2" in checked.stderr, checked.stderr)
     agent.signal(signal.SIGHUP)
     agent.expect_logged("Policy reload failed")
     admitted("kept", agent, *event, *sign, "deploy", "kept")
@@ -202,7 +202,7 @@ def policy_limits_a_key_holder(stage):
             alive(victim.name, victim.address, highest),
         )
     for agent in agents:
-        stage.wait("all are rejected", lambda: ((seen := engine_info(agent)["incarnations_rejected"]) == "6", seen), 10)
+        stage.wait("all are rejected", lambda: ((seen := engine_info(agent)["incarnations_rejected"]) == 6, seen), 10)
     expect_equal(shop.members(), before, "the members after forged updates")
     thief.do("tags", "-set", "role=db")
     stage.wait("the thief is a database", lambda: ("thief" in shop.members("-tag", "role=db"), None), 10)

@@ -43,7 +43,7 @@ def text_of(*command):
 
 
 def flags_of(program):
-    return set(re.findall(r"^  (-[a-z0-9-]+)", text_of(program, "agent", "-help"), re.MULTILINE))
+    return set(re.findall(r"^  (-[a-z0-9-]+)", text_of(program, "-help", "agent"), re.MULTILINE))
 
 
 def commands_of(program):
@@ -124,9 +124,8 @@ class Compatibility(unittest.TestCase):
             self.assertEqual(verdict == "own", name in unknown, f"{name} is {verdict}")
 
     def test_rpc_commands_match_starling(self):
-        source = (ROOT / "agent/api/rpc/session.cc").read_text()
-        table = re.search(r"Command, \d+> commands(.*?)}};", source, re.DOTALL)[1]
-        self.compare("RPC", set(re.findall(r'[({]"([a-z-]+)"[),]', table)))
+        table = (ROOT / "docs/reference/operations.md").read_text().partition("## RPC commands")[2]
+        self.compare("RPC", set(re.findall(r"\n- `([a-z-]+)`", table)))
 
 
 if __name__ == "__main__":

@@ -19,7 +19,7 @@ BUILD = None
 
 def commands_of(program):
     """Returns the command names listed by --help."""
-    shown = subprocess.run([program, "--help"], capture_output=True, text=True, timeout=60).stderr
+    shown = subprocess.run([program, "--help"], capture_output=True, text=True, timeout=60).stdout
     return sorted(line.split()[0] for line in shown.splitlines() if line.startswith("    ") and line.strip())
 
 
@@ -84,7 +84,7 @@ class Installed(unittest.TestCase):
 
     def test_installed_program_finds_starling_lab(self):
         done = subprocess.run([self.one("bin/starling"), "lab", "-h"], capture_output=True, text=True, timeout=60)
-        self.assertIn("-churn", done.stderr)
+        self.assertIn("-churn", done.stdout)
         self.assertIn("-churn", self.one("starling-lab.1").read_text())
 
     def test_each_command_has_a_manual_page(self):

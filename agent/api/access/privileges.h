@@ -1,8 +1,7 @@
-// The privilege that each RPC command and each HTTP route requires. Constant; any thread.
+// The privileges of clients. agent/api/operation_table.cc assigns one to each operation.
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string_view>
 
 namespace starling::agent {
@@ -14,17 +13,10 @@ enum class Privilege : std::uint8_t {
   admin,  // equivalent to holding the cluster key
 };
 
-// Looks up an operation in the table. `kind` is "rpc" with a command as `name`, an RPC command
-// with one of its variants, an HTTP method with the path of a route, or such a path with a query
-// parameter that requires more than the route.
-std::optional<Privilege> listed_privilege(std::string_view kind, std::string_view name);
-
-// Like listed_privilege(), but an operation that is not in the table requires `admin`.
-inline Privilege required_privilege(std::string_view kind, std::string_view name) {
-  return listed_privilege(kind, name).value_or(Privilege::admin);
-}
-
 // Returns the error for a reader that requests an operation that requires `admin`.
-std::string_view permission_error(bool agent_is_read_only);
+constexpr std::string_view permission_error(bool agent_is_read_only) {
+  return agent_is_read_only ? "Permission denied: the agent runs with read_only"
+                            : "Permission denied: the token is read-only";
+}
 
 }  // namespace starling::agent

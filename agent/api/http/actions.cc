@@ -6,119 +6,16 @@
 #include <vector>
 
 #include <fmt/format.h>
-#include <nlohmann/json.hpp>
 
+#include "agent/api/http/json_form.h"
 #include "agent/api/http/member_json.h"
+#include "agent/api/operations.h"
+#include "agent/api/rpc/messages.h"
 #include "agent/api/single_event.h"
-#include "node/member/base/durations.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::agent {
 namespace {
-
-using Value = nlohmann::json;
-
-// A payload of 16 MiB with some escapes.
-constexpr std::size_t event_body_bytes_max = 32U << 20;
-
-// Reads the fields of a JSON request body by name and keeps the first error.
-class Fields {
- public:
-  explicit Fields(std::string_view body)
-      : json_(body.empty() ? Value::object() : Value::parse(body, nullptr, false)) {
-    if (!json_.is_object()) {
-      error_ = "request body is not a JSON object";
-      json_ = Value::object();
-    }
-  }
-  std::string text(const char* key, bool required = false) {
-    const std::optional<Value> value = take(key);
-    if (!value && required) fail(fmt::format("'{}' is missing", key));
-    if (value && !value->is_string()) fail(fmt::format("'{}' is not a string", key));
-    return value && value->is_string() ? value->get<std::string>() : std::string();
-  }
-  std::string payload() {
-    if (!json_.contains("payload_base64")) return text("payload");
-    if (json_.contains("payload")) fail("'payload' and 'payload_base64' exclude each other");
-    auto bytes = base64_decode(text("payload_base64"));
-    if (!bytes) fail("'payload_base64' is not base64");
-    return std::move(bytes).value_or("");
-  }
-  bool boolean(const char* key) {
-    const std::optional<Value> value = take(key);
-    if (value && !value->is_boolean()) fail(fmt::format("'{}' is not a boolean", key));
-    return value && value->is_boolean() && value->get<bool>();
-  }
-  std::vector<std::string> list(const char* key) {
-    std::vector<std::string> texts;
-    const std::optional<Value> value = take(key);
-    if (value && !value->is_array()) fail(fmt::format("'{}' is not a list of strings", key));
-    if (!value || !value->is_array()) return texts;
-    for (const Value& each : *value) {
-      if (!each.is_string()) fail(fmt::format("'{}' is not a list of strings", key));
-      if (each.is_string()) texts.push_back(each.get<std::string>());
-    }
-    return texts;
-  }
-  Tags tags(const char* key) {
-    Tags tags;
-    const std::optional<Value> value = take(key);
-    if (value && !value->is_object()) fail(fmt::format("'{}' is not an object of strings", key));
-    if (!value || !value->is_object()) return tags;
-    for (const auto& [name, each] : value->items()) {
-      if (!each.is_string()) fail(fmt::format("'{}' is not an object of strings", key));
-      if (each.is_string()) tags[name] = each.get<std::string>();
-    }
-    return tags;
-  }
-  bool cell_only() {
-    const std::string scope = text("scope");
-    if (!scope.empty() && scope != "cell" && scope != "fleet") fail("'scope' is not cell or fleet");
-    return scope == "cell";
-  }
-  Duration duration(const char* key) {
-    const std::string shown = text(key);
-    if (shown.empty()) return {};
-    const auto parsed = parse_duration(shown);
-    if (!parsed) fail(fmt::format("'{}' is not a duration such as 5s", key));
-    return parsed.value_or(Duration{});
-  }
-  // Call after reading all expected fields. Returns the first error, or "" if there is none.
-  std::string first_error() {
-    if (error_.empty() && !json_.empty()) {
-      error_ = "unknown field " + go_quote(json_.begin().key());
-    }
-    return error_;
-  }
-
- private:
-  std::optional<Value> take(const char* key) {
-    const auto at = json_.find(key);
-    if (at == json_.end()) return std::nullopt;
-    Value value = std::move(*at);
-    json_.erase(at);
-    return value;
-  }
-  void fail(std::string text) {
-    if (error_.empty()) error_ = std::move(text);
-  }
-
-  Value json_;
-  std::string error_;
-};
-
-// If the request is invalid, responds with 400 and returns true.
-bool reject_if_invalid(Fields& fields, const HttpDone& done) {
-  const std::string error = fields.first_error();
-  if (!error.empty()) done(http_error(400, error));
-  return !error.empty();
-}
-
-Backend::Done respond_when_done(const HttpDone& done) {
-  return [done](const Error& error) {
-    done(error.empty() ? HttpResponse{.body = "{}\n"} : http_error(error));
-  };
-}
 
 // Streams a query's acks and responses, one per line, until the query times out. Up to 1 MiB is
 // buffered for a slow client; further lines are dropped. The query is canceled when the client
@@ -220,81 +117,33 @@ void ask(const QueryBody::Parts& parts, const QueryRequest& query, const HttpDon
 
 void add_actions(HttpRoutes& routes, Backend& backend, EventLoop& loop,
                  Duration keepalive_interval) {
-  using Action = std::function<void(Fields&, const HttpDone&)>;
-  const auto add = [&](std::string_view path, std::string_view description, Action action) {
-    routes.add(
-        {.method = "POST",
-         .path = path,
-         .description = description,
-         .body_bytes_max = path == "/v1/event" ? event_body_bytes_max : http_body_bytes_usual,
-         .handler = [action = std::move(action)](const HttpRequest& request, const HttpDone& done) {
-           Fields fields(request.body);
-           action(fields, done);
-         }});
-  };
-  add("/v1/event", "Sends a user event.", [&backend](Fields& fields, const HttpDone& done) {
-    EventRequest event{.name = fields.text("name", true),
-                       .payload = fields.payload(),
-                       .coalesce = fields.boolean("coalesce"),
-                       .gossip = fields.text("gossip"),
-                       .starling_only = fields.boolean("starling_only"),
-                       .cell_only = fields.cell_only()};
-    if (reject_if_invalid(fields, done)) return;
+  for (const Operation& row : all_operations()) {
+    if (row.serve_http == nullptr) continue;
+    routes.serve(row.http, [&row, &backend](const HttpRequest& request, const HttpDone& done) {
+      row.serve_http(backend, request.body, [done](const Error& error, std::string_view body) {
+        done(error.empty() ? HttpResponse{.body = std::string(body)} : http_error(error));
+      });
+    });
+  }
+  routes.serve("GET /v1/openapi.json", [](const HttpRequest&, const HttpDone& done) {
+    done({.body = openapi_description()});
+  });
+  routes.serve("POST /v1/event", [&backend](const HttpRequest& request, const HttpDone& done) {
+    EventRequest event;
+    const std::string invalid = read_json_fields(request.body, json_fields(event));
+    if (!invalid.empty()) return done(http_error(400, invalid));
     send_single_event(
         backend, std::move(event), [done](const Error& error, std::string_view warning) {
           if (!error.empty()) return done(http_error(error));
           done({.body = warning.empty() ? "{}\n" : "{\"warning\": " + json_quote(warning) + "}\n"});
         });
   });
-  add("/v1/query", "Sends a query and streams acks and responses until it times out.",
-      [parts = QueryBody::Parts{backend, loop, keepalive_interval}](Fields& fields,
-                                                                    const HttpDone& done) {
-        const QueryRequest query{.name = fields.text("name", true),
-                                 .payload = fields.payload(),
-                                 .nodes = fields.list("nodes"),
-                                 .tags = fields.tags("tags"),
-                                 .timeout_ns = fields.duration("timeout").count(),
-                                 .want_acks = true,
-                                 .cell_only = fields.cell_only()};
-        if (reject_if_invalid(fields, done)) return;
-        ask(parts, query, done);
-      });
-  add("/v1/tags", "Sets and deletes tags of the local member.",
-      [&backend](Fields& fields, const HttpDone& done) {
-        const TagsRequest tags{.tags = fields.tags("set"), .delete_tags = fields.list("delete")};
-        if (reject_if_invalid(fields, done)) return;
-        backend.change_tags(tags, respond_when_done(done));
-      });
-  add("/v1/check", "Reports the result of a local TTL check.",
-      [&backend](Fields& fields, const HttpDone& done) {
-        const CheckUpdateRequest update{.id = fields.text("id", true),
-                                        .status = fields.text("status", true),
-                                        .output = fields.text("output")};
-        if (reject_if_invalid(fields, done)) return;
-        backend.update_check(update, respond_when_done(done));
-      });
-  add("/v1/join", "Joins a cluster through the given addresses.",
-      [&backend](Fields& fields, const HttpDone& done) {
-        const JoinRequest join{.existing = fields.list("addresses"),
-                               .replay = fields.boolean("replay")};
-        if (reject_if_invalid(fields, done)) return;
-        backend.join(join, [done](std::size_t reached, const Error& error) {
-          if (!error.empty()) return done(http_error(error));
-          done({.body = fmt::format("{{\"reached\": {}}}\n", reached)});
-        });
-      });
-  add("/v1/leave", "Leaves the cluster and stops the agent.",
-      [&backend](Fields& fields, const HttpDone& done) {
-        if (reject_if_invalid(fields, done)) return;
-        backend.leave(respond_when_done(done));
-      });
-  add("/v1/force-leave", "Marks a failed member as left.",
-      [&backend](Fields& fields, const HttpDone& done) {
-        const ForceLeaveRequest leave{.node = fields.text("node", true),
-                                      .prune = fields.boolean("prune")};
-        if (reject_if_invalid(fields, done)) return;
-        backend.force_leave(leave, respond_when_done(done));
-      });
+  const QueryBody::Parts parts{backend, loop, keepalive_interval};
+  routes.serve("POST /v1/query", [parts](const HttpRequest& request, const HttpDone& done) {
+    QueryRequest query{.want_acks = true};
+    const std::string invalid = read_json_fields(request.body, json_fields(query));
+    invalid.empty() ? ask(parts, query, done) : done(http_error(400, invalid));
+  });
 }
 
 }  // namespace starling::agent

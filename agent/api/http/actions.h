@@ -1,7 +1,6 @@
 // HTTP actions: the RPC commands that change a cluster, each as a POST with a JSON body.
 //
-// A thin wrapper around Backend. Every route requires the token. The status is 400 for an invalid
-// request, 409 for a rejected command and 504 for a timeout; the last two carry Serf's error text.
+// agent/api/operation_table.cc declares them, and http_error() chooses the status of a failure.
 // Control thread only.
 #pragma once
 

@@ -47,31 +47,15 @@ struct CoordinateCollector {
 }  // namespace
 
 void AgentPages::add_to(HttpRoutes& routes) {
-  const auto add = [&](std::string_view path, std::string_view description,
-                       void (AgentPages::*handler)(const HttpRequest&, const HttpDone&) const) {
-    routes.add({.method = "GET",
-                .path = path,
-                .description = description,
-                .handler = [this, handler](const HttpRequest& request, const HttpDone& done) {
-                  (this->*handler)(request, done);
-                }});
-  };
-  add("/v1/incidents", "Lists the incidents, worst first, and the latest failures.",
-      &AgentPages::list_incidents);
-  add("/v1/cells", "Lists the zones and cells of the fleet.", &AgentPages::cells);
-  add("/v1/agent", "Returns the agent's name, addresses, version and tags.", &AgentPages::agent);
-  routes.add({.method = "GET",
-              .path = "/v1/stats",
-              .description = "Returns the output of `starling top -count 1 -format json`.",
-              .handler = [this](const HttpRequest&, const HttpDone& done) {
-                stats([done](const std::string& json) { done({.body = json + "\n"}); });
-              }});
-  add("/v1/history", "Returns six hours of member counts, queue ages and traffic.",
-      &AgentPages::history);
-  add("/v1/suspicions", "Lists suspected members and the most frequent accusers.",
-      &AgentPages::suspicions);
-  add("/v1/coordinates", "Returns the network coordinates of the agent and ?sample=N members.",
-      &AgentPages::coordinates);
+  routes.serve("GET /v1/incidents", std::bind_front(&AgentPages::list_incidents, this));
+  routes.serve("GET /v1/cells", std::bind_front(&AgentPages::cells, this));
+  routes.serve("GET /v1/agent", std::bind_front(&AgentPages::agent, this));
+  routes.serve("GET /v1/stats", [this](const HttpRequest&, const HttpDone& done) {
+    stats([done](const std::string& json) { done({.body = json + "\n"}); });
+  });
+  routes.serve("GET /v1/history", std::bind_front(&AgentPages::history, this));
+  routes.serve("GET /v1/suspicions", std::bind_front(&AgentPages::suspicions, this));
+  routes.serve("GET /v1/coordinates", std::bind_front(&AgentPages::coordinates, this));
 }
 
 void AgentPages::stats(std::function<void(const std::string& json)> done) const {
@@ -110,14 +94,15 @@ void AgentPages::agent(const HttpRequest&, const HttpDone& done) const {
 }
 
 void AgentPages::list_incidents(const HttpRequest&, const HttpDone& done) const {
-  parts_.backend.list_incidents([done](const incidents::Report& report, const std::string& error) {
-    done(error.empty() ? HttpResponse{.body = incidents::json_of(report) + "\n"}
-                       : http_busy(error));
-  });
+  parts_.backend.list_incidents(
+      {}, [done](const incidents::Report& report, const std::string& error) {
+        done(error.empty() ? HttpResponse{.body = incidents::json_of(report) + "\n"}
+                           : http_busy(error));
+      });
 }
 
 void AgentPages::cells(const HttpRequest&, const HttpDone& done) const {
-  parts_.backend.cells([done](const CellsResponse& response, const std::string& error) {
+  parts_.backend.cells({}, [done](const CellsResponse& response, const std::string& error) {
     if (!error.empty()) return done(http_busy(error));
     done({.body = line_of(cells_json(response)) + "\n"});
   });

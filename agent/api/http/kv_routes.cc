@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "agent/api/http/member_json.h"
-#include "agent/api/http/metrics_page.h"
 #include "node/member/base/durations.h"
 
 namespace starling::agent {
@@ -113,65 +112,24 @@ class KvTopic : public StreamTopic {
 }  // namespace
 
 void add_kv_routes(HttpRoutes& routes, EventStreams& streams, KvManager& store) {
-  routes.add({.method = "GET",
-              .path = "/v1/kv",
-              .description = "Lists the keys of the KV store that begin with ?prefix=.",
-              .handler = [&store](const HttpRequest& request, const HttpDone& done) {
-                const auto readable = store.prepare_read(has_kv_option(request, "stale"));
-                if (!readable) return done(http_error(readable.error()));
-                done({.body = "{\"entries\": [",
-                      .rest = std::make_unique<KvListBody>(
-                          KvPager{store, std::string(request.argument("prefix"))})});
-              }});
-  const auto add = [&](std::string_view method, const char* operation,
-                       std::string_view description) {
-    routes.add({.method = method,
-                .path = "/v1/kv/KEY",
-                .description = description,
-                .handler = [&store, operation](const HttpRequest& request, const HttpDone& done) {
-                  done(execute_kv(store, operation, request));
-                }});
+  routes.serve("GET /v1/kv", [&store](const HttpRequest& request, const HttpDone& done) {
+    const auto readable = store.prepare_read(has_kv_option(request, "stale"));
+    if (!readable) return done(http_error(readable.error()));
+    done({.body = "{\"entries\": [",
+          .rest = std::make_unique<KvListBody>(
+              KvPager{store, std::string(request.argument("prefix"))})});
+  });
+  const auto handler = [&store](const char* operation) {
+    return [&store, operation](const HttpRequest& request, const HttpDone& done) {
+      done(execute_kv(store, operation, request));
+    };
   };
-  add("GET", "get", "Returns a key's entry, or only its value with ?raw.");
-  add("PUT", "set", "Sets a key to the request body, optionally with ?ttl=.");
-  add("DELETE", "delete", "Deletes a key.");
+  routes.serve("GET /v1/kv/KEY", handler("get"));
+  routes.serve("PUT /v1/kv/KEY", handler("set"));
+  routes.serve("DELETE /v1/kv/KEY", handler("delete"));
   streams.add("kv", [&store](const HttpRequest& request, StreamOutput& out) {
     return std::make_unique<KvTopic>(store, request.argument("prefix"), out);
   });
-}
-
-std::string kv_metrics(const KvManager& store) {
-  const kv::LwwMap& map = store.replica().map();
-  const kv::KvReplica::Counters& counters = store.replica().counters();
-  std::string page;
-  const auto add = [&page](std::string_view name, std::uint64_t value, std::string_view help) {
-    append_series(page, name, name.ends_with("_total") ? "counter" : "gauge", help);
-    page += fmt::format("{} {}\n", name, value);
-  };
-  add("starling_kv_ready", store.replica().ready(), "1 if the KV replica serves reads, else 0.");
-  add("starling_kv_keys", map.keys(), "Live keys in the KV store.");
-  add("starling_kv_keys_max", map.limits().keys_max, "The agent's kv_keys_max.");
-  add("starling_kv_bytes", map.bytes(), "Bytes of live KV keys, their values and writer names.");
-  add("starling_kv_bytes_max", map.limits().bytes_max, "The agent's kv_bytes_max.");
-  add("starling_kv_tombstones", map.tombstones(),
-      "Deleted or expired keys that the KV store remembers.");
-  add("starling_kv_tombstones_evicted_total", map.tombstones_evicted(),
-      "KV tombstones dropped early because there were too many.");
-  add("starling_kv_writes_refused_total", counters.writes_refused,
-      "Client writes refused because the KV replica was full, busy or not ready.");
-  add("starling_kv_entries_refused_total", counters.entries_refused,
-      "Entries from peers or the file refused because the KV store was full.");
-  add("starling_kv_timestamps_rejected_total", counters.timestamps_rejected,
-      "Entries from peers or the file rejected because their timestamp was above the limit.");
-  add("starling_kv_timestamps_lowered_total", counters.timestamps_lowered,
-      "Entries whose timestamps were lowered because a clock had been ahead.");
-  add("starling_kv_broadcasts_failed_total", counters.broadcasts_failed,
-      "Batches of KV writes that the engine rejected and that are left to anti-entropy.");
-  add("starling_kv_messages_malformed_total", counters.messages_malformed,
-      "KV messages from peers that could not be decoded.");
-  add("starling_kv_file_errors_total", store.file_errors(),
-      "Failed attempts to write or rename the KV file.");
-  return page;
 }
 
 }  // namespace starling::agent

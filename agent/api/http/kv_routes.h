@@ -1,4 +1,4 @@
-// The KV store over HTTP: the routes under /v1/kv, the stream topic `kv`, and the store's metrics.
+// The KV store over HTTP: the routes under /v1/kv and the stream topic `kv`.
 //
 // A key or value that is not valid UTF-8 is given as key_base64 or value_base64.
 // Writes require the token. The status is 400 for an invalid request, 404 for an absent key, 507 if
@@ -13,7 +13,5 @@ namespace starling::agent {
 
 // `store` must outlive the routes and the streams.
 void add_kv_routes(HttpRoutes& routes, EventStreams& streams, KvManager& store);
-// Returns the store's series in the Prometheus text format.
-std::string kv_metrics(const KvManager& store);
 
 }  // namespace starling::agent

@@ -239,15 +239,12 @@ SuspectedNames suspected_in(const MemberHistory& history) {
 
 // The page is public because it contains no data. It prompts for the token if one is required.
 void add_web_page(HttpRoutes& routes, EventStreams& streams, const MemberMap::Parts& parts) {
-  routes.add({.method = "GET",
-              .path = "/",
-              .description = "Serves the web page.",
-              .handler = [](const HttpRequest&, const HttpDone& done) {
-                done({.body = std::string(page_html),
-                      .type = "text/html; charset=utf-8",
-                      .headers = {{"Content-Security-Policy", std::string(page_policy)},
-                                  {"Referrer-Policy", "no-referrer"}}});
-              }});
+  routes.serve("GET /", [](const HttpRequest&, const HttpDone& done) {
+    done({.body = std::string(page_html),
+          .type = "text/html; charset=utf-8",
+          .headers = {{"Content-Security-Policy", std::string(page_policy)},
+                      {"Referrer-Policy", "no-referrer"}}});
+  });
   streams.add("map", [parts](const HttpRequest& request, StreamOutput& out) {
     return std::make_unique<MemberMap>(parts, request, out);
   });

@@ -145,21 +145,10 @@ class SummaryBody : public HttpBody {
 }  // namespace
 
 void MemberPages::add_to(HttpRoutes& routes) {
-  const auto add = [&](std::string_view path, std::string_view description,
-                       void (MemberPages::*handler)(const HttpRequest&, const HttpDone&)) {
-    routes.add({.method = "GET",
-                .path = path,
-                .description = description,
-                .handler = [this, handler](const HttpRequest& request, const HttpDone& done) {
-                  (this->*handler)(request, done);
-                }});
-  };
-  add("/v1/members", "Lists members, paginated or as NDJSON.", &MemberPages::members);
+  routes.serve("GET /v1/members", std::bind_front(&MemberPages::members, this));
   if (backend_ != nullptr)
-    add("/v1/members/NAME", "Returns a member and the reasons for its status.",
-        &MemberPages::member);
-  add("/v1/summary", "Counts members by status, and by tag value with ?by=TAG.",
-      &MemberPages::summary);
+    routes.serve("GET /v1/members/NAME", std::bind_front(&MemberPages::member, this));
+  routes.serve("GET /v1/summary", std::bind_front(&MemberPages::summary, this));
 }
 
 void MemberPages::members(const HttpRequest& request, const HttpDone& done) {

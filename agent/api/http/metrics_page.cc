@@ -11,133 +11,101 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include "agent/status/transport_monitor.h"
 #include "node/member/base/durations.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::agent {
 namespace {
 
-// A nanosecond sum and its sample count, exported together as one summary.
-struct Sum {
-  std::uint64_t Counters::*nanoseconds;
-  std::uint64_t Counters::*count;
-  std::string_view name, help;
-};
-constexpr std::array<Sum, 2> sums{{
-    {&Counters::push_pull_nanoseconds, &Counters::push_pulls_ended, "push_pull_seconds",
-     "Duration of the push/pull exchanges that this agent initiated."},
-    {&Counters::coordinate_moved_nanoseconds, &Counters::coordinates_updated,
-     "coordinate_moved_seconds",
-     "Distance by which probe results moved the local network coordinate."},
-}};
+// The other counters of the engine describe its internals, and may change in any release.
+constexpr std::string_view stable_counters[] = {"packets_in",
+                                                "packets_out",
+                                                "packets_not_sent",
+                                                "bytes_in",
+                                                "bytes_out",
+                                                "packets_dropped",
+                                                "packets_decrypt_failed",
+                                                "serf_envelopes_out",
+                                                "clock_steps",
+                                                "clock_warnings",
+                                                "heartbeat_failures_dry_run",
+                                                "refutations",
+                                                "syncs_equal",
+                                                "syncs_completed",
+                                                "syncs_failed",
+                                                "members_refused",
+                                                "log_events_delivered",
+                                                "log_events_missed",
+                                                "member_flaps"};
 
-bool is_plain_counter(std::string_view name) {
-  return !name.starts_with("probes_within_") && !name.ends_with("_nanoseconds");
+void collect_counter(MetricSink& sink, const CounterText& text, std::uint64_t value) {
+  if (text.name.starts_with("probes_within_") || text.name.ends_with("_nanoseconds"))
+    return sink.detail(text.name, value);
+  const bool stable = std::ranges::count(stable_counters, text.name) > 0;
+  sink.add(fmt::format("starling_{}_total", text.name), value,
+           fmt::format("{}{}", text.help, stable ? "" : " Unstable."));
 }
 
-void append_counters(std::string& page, const Counters& counters) {
-  const auto counter = [&](const CounterText& text, std::uint64_t value) {
-    if (!is_plain_counter(text.name)) return;
-    const std::string name = fmt::format("starling_{}_total", text.name);
-    append_series(page, name, "counter", text.help);
-    fmt::format_to(std::back_inserter(page), "{} {}\n", name, value);
-  };
-#define COUNTER(name, help) counter({#name, help}, counters.name);
+void collect_counters(MetricSink& sink, const Counters& counters) {
+#define COUNTER(name, help) collect_counter(sink, {#name, help}, counters.name);
 #include "core/api/counters.def"
 #undef COUNTER
-  for (const Sum& sum : sums) {
-    const std::string name = fmt::format("starling_{}", sum.name);
-    append_series(page, name, "summary", sum.help);
-    fmt::format_to(std::back_inserter(page), "{0}_sum {1}\n{0}_count {2}\n", name,
-                   static_cast<double>(counters.*sum.nanoseconds) * 1e-9, counters.*sum.count);
-  }
-  constexpr std::string_view trips = "starling_probe_round_trip_seconds";
-  append_series(page, trips, "histogram", "Duration of probes, both successful and failed.");
-  for (const ProbeBucket& bucket : probe_buckets) {
-    fmt::format_to(std::back_inserter(page), "{}_bucket{{le=\"{}\"}} {}\n", trips,
-                   static_cast<double>(bucket.nanoseconds_max) / 1e9, counters.*bucket.counter);
-  }
-  fmt::format_to(std::back_inserter(page),
-                 "{0}_bucket{{le=\"+Inf\"}} {1}\n{0}_sum {2}\n{0}_count {1}\n", trips,
-                 counters.probes_ended, static_cast<double>(counters.probe_nanoseconds) * 1e-9);
-}
-
-// A family of series that differ in one label.
-class Family {
- public:
-  Family(std::string& page, std::string_view name, std::string_view label)
-      : page_(page), name_(name), label_(label) {}
-  template <class Number>
-  Family& with(std::string_view value, Number number) {
-    fmt::format_to(std::back_inserter(page_), "{}{{{}=\"{}\"}} {}\n", name_, label_, value, number);
-    return *this;
-  }
-
- private:
-  std::string& page_;
-  std::string_view name_, label_;
-};
-
-Family family(std::string& page, std::string_view name, std::string_view label,
-              std::string_view type, std::string_view help) {
-  append_series(page, name, type, help);
-  return {page, name, label};
+  const auto scaled = [](std::uint64_t nanoseconds) {
+    return static_cast<double>(nanoseconds) / 1e9;
+  };
+  sink.summary("starling_push_pull_seconds", scaled(counters.push_pull_nanoseconds),
+               counters.push_pulls_ended,
+               "Duration of the push/pull exchanges that this agent initiated.");
+  sink.summary("starling_coordinate_moved_seconds", scaled(counters.coordinate_moved_nanoseconds),
+               counters.coordinates_updated,
+               "Distance by which probe results moved the local network coordinate.");
+  sink.family("starling_probe_round_trip_seconds",
+              "Duration of probes, both successful and failed.", "histogram");
+  for (const ProbeBucket& bucket : probe_buckets)
+    sink.sample({{"le", fmt::to_string(scaled(bucket.nanoseconds_max))}}, counters.*bucket.counter,
+                "_bucket");
+  sink.sample({{"le", "+Inf"}}, counters.probes_ended, "_bucket")
+      .sample({}, scaled(counters.probe_nanoseconds), "_sum")
+      .sample({}, counters.probes_ended, "_count");
 }
 
 double seconds(std::uint32_t ms) {
   return static_cast<double>(ms) / 1000;
 }
 
-void append_state(std::string& page, const starling::Stats& stats, const MemberChanges& changes) {
-  family(page, "starling_members", "status", "gauge",
-         "Number of members known to this agent, by status.")
-      .with("alive", stats.members_alive - stats.members_leaving)
-      .with("leaving", stats.members_leaving)
-      .with("left", stats.members_left)
-      .with("failed", stats.members_failed);
-  Family changed = family(page, "starling_member_changes_total", "change", "counter",
-                          "Member events seen by this agent, by type.");
-  for (std::size_t i = 0; i < changes.times.size(); ++i) {
-    std::string_view name = to_text(static_cast<MemberEventKind>(i));
-    name.remove_prefix(std::min(name.size(), std::string_view("member-").size()));
-    changed.with(name, changes.times[i]);
-  }
-  family(page, "starling_queue_messages", "queue", "gauge",
-         "Number of messages waiting in each gossip queue.")
-      .with("membership", stats.membership_queue)
-      .with("intent", stats.intent_queue)
-      .with("event", stats.event_queue)
-      .with("query", stats.query_queue);
-  family(page, "starling_queue_age_seconds", "queue", "gauge",
-         "Age of the oldest message in each gossip queue.")
-      .with("membership", seconds(stats.membership_age_ms))
-      .with("intent", seconds(stats.intent_age_ms))
-      .with("event", seconds(stats.event_age_ms))
-      .with("query", seconds(stats.query_age_ms));
-  append_scalar(page, "starling_broadcasts_dropped_total", "counter",
-                "Messages not gossiped because their queue was full or they were too large.",
-                static_cast<double>(stats.broadcasts_dropped));
-  family(page, "starling_lamport_time", "clock", "gauge",
-         "Current value of each Serf Lamport clock. A sudden jump indicates a faulty peer.")
-      .with("member", stats.member_time)
-      .with("event", stats.event_time)
-      .with("query", stats.query_time);
-  append_scalar(page, "starling_incarnation", "gauge",
-                "Current incarnation number of the local member.", stats.incarnation);
-  append_scalar(page, "starling_suspicions", "gauge", "Number of members currently suspected.",
-                stats.suspicions);
-  append_scalar(page, "starling_paths_degraded", "gauge",
-                "Number of members that this agent observes over a degraded path.",
-                stats.paths_degraded);
-  append_scalar(page, "starling_health_score", "gauge",
-                "Local health score as defined by memberlist. 0 is healthy; higher is worse.",
-                stats.health_score);
-  append_scalar(page, "starling_hosted_members", "gauge",
-                "Number of members hosted by this agent, including the local member.",
-                stats.hosted);
-  append_scalar(page, "starling_streams", "gauge", "Number of open TCP streams to peers.",
-                stats.streams);
+void collect_state(MetricSink& sink, const starling::Stats& stats) {
+  sink.family("starling_members", "Number of members known to this agent, by status.")
+      .sample({{"status", "alive"}}, stats.members_alive - stats.members_leaving)
+      .sample({{"status", "leaving"}}, stats.members_leaving)
+      .sample({{"status", "left"}}, stats.members_left)
+      .sample({{"status", "failed"}}, stats.members_failed);
+  sink.family("starling_queue_messages", "Number of messages waiting in each gossip queue.")
+      .sample({{"queue", "membership"}}, stats.membership_queue)
+      .sample({{"queue", "intent"}}, stats.intent_queue)
+      .sample({{"queue", "event"}}, stats.event_queue)
+      .sample({{"queue", "query"}}, stats.query_queue);
+  sink.family("starling_queue_age_seconds", "Age of the oldest message in each gossip queue.")
+      .sample({{"queue", "membership"}}, seconds(stats.membership_age_ms))
+      .sample({{"queue", "intent"}}, seconds(stats.intent_age_ms))
+      .sample({{"queue", "event"}}, seconds(stats.event_age_ms))
+      .sample({{"queue", "query"}}, seconds(stats.query_age_ms));
+  sink.add("starling_broadcasts_dropped_total", stats.broadcasts_dropped,
+           "Messages not gossiped because their queue was full or they were too large.");
+  sink.family("starling_lamport_time",
+              "Current value of each Serf Lamport clock. A sudden jump indicates a faulty peer.")
+      .sample({{"clock", "member"}}, stats.member_time)
+      .sample({{"clock", "event"}}, stats.event_time)
+      .sample({{"clock", "query"}}, stats.query_time);
+  sink.add("starling_incarnation", stats.incarnation,
+           "Current incarnation number of the local member.");
+  sink.add("starling_suspicions", stats.suspicions, "Number of members currently suspected.");
+  sink.add("starling_paths_degraded", stats.paths_degraded,
+           "Number of members that this agent observes over a degraded path.");
+  sink.add("starling_health_score", stats.health_score,
+           "Local health score as defined by memberlist. 0 is healthy; higher is worse.");
+  sink.add("starling_hosted_members", stats.hosted,
+           "Number of members hosted by this agent, including the local member.");
+  sink.add("starling_streams", stats.streams, "Number of open TCP streams to peers.");
 }
 
 // Returns the fields of /proc/self/stat after the process name, which may contain any character.
@@ -177,166 +145,69 @@ std::string exporter_name(std::string_view name) {
 
 }  // namespace
 
-void append_series(std::string& page, std::string_view name, std::string_view type,
-                   std::string_view help) {
-  fmt::format_to(std::back_inserter(page), "# HELP {0} {2}\n# TYPE {0} {1}\n", name, type, help);
+void collect_engine(MetricSink& sink, const starling::Stats& stats) {
+  collect_state(sink, stats);
+  collect_counters(sink, stats.counters);
 }
 
-void append_scalar(std::string& page, std::string_view name, std::string_view type,
-                   std::string_view help, double value) {
-  append_series(page, name, type, help);
-  fmt::format_to(std::back_inserter(page), "{} {}\n", name, value);
-}
-
-std::string label_value(std::string_view text) {
-  std::string value;
-  for (const char character : text) {
-    if (character == '"' || character == '\\') value += '\\';
-    if (character == '\n') {
-      value += "\\n";
-    } else {
-      value += character;
-    }
+void collect_changes(MetricSink& sink, const MemberChanges& changes) {
+  sink.family("starling_member_changes_total", "Member events seen by this agent, by type.");
+  for (std::size_t i = 0; i < changes.times.size(); ++i) {
+    const std::string_view name = to_text(static_cast<MemberEventKind>(i));
+    sink.sample({{"change", name.substr(name.find('-') + 1)}}, changes.times[i]);
   }
-  return value;
 }
 
-std::string untrusted_label_value(std::string_view text) {
-  const std::string quoted = go_quote(text);
-  return label_value(std::string_view(quoted).substr(1, quoted.size() - 2));
+void collect_incidents(MetricSink& sink, std::span<const incidents::Incident> open) {
+  sink.family("starling_incident",
+              "An open incident, by kind, subject and severity. The value is always 1.");
+  for (const incidents::Incident& one : open)
+    sink.sample({{"kind", one.kind}, {"subject", one.subject}, {"severity", one.severity()}}, 1);
 }
 
-std::string metrics_page(const starling::Stats& stats, const MemberChanges& changes,
-                         const MetricsProperties& facts) {
-  std::string page;
-  append_series(page, "starling_info", "gauge",
-                "Version and configuration of this agent, as labels. The value is always 1.");
-  fmt::format_to(std::back_inserter(page),
-                 "starling_info{{version=\"{}\",io=\"{}\",shards=\"{}\",encrypted=\"{}\"}} 1\n",
-                 label_value(facts.version), label_value(facts.io), facts.shards, stats.encrypted);
-  append_state(page, stats, changes);
-  append_scalar(page, "starling_members_max", "gauge",
-                "Capacity of the member table, set by -members-max.",
-                static_cast<double>(facts.members_max));
-  append_scalar(page, "starling_memory_reserved_bytes", "gauge",
-                "Virtual memory reserved by the engine. Untouched pages use no physical memory.",
-                static_cast<double>(facts.memory_reserved));
-  append_counters(page, stats.counters);
-  return page;
-}
-
-std::string incident_metrics(std::span<const incidents::Incident> open) {
-  std::string page;
-  append_series(page, "starling_incident", "gauge",
-                "An open incident, by kind, subject and severity. The value is always 1.");
-  for (const incidents::Incident& one : open) {
-    page += fmt::format("starling_incident{{kind=\"{}\",subject=\"{}\",severity=\"{}\"}} 1\n",
-                        untrusted_label_value(one.kind), untrusted_label_value(one.subject),
-                        one.severity());
-  }
-  return page;
-}
-
-std::string missed_event_metrics(const MissedEvents& missed) {
-  std::string page;
-  append_scalar(page, "starling_stream_events_missed_total", "counter",
-                "Events and log lines that an RPC or HTTP client missed because it was too slow.",
-                static_cast<double>(missed.by_streams));
-  append_scalar(page, "starling_handler_events_dropped_total", "counter",
-                "Handler runs that were skipped because the handler's backlog was full, or because "
-                "an ordered event's name was too long for the environment.",
-                static_cast<double>(missed.by_handlers));
-  return page;
-}
-
-std::string transport_metrics(const io::TransportStats& stats) {
-  std::string page;
-  for (const TransportStatistic& each : transport_statistics()) {
-    append_scalar(page, fmt::format("starling_{}_total", each.name), "counter", each.help,
-                  static_cast<double>(stats.*each.field));
-  }
-  append_scalar(page, "starling_transport_link_up", "gauge",
-                "0 if the link of the DPDK device is down, otherwise 1.", stats.link_up ? 1 : 0);
-  return page;
-}
-
-std::string cell_metrics(Tags stats) {
-  std::string page;
-  if (stats.empty()) return page;
-  family(page, "starling_cell_info", "cell", "gauge",
-         "The cell of this agent, as a label. The value is always 1. Only with -cell.")
-      .with(label_value(stats["cell"]), 1);
-  stats["cell_bridge"] = std::to_string(stats["cell_bridge"] == "true" ? 1 : 0);
-  const auto add = [&](const std::string& name, const std::string& help) {
-    append_series(page, name, "gauge", help + " Only with -cell.");
-    fmt::format_to(std::back_inserter(page), "{} {}\n", name,
-                   stats[name.substr(name.find('_') + 1)]);
-  };
-  add("starling_cell_bridge", "1 if this agent is a bridge of its cell, otherwise 0.");
-  add("starling_backbone_members",
-      "Number of live backbone members, or 0 if this agent is not one.");
-  add("starling_directories", "Number of directories to which this agent can send lookups.");
-  add("starling_members_stored", "Number of members that this agent stores, from all cells.");
-  return page;
-}
-
-std::string process_metrics() {
-  std::string page;
+void collect_process(MetricSink& sink) {
   const std::vector<std::string> fields = process_fields();
   // Indexes of utime and stime (in clock ticks), starttime, and rss (in pages).
   constexpr std::size_t user = 11, system = 12, start = 19, resident = 21;
-  if (fields.size() <= resident) return page;
+  if (fields.size() <= resident) return;
   const auto number = [&](std::size_t field) {
     return std::strtod(fields[field].c_str(), nullptr);
   };
   const auto ticks = static_cast<double>(sysconf(_SC_CLK_TCK));
-  append_scalar(page, "process_cpu_seconds_total", "counter",
-                "Total user and system CPU time spent in seconds.",
-                (number(user) + number(system)) / ticks);
-  append_scalar(page, "process_resident_memory_bytes", "gauge", "Resident memory size in bytes.",
-                number(resident) * static_cast<double>(sysconf(_SC_PAGESIZE)));
+  sink.add("process_cpu_seconds_total", (number(user) + number(system)) / ticks,
+           "Total user and system CPU time spent in seconds.");
+  sink.add("process_resident_memory_bytes",
+           number(resident) * static_cast<double>(sysconf(_SC_PAGESIZE)),
+           "Resident memory size in bytes.");
   if (const auto boot = boot_time()) {
-    append_series(page, "process_start_time_seconds", "gauge",
-                  "Start time of the process in seconds since the Unix epoch.");
-    fmt::format_to(std::back_inserter(page), "process_start_time_seconds {:.2f}\n",
-                   *boot + number(start) / ticks);
+    sink.add("process_start_time_seconds", *boot + number(start) / ticks,
+             "Start time of the process in seconds since the Unix epoch.");
   }
   std::error_code error;
   const std::filesystem::directory_iterator files("/proc/self/fd", error);
   if (!error) {
-    append_scalar(page, "process_open_fds", "gauge", "Number of open file descriptors.",
-                  static_cast<double>(std::distance(begin(files), end(files))));
+    sink.add("process_open_fds", std::distance(begin(files), end(files)),
+             "Number of open file descriptors.");
   }
-  return page;
 }
 
 std::string serf_metrics_page(const Metrics& metrics) {
-  std::string page;
+  MetricSink sink;
   metrics.visit_totals([&](const Metrics::Total& total) {
     const std::string name = exporter_name(total.name);
     constexpr std::string_view help = "Serf-compatible metric, also sent to statsd if configured.";
     switch (total.kind) {
       case Metrics::Total::Kind::counter:
-        return append_scalar(page, name, "counter", help, total.value.sum);
+        return void(sink.family(name, help, "counter").sample({}, total.value.sum));
       case Metrics::Total::Kind::gauge:
-        return append_scalar(page, name, "gauge", help, total.value.sum);
+        return void(sink.family(name, help, "gauge").sample({}, total.value.sum));
       case Metrics::Total::Kind::sample:
         // Samples are sent as milliseconds whatever their real unit, and the statsd exporter
         // converts them to seconds.
-        append_series(page, name, "summary", help);
-        fmt::format_to(std::back_inserter(page), "{0}_sum {1}\n{0}_count {2}\n", name,
-                       total.value.sum / 1000, total.value.times);
-        return;
+        return sink.summary(name, total.value.sum / 1000, total.value.times, help);
     }
   });
-  return page;
-}
-
-std::string policy_metrics(std::uint64_t denied) {
-  std::string page;
-  append_series(page, "starling_commands_denied_total", "counter",
-                "Commands, KV entries and sequencer tags that the policy has denied.");
-  return page + fmt::format("starling_commands_denied_total {}\n", denied);
+  return sink.page();
 }
 
 }  // namespace starling::agent

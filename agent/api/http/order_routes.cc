@@ -16,14 +16,11 @@ namespace {
 
 constexpr std::size_t follow_chunk_bytes = 32U << 10;
 
-// Returns an error unless each query parameter is one of `texts`, or is one of `flags` with the
-// value true or false. An ignored parameter could disable deduplication or move a cursor unnoticed.
+// Returns an error unless each of `flags` that is present has the value true or false.
 std::string parameter_error(const HttpRequest& request,
-                            std::initializer_list<std::string_view> texts,
                             std::initializer_list<std::string_view> flags) {
   for (const auto& [key, value] : request.arguments) {
-    if (std::ranges::count(texts, key) > 0) continue;
-    if (std::ranges::count(flags, key) == 0) return "unknown parameter " + go_quote(key);
+    if (std::ranges::count(flags, key) == 0) continue;
     if (value != "true" && value != "false") return fmt::format("'{}' is not true or false", key);
   }
   return "";
@@ -63,9 +60,7 @@ void when_ordering_has_space(Backend& backend, const HttpRequest& request, const
 }
 
 void publish_request(order::Ordering& ordering, const HttpRequest& request, const HttpDone& done) {
-  const std::string error =
-      parameter_error(request, {"name", "topic", "order", "client_id", "timeout"},
-                      {"fallback", "optimistic", "starling_only"});
+  const std::string error = parameter_error(request, {"fallback", "optimistic", "starling_only"});
   if (!error.empty()) return done(http_error(400, error));
   if (request.argument("name").empty()) return done(http_error(400, "'name' is missing"));
   const std::string_view timeout_text = request.argument("timeout");
@@ -195,8 +190,7 @@ class FollowBody : public HttpBody {
 };
 
 std::expected<order::Subscription, std::string> subscription_in(const HttpRequest& request) {
-  const std::string error =
-      parameter_error(request, {"topic", "after", "consumer"}, {"optimistic", "total_only"});
+  const std::string error = parameter_error(request, {"optimistic", "total_only"});
   if (!error.empty()) return std::unexpected(error);
   // A reconnecting EventSource repeats its URL, so the header has priority.
   const std::string_view after =
@@ -216,38 +210,23 @@ void add_order_routes(HttpRoutes& routes, Backend& backend, EventLoop& loop) {
       when_ordering_has_space(backend, request, done, handler);
     };
   };
-  routes.add({.method = "POST",
-              .path = "/v1/publish",
-              .description = "Publishes an ordered event. The body is its payload.",
-              .raw_body = true,
-              .body_bytes_max = sequenced_bytes_max,
-              .handler = writer(&publish_request)});
-  routes.add({.method = "GET",
-              .path = "/v1/follow",
-              .description = "Streams ordered events from a cursor, as server-sent events.",
-              .handler = [&backend, &loop, place = std::make_shared<bool>()](
-                             const HttpRequest& request, const HttpDone& done) {
-                if (place.use_count() > http_followers_max) {
-                  return done(http_busy("too many followers"));
-                }
-                auto subscription = subscription_in(request);
-                if (!subscription) return done(http_error(400, subscription.error()));
-                auto body = std::make_unique<FollowBody>(loop, place);
-                const auto subscribed =
-                    body->subscribe(backend.ordering(), std::move(*subscription));
-                if (!subscribed) return done(http_error(400, subscribed.error()));
-                done({.body = std::string(EventStreams::preamble),
-                      .type = EventStreams::content_type,
-                      .rest = std::move(body)});
-              }});
-  routes.add({.method = "PUT",
-              .path = "/v1/consumers/NAME",
-              .description = "Commits the cursor in the body for a named consumer.",
-              .handler = writer(&commit_request)});
-  routes.add({.method = "DELETE",
-              .path = "/v1/consumers/NAME",
-              .description = "Deletes a named consumer.",
-              .handler = writer(&commit_request)});
+  routes.serve("POST /v1/publish", writer(&publish_request));
+  routes.serve("GET /v1/follow", [&backend, &loop, place = std::make_shared<bool>()](
+                                     const HttpRequest& request, const HttpDone& done) {
+    if (place.use_count() > http_followers_max) {
+      return done(http_busy("too many followers"));
+    }
+    auto subscription = subscription_in(request);
+    if (!subscription) return done(http_error(400, subscription.error()));
+    auto body = std::make_unique<FollowBody>(loop, place);
+    const auto subscribed = body->subscribe(backend.ordering(), std::move(*subscription));
+    if (!subscribed) return done(http_error(400, subscribed.error()));
+    done({.body = std::string(EventStreams::preamble),
+          .type = EventStreams::content_type,
+          .rest = std::move(body)});
+  });
+  routes.serve("PUT /v1/consumers/NAME", writer(&commit_request));
+  routes.serve("DELETE /v1/consumers/NAME", writer(&commit_request));
 }
 
 }  // namespace starling::agent

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "agent/api/operations.h"
 #include "agent/base/member_names.h"
 #include "node/member/base/go_text.h"
 #include "wire/base/check.h"
@@ -24,6 +25,30 @@ std::optional<std::string_view> match_path(std::string_view pattern, std::string
 }
 
 }  // namespace
+
+void HttpRoutes::serve(std::string_view operation, HttpHandler handler) {
+  const Operation* const row = http_operation(operation);
+  CHECK(row != nullptr);
+  std::vector<std::string> known = split(row->parameters, ' ');
+  if (row->privilege == Privilege::read) known.emplace_back("scope");
+  // An ignored parameter could widen a filter, disable deduplication or move a cursor unnoticed.
+  const HttpHandler checked = [known, handler](const HttpRequest& request, const HttpDone& done) {
+    for (const auto& [key, value] : request.arguments) {
+      if (!key.empty() && std::ranges::count(known, key) == 0)
+        return done(http_error(400, "unknown parameter " + go_quote(key)));
+    }
+    handler(request, done);
+  };
+  const std::size_t space = row->http.find(' ');
+  add({.method = row->http.substr(0, space),
+       .path = row->http.substr(space + 1),
+       .description = row->summary,
+       .privilege = row->privilege,
+       .admin_parameter = row->admin_parameter,
+       .raw_body = row->raw_body,
+       .body_bytes_max = row->body_bytes_max,
+       .handler = row->http.contains("/v1/") ? checked : handler});
+}
 
 void HttpRoutes::add(HttpRoute route) {
   CHECK(!route.raw_body || route.privilege == Privilege::admin);
@@ -53,7 +78,7 @@ void HttpRoutes::add_index() {
     }
     done({.body = body + "\n]}\n"});
   };
-  add({.method = "GET", .path = "/v1/", .description = "Lists these routes.", .handler = list});
+  serve("GET /v1/", list);
 }
 
 }  // namespace starling::agent

@@ -489,7 +489,7 @@ void HttpServer::Impl::dispatch(Exchange& exchange) {
 void HttpServer::Impl::admit(Exchange& exchange, const HttpRoute& route) {
   Privilege required = route.privilege;
   for (const auto& [key, value] : exchange.request.arguments) {
-    required = std::max(required, listed_privilege(route.path, key).value_or(required));
+    if (!key.empty() && key == route.admin_parameter) required = Privilege::admin;
   }
   const auto handle = [&route, required](Exchange& one) {
     one.authorized = required != Privilege::none;

@@ -194,11 +194,23 @@ struct LeftOutWhenZero : ByType {
   static bool left_out(std::integral auto value) { return value == 0; }
 };
 
+// A field's name and description in HTTP bodies; see agent/api/http/json_form.h.
+struct JsonName {
+  std::string_view name = {}, help = {};
+  bool required = false;
+};
+
 template <class Get, class Codec>
 struct Field {
   std::string_view key;  // a literal
   Get get;               // a member pointer, or a callable that takes the message
   Codec codec;
+  JsonName in_json = {};
+
+  constexpr Field json(std::string_view name, std::string_view help) const {
+    return {key, get, codec, {name, help}};
+  }
+  constexpr Field required() const { return {key, get, codec, {in_json.name, in_json.help, true}}; }
 };
 template <class Get, class Codec = ByType>
 constexpr Field<Get, Codec> field(std::string_view key, Get get, Codec codec = {}) {
@@ -288,10 +300,22 @@ Decoded<Message> decode_as(Bytes value) {
   }
   return message;
 }
+// A type without fields stands for an absent body.
 template <RpcMessage Message>
 void append(std::string& out, const Message& message) {
   RpcWriter writer(out);
-  write_value(writer, message);
+  if constexpr (!std::is_empty_v<Message>) write_value(writer, message);
 }
+
+struct NoBody {};
+template <>
+inline constexpr auto form_of<NoBody> = form("");
+
+// The type that a request names as its Response, or NoBody.
+template <class Request>
+typename Request::Response response_type(Request*);
+NoBody response_type(void*);
+template <class Request>
+using ResponseOf = decltype(response_type(static_cast<Request*>(nullptr)));
 
 }  // namespace starling::agent

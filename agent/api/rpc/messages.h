@@ -7,18 +7,9 @@
 // ValueScanner, and are as lenient as Go's. Member lists can be long, so they are encoded one
 // member at a time and decoded by MembersDecoder (members_decoder.h).
 //
-// These commands are starling extensions, which a Serf agent rejects with "Unsupported command":
-//   host-member    {"Name", "Tags", "Advertise"}     responds once the member is alive locally;
-//                                                    with "Pid", it fails when that process exits
-//   check-update   {"ID", "Status", "Output"}        reports the result of a TTL check
-//   unhost-member  {"Name"}                          responds once the member has left
-//   member-tags    {"Member", "Tags", "DeleteTags"}  like tags, for one hosted member
-//   hosted         no body                           responds like members
-//   explain        {"Node"}                          responds with an ExplainResponse
-//   trace-event    {"Name", "Sample"}                responds with an EventTrace
-//   kv             {"Op", "Key", "Value", "TTL", "Stale"}  responds with a KvResponse
-//   bench          {"Op", "Run", ...}                responds with a BenchResponse
-//   publish, follow, commit, topics                  ordered events (order_messages.h)
+// The form of a request has the name of its command. agent/api/operation_table.cc lists the
+// commands.
+//
 // A stream of type "kv:PREFIX" receives a KvChange for each current key under the prefix, then one
 // with "Live" once the replica is ready, and one for each later change.
 #pragma once
@@ -75,26 +66,41 @@ inline constexpr auto form_of<AuthRequest> = form("auth", field("AuthKey", &Auth
 
 template <class Request>
 inline constexpr auto form_of_event =
-    form("event", field("Name", &Request::name), field("Payload", &Request::payload, AsBytes{}),
-         field("Coalesce", &Request::coalesce),
+    form("event", field("Name", &Request::name).json("name", "Name of the event.").required(),
+         field("Payload", &Request::payload, AsBytes{}).json("payload", "Payload."),
+         field("Coalesce", &Request::coalesce)
+             .json("coalesce", "Receivers may skip to a newer event of this name."),
          // Serf agents ignore the remaining fields.
-         field("Gossip", &Request::gossip, LeftOutWhenEmpty{}),
-         field("StarlingOnly", &Request::starling_only, LeftOutWhenZero{}),
+         field("Gossip", &Request::gossip, LeftOutWhenEmpty{}).json("gossip", "Stop rule."),
+         field("StarlingOnly", &Request::starling_only, LeftOutWhenZero{})
+             .json("starling_only", "Accept a payload too large for Serf members."),
          field("Benchmark", &Request::benchmark, LeftOutWhenZero{}),
-         field("CellOnly", &Request::cell_only, LeftOutWhenZero{}));
+         field("CellOnly", &Request::cell_only, LeftOutWhenZero{})
+             .json("scope", "'fleet' (the default) or 'cell'."));
 template <>
 inline constexpr auto form_of<EventRequest> = form_of_event<EventRequest>;
 template <>
 inline constexpr auto form_of<EventView> = form_of_event<EventView>;
 
 template <>
-inline constexpr auto form_of<ForceLeaveRequest> = form("force-leave",
-                                                        field("Node", &ForceLeaveRequest::node),
-                                                        field("Prune", &ForceLeaveRequest::prune));
+inline constexpr auto form_of<ForceLeaveRequest> =
+    form("force-leave",
+         field("Node", &ForceLeaveRequest::node)
+             .json("node", "Name of the member. It may be unknown.")
+             .required(),
+         field("Prune", &ForceLeaveRequest::prune).json("prune", "Also remove it from the lists."));
 
 template <>
-inline constexpr auto form_of<JoinRequest> = form("join", field("Existing", &JoinRequest::existing),
-                                                  field("Replay", &JoinRequest::replay));
+inline constexpr auto form_of<JoinRequest> = form(
+    "join", field("Existing", &JoinRequest::existing).json("addresses", "Addresses of members."),
+    field("Replay", &JoinRequest::replay).json("replay", "Also deliver earlier events."));
+
+template <>
+inline constexpr auto form_of<LeaveRequest> = form("leave");
+template <>
+inline constexpr auto form_of<CellsRequest> = form("cells");
+template <>
+inline constexpr auto form_of<IncidentsRequest> = form("incidents");
 
 template <>
 inline constexpr auto form_of<MembersFilteredRequest> = form(
@@ -113,9 +119,10 @@ inline constexpr auto form_of<CellsResponse> = form("cells", field("Cell", &Cell
                                                     field("Cells", &CellsResponse::cells));
 
 template <>
-inline constexpr auto form_of<TagsRequest> = form("tags", field("Tags", &TagsRequest::tags),
-                                                  field("DeleteTags", &TagsRequest::delete_tags,
-                                                        NilWhenEmpty{}));
+inline constexpr auto form_of<TagsRequest> =
+    form("tags", field("Tags", &TagsRequest::tags).json("set", "Tags to set."),
+         field("DeleteTags", &TagsRequest::delete_tags, NilWhenEmpty{})
+             .json("delete", "Keys to delete."));
 
 template <>
 inline constexpr auto form_of<HostMemberRequest> =
@@ -129,13 +136,38 @@ inline constexpr auto form_of<UnhostMemberRequest> =
 
 template <>
 inline constexpr auto form_of<CheckUpdateRequest> = form(
-    "check-update", field("ID", &CheckUpdateRequest::id),
-    field("Status", &CheckUpdateRequest::status), field("Output", &CheckUpdateRequest::output));
+    "check-update",
+    field("ID", &CheckUpdateRequest::id).json("id", "Id of the check or its instance.").required(),
+    field("Status", &CheckUpdateRequest::status)
+        .json("status", "'passing', 'warning' or 'critical'.")
+        .required(),
+    field("Output", &CheckUpdateRequest::output).json("output", "Text for the log."));
 
 template <>
 inline constexpr auto form_of<MemberTagsRequest> = form(
     "member-tags", field("Member", &MemberTagsRequest::member),
     field("Tags", &MemberTagsRequest::tags), field("DeleteTags", &MemberTagsRequest::delete_tags));
+
+template <>
+inline constexpr auto form_of<MaintenanceRequest> = form(
+    "maintenance",
+    field("Service", &MaintenanceRequest::service).json("service", "An id or name. Default: all."),
+    field("Enable", &MaintenanceRequest::enable).json("enable", "Start, or else end.").required(),
+    field("Reason", &MaintenanceRequest::reason).json("reason", "Text that peers see."));
+template <>
+inline constexpr auto form_of<MaintenanceResponse> = form(
+    "maintenance response",
+    field("Instances", &MaintenanceResponse::instances).json("instances", "The selected ids."),
+    field("Remaining", &MaintenanceResponse::remaining)
+        .json("remaining", "The ids that another maintenance covers."),
+    field("Stored", &MaintenanceResponse::stored).json("stored", "A restart keeps the decision."));
+
+template <>
+inline constexpr auto form_of<JoinTokenRequest> = form("join-token",
+                                                       field("Seeds", &JoinTokenRequest::seeds));
+template <>
+inline constexpr auto form_of<JoinTokenResponse> = form("join-token response",
+                                                        field("Token", &JoinTokenResponse::token));
 
 // The body of install-key, use-key and remove-key. list-keys has no body.
 struct KeyRequestBody {
@@ -147,11 +179,16 @@ inline constexpr auto form_of<KeyRequestBody> = form("key request",
 
 template <>
 inline constexpr auto form_of<QueryRequest> = form(
-    "query request", field("FilterNodes", &QueryRequest::nodes, NilWhenEmpty{}),
-    field("FilterTags", &QueryRequest::tags), field("RequestAck", &QueryRequest::want_acks),
-    field("RelayFactor", &QueryRequest::relay_factor), field("Timeout", &QueryRequest::timeout_ns),
-    field("Name", &QueryRequest::name), field("Payload", &QueryRequest::payload, AsBytes{}),
-    field("CellOnly", &QueryRequest::cell_only, LeftOutWhenZero{}));
+    "query request",
+    field("FilterNodes", &QueryRequest::nodes, NilWhenEmpty{}).json("nodes", "Only these members."),
+    field("FilterTags", &QueryRequest::tags).json("tags", "Only members whose tags match."),
+    field("RequestAck", &QueryRequest::want_acks),
+    field("RelayFactor", &QueryRequest::relay_factor),
+    field("Timeout", &QueryRequest::timeout_ns).json("timeout", "A duration such as 5s."),
+    field("Name", &QueryRequest::name).json("name", "Name of the query.").required(),
+    field("Payload", &QueryRequest::payload, AsBytes{}).json("payload", "Payload."),
+    field("CellOnly", &QueryRequest::cell_only, LeftOutWhenZero{})
+        .json("scope", "'fleet' (the default) or 'cell'."));
 
 struct RespondRequest {
   std::uint64_t id = 0;
@@ -270,12 +307,9 @@ inline constexpr auto form_of<ResponseHeader> = form(
 void append_response(std::string& out, std::uint64_t sequence, std::string_view error,
                      std::string_view warning, ErrorCode code = ErrorCode::failed);
 
-struct JoinResponseBody {
-  std::int64_t count = 0;  // number of addresses reached
-};
 template <>
-inline constexpr auto form_of<JoinResponseBody> = form("join response",
-                                                       field("Num", &JoinResponseBody::count));
+inline constexpr auto form_of<JoinResponseBody> = form(
+    "join response", field("Num", &JoinResponseBody::count).json("reached", "Addresses reached."));
 
 template <>
 inline constexpr auto form_of<KeyOutcome> = form("key outcome",

@@ -4,8 +4,6 @@
 #include <array>
 
 #include "agent/api/member_filter.h"
-#include "agent/api/rpc/bench_messages.h"
-#include "agent/api/rpc/explain_messages.h"
 #include "agent/base/event_loop.h"
 #include "node/member/base/go_text.h"
 
@@ -18,8 +16,6 @@ constexpr Duration requests_time_max = std::chrono::milliseconds(5);
 constexpr std::size_t retained_bytes_max = 4U << 20;
 
 // Deduces a command's body type from its handler.
-template <class Request, class Done>
-Request request_of(void (Backend::*)(const Request&, Done));
 template <class Session, class Request>
 Request request_of(void (Session::*)(const Request&));
 
@@ -57,100 +53,50 @@ auto RpcSession::answer() {
   });
 }
 
-struct RpcSession::Command {
-  std::string_view name;
-  bool has_body;
-  void (*run)(RpcSession& session, std::string_view body);
-  bool response_has_body = false;
-
-  constexpr Command answered() const { return {name, has_body, run, true}; }
-  template <void (RpcSession::*method)()>
-  static constexpr Command bare(std::string_view name) {
-    return {name, false, [](RpcSession& session, std::string_view) { (session.*method)(); }};
-  }
-  // For a command with a request body. `method` is a session method, or a backend method whose
-  // response has no body.
-  template <auto method>
-  static constexpr Command with_body(std::string_view name) {
-    return {name, true, [](RpcSession& session, std::string_view body) {
-              decltype(request_of(method)) request;
-              if (!session.read_body(body, request)) return;
-              if constexpr (std::is_invocable_v<decltype(method), RpcSession&, decltype(request)>) {
-                (session.*method)(request);
-              } else {
-                (session.backend_.*method)(request, session.begin());
-              }
-            }};
-  }
-  // For a backend method whose response has a body.
-  template <auto method>
-  static constexpr Command with_answer(std::string_view name) {
-    return {name, true,
-            [](RpcSession& session, std::string_view body) {
-              decltype(request_of(method)) request;
-              if (!session.read_body(body, request)) return;
-              (session.backend_.*method)(request, session.answer());
-            },
-            true};
-  }
-};
-
-std::span<const RpcSession::Command> RpcSession::all_commands() {
-  static constexpr std::array<Command, 36> commands{{
-      Command::with_body<&RpcSession::handshake>("handshake"),
-      Command::with_body<&RpcSession::auth>("auth"),
-      {"event", true, [](RpcSession& session, std::string_view body) { session.event(body); }},
-      Command::with_body<&Backend::force_leave>("force-leave"),
-      Command::with_body<&RpcSession::join>("join").answered(),
-      Command::bare<&RpcSession::members>("members").answered(),
-      Command::with_body<&RpcSession::members_filtered>("members-filtered").answered(),
-      Command::with_body<&RpcSession::query>("query"),
-      Command::with_body<&RpcSession::respond_to_query>("respond"),
-      Command::with_body<&RpcSession::stream>("stream"),
-      Command::with_body<&RpcSession::follow>("follow"),
-      Command::with_body<&RpcSession::publish_ordered>("publish").answered(),
-      Command::with_body<&RpcSession::commit>("commit"),
-      Command::with_body<&RpcSession::topics>("topics").answered(),
-      Command::with_body<&RpcSession::monitor>("monitor"),
-      Command::with_body<&RpcSession::stop>("stop"),
-      Command::bare<&RpcSession::leave>("leave"),
-      Command::with_body<&Backend::change_tags>("tags"),
-      Command::with_body<&Backend::host_member>("host-member"),
-      Command::with_body<&Backend::update_check>("check-update"),
-      Command::with_body<&Backend::unhost_member>("unhost-member"),
-      Command::with_body<&Backend::change_member_tags>("member-tags"),
-      Command::bare<&RpcSession::cells>("cells").answered(),
-      Command::bare<&RpcSession::list_incidents>("incidents").answered(),
-      Command::bare<&RpcSession::hosted>("hosted").answered(),
-      Command::with_body<&RpcSession::change_keys>("install-key").answered(),
-      Command::with_body<&RpcSession::change_keys>("use-key").answered(),
-      Command::with_body<&RpcSession::change_keys>("remove-key").answered(),
-      Command::bare<&RpcSession::list_keys>("list-keys").answered(),
-      Command::with_body<&RpcSession::list_keys_signed>("list-keys-signed").answered(),
-      Command::bare<&RpcSession::stats>("stats").answered(),
-      Command::with_body<&RpcSession::coordinate>("get-coordinate").answered(),
-      Command::with_answer<&Backend::explain>("explain"),
-      Command::with_answer<&Backend::trace_event>("trace-event"),
-      Command::with_body<&RpcSession::kv_request>("kv").answered(),
-      Command::with_answer<&Backend::bench>("bench"),
-  }};
-  return commands;
+template <auto method>
+void RpcSession::run_bare(std::string_view) {
+  (this->*method)();
 }
 
-std::vector<std::string_view> RpcSession::command_names() {
-  std::vector<std::string_view> names;
-  for (const Command& command : all_commands()) names.push_back(command.name);
-  return names;
+template <auto method>
+void RpcSession::run_with_body(std::string_view body) {
+  if (decltype(request_of(method)) request; read_body(body, request)) (this->*method)(request);
 }
 
-void RpcSession::run_command(const Command& command, std::string_view body) {
-  if (authorize("rpc", command.name, command.response_has_body)) command.run(*this, body);
-}
-
-const RpcSession::Command* RpcSession::command_named(std::string_view name) {
-  const std::span<const Command> commands = all_commands();
-  const auto at = std::ranges::find(commands, name, &Command::name);
-  return at == commands.end() ? nullptr : &*at;
+void RpcSession::run_command(const Operation& command, std::string_view body) {
+  static const std::map<std::string_view, void (RpcSession::*)(std::string_view)> own_handlers{
+      {"event", &RpcSession::event},
+      {"handshake", &RpcSession::run_with_body<&RpcSession::handshake>},
+      {"auth", &RpcSession::run_with_body<&RpcSession::auth>},
+      {"members", &RpcSession::run_bare<&RpcSession::members>},
+      {"members-filtered", &RpcSession::run_with_body<&RpcSession::members_filtered>},
+      {"query", &RpcSession::run_with_body<&RpcSession::query>},
+      {"respond", &RpcSession::run_with_body<&RpcSession::respond_to_query>},
+      {"stream", &RpcSession::run_with_body<&RpcSession::stream>},
+      {"follow", &RpcSession::run_with_body<&RpcSession::follow>},
+      {"publish", &RpcSession::run_with_body<&RpcSession::publish_ordered>},
+      {"commit", &RpcSession::run_with_body<&RpcSession::commit>},
+      {"topics", &RpcSession::run_with_body<&RpcSession::topics>},
+      {"monitor", &RpcSession::run_with_body<&RpcSession::monitor>},
+      {"stop", &RpcSession::run_with_body<&RpcSession::stop>},
+      {"hosted", &RpcSession::run_bare<&RpcSession::hosted>},
+      {"install-key", &RpcSession::run_with_body<&RpcSession::change_keys>},
+      {"use-key", &RpcSession::run_with_body<&RpcSession::change_keys>},
+      {"remove-key", &RpcSession::run_with_body<&RpcSession::change_keys>},
+      {"list-keys", &RpcSession::run_bare<&RpcSession::list_keys>},
+      {"list-keys-signed", &RpcSession::run_with_body<&RpcSession::list_keys_signed>},
+      {"stats", &RpcSession::run_bare<&RpcSession::stats>},
+      {"get-coordinate", &RpcSession::run_with_body<&RpcSession::coordinate>},
+      {"kv", &RpcSession::run_with_body<&RpcSession::kv_request>},
+  };
+  if (!authorize(command.privilege, command.response_has_body)) return;
+  if (command.serve_rpc == nullptr) return (this->*own_handlers.at(command.rpc))(body);
+  const auto done = later([](RpcSession& session, const Error& error, std::string_view response) {
+    session.respond(error.text);
+    session.output_ += response;
+  });
+  if (const auto decoded = command.serve_rpc(backend_, as_bytes(body), done); !decoded)
+    close_invalid(decoded.error());
 }
 
 RpcSession::~RpcSession() {
@@ -240,7 +186,7 @@ bool RpcSession::take_value() {
   scanned_ += *taken;
   if (!within_size_limit() || !scanner_.complete()) return false;
   const std::string_view value = input().substr(0, scanned_);
-  if (const Command* const command = awaits_body_) {
+  if (const Operation* const command = awaits_body_) {
     run_command(*command, value);
     if (!blocked_) awaits_body_ = nullptr;
   } else {
@@ -283,13 +229,13 @@ void RpcSession::on_header(std::string_view value) {
     respond("Authentication required");
     return;
   }
-  const Command* const command = command_named(header_.command);
+  const Operation* const command = rpc_operation(header_.command);
   if (command == nullptr) {
     respond("Unsupported command");
     close("command " + go_quote(header_.command) + " not recognized");
     return;
   }
-  if (command->has_body) {
+  if (command->request_has_body) {
     awaits_body_ = command;
   } else {
     run_command(*command, {});
@@ -335,7 +281,9 @@ void RpcSession::auth(const AuthRequest& request) {
 }
 
 void RpcSession::kv_request(const KvRequest& request) {
-  if (!authorize("kv", request.operation, true)) return;
+  const bool reads =
+      request.operation == "get" || request.operation == "list" || request.operation == "sum";
+  if (!reads && !authorize(Privilege::admin, true)) return;
   backend_.kv(request, later([](RpcSession& session, const KvResponse& body, const Error& error) {
                 append_response(session.output_, session.header_.sequence, error.text, {},
                                 error.code);
@@ -344,29 +292,8 @@ void RpcSession::kv_request(const KvRequest& request) {
               }));
 }
 
-void RpcSession::join(const JoinRequest& request) {
-  backend_.join(request,
-                later([](RpcSession& session, std::size_t count, const std::string& error) {
-                  session.respond(error);
-                  append(session.output_, JoinResponseBody{static_cast<std::int64_t>(count)});
-                }));
-}
-
-void RpcSession::leave() {
-  backend_.log().routine("leave").info("agent.ipc: Graceful leave triggered");
-  backend_.leave(begin());
-}
-
 void RpcSession::change_keys(const KeyRequestBody& request) {
   backend_.change_keys(*key_change_from(header_.command), request.key, answer());
-}
-
-void RpcSession::cells() {
-  backend_.cells(answer());
-}
-
-void RpcSession::list_incidents() {
-  backend_.list_incidents(answer());
 }
 
 void RpcSession::list_keys() {
@@ -542,8 +469,8 @@ bool RpcSession::compare_token(std::string_view key) {
   return correct;
 }
 
-bool RpcSession::authorize(std::string_view kind, std::string_view name, bool response_has_body) {
-  if (privilege() >= required_privilege(kind, name)) return true;
+bool RpcSession::authorize(Privilege required, bool response_has_body) {
+  if (privilege() >= required) return true;
   backend_.log()
       .refused("rpc-permission-denied")
       .warn("agent.ipc: Permission denied: client={} command={}", peer_, header_.command);
@@ -828,7 +755,7 @@ void RpcSession::commit(const CommitRequest& request) {
 }
 
 void RpcSession::topics(const TopicsRequest& request) {
-  if (request.skip && !authorize("topics", "skip", true)) return;
+  if (request.skip && !authorize(Privilege::admin, true)) return;
   const auto response = list_topics(backend_.ordering(), request);
   respond(response ? "" : response.error());
   append(output_, response.value_or(TopicsResponse{}));
@@ -852,7 +779,7 @@ void RpcSession::stream(const StreamRequest& request) {
 }
 
 void RpcSession::follow(const FollowRequest& request) {
-  if (!request.consumer.empty() && !authorize("follow", "consumer", false)) return;
+  if (!request.consumer.empty() && !authorize(Privilege::admin, false)) return;
   auto subscription = subscription_of(request);
   respond(subscription ? streams_.follow(header_.sequence, std::move(*subscription))
                        : subscription.error());

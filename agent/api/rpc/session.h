@@ -36,6 +36,7 @@
 #include "agent/api/access/auth_throttle.h"
 #include "agent/api/access/tokens.h"
 #include "agent/api/backend.h"
+#include "agent/api/operations.h"
 #include "agent/api/rpc/order_messages.h"
 #include "agent/api/rpc/streams.h"
 #include "agent/base/log/log.h"
@@ -117,8 +118,6 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   bool introduced() const { return handshaken_ && privilege() != Privilege::none; }
   // Whether a token that the client has presented is no longer valid.
   bool revoked() const { return access_.tokens.revokes(presented_); }
-  // Returns the names of all RPC commands.
-  static std::vector<std::string_view> command_names();
   // Whether the session is waiting only for the rest of a partially received request.
   bool has_partial_request() const {
     return !busy() && !waits_for_sending_ && (awaits_body_ != nullptr || !input().empty());
@@ -137,7 +136,6 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   const std::string& peer() const { return peer_; }
 
  private:
-  struct Command;
   // The pending `event` requests. The backend may keep this object longer than the session.
   class Events final : public EventSender {
    public:
@@ -170,13 +168,15 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   std::string& record_output() { return listing_ || remote_list_ ? held_back_ : output_; }
   std::string_view input() const { return std::string_view(input_).substr(consumed_); }
   std::size_t buffered() const { return output().size() + held_back_.size(); }
-  static std::span<const Command> all_commands();
-  static const Command* command_named(std::string_view name);
   Privilege privilege() const;
-  // Returns true if the client may run an operation of the privilege table. Otherwise responds with
+  // Returns true if the client has the privilege. Otherwise responds with
   // an error, followed by an empty body if the client expects one.
-  bool authorize(std::string_view kind, std::string_view name, bool response_has_body);
-  void run_command(const Command& command, std::string_view body);
+  bool authorize(Privilege required, bool response_has_body);
+  void run_command(const Operation& command, std::string_view body);
+  template <auto method>
+  void run_bare(std::string_view body);
+  template <auto method>
+  void run_with_body(std::string_view body);
   void process();
   // Handles the next header or body. Returns false if it is incomplete, invalid or has to wait.
   bool take_value();
@@ -231,11 +231,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   // Returns false if the request needs no directory.
   bool begin_remote_list(const MembersFilteredRequest& request);
   void continue_remote_list();
-  void cells();
-  void list_incidents();
   void hosted();
-  void join(const JoinRequest& request);
-  void leave();
   void stream(const StreamRequest& request);
   void follow(const FollowRequest& request);
   void publish_ordered(const PublishRequest& request);
@@ -266,7 +262,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   std::uint64_t commands_uncounted_ = 0;
   std::uint64_t requests_taken_ = 0;
   ValueScanner scanner_;
-  const Command* awaits_body_ = nullptr;  // the command whose body comes next
+  const Operation* awaits_body_ = nullptr;  // the command whose body comes next
   bool processing_ = false;
   bool requests_wait_ = false;  // deferred to the next loop iteration
   bool pending_ = false;

@@ -44,9 +44,9 @@ bool DnsForwarder::needs_directory(const DnsQuestion& question, const Message& l
   if (question.outcome != DnsOutcome::fine || outcome_of(local) == DnsOutcome::refused)
     return false;
   const std::string name = to_lower(question.name);
-  if (name.ends_with(".service." + config_.dns_domain)) {
-    const std::size_t start = name.starts_with('_') && name.contains("._") ? 1 : 0;
-    return !directories_.stores_service(name.substr(start, name.find('.') - start));
+  if (const std::string suffix = ".service." + config_.dns_domain; name.ends_with(suffix)) {
+    const std::string service = service_in_question(name.substr(0, name.size() - suffix.size()));
+    return !directories_.stores_service(service.substr(service.rfind('.') + 1));
   }
   if (name.ends_with(".node." + config_.dns_domain)) return !has_records(local);
   return name.ends_with(".arpa") && outcome_of(local) != DnsOutcome::fine;

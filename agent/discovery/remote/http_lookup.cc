@@ -159,7 +159,8 @@ fleet::CallServer::Options http_lookups(Context& context, const HttpRoutes& rout
                                          const std::shared_ptr<fleet::Reply>& reply) {
     auto lookup = read_message<HttpLookup>(message);
     if (!lookup) return reply->finish("invalid request");
-    HttpRequest request = with_topics(std::move(lookup->request), true);
+    HttpRequest request = std::move(lookup->request);
+    if (request.path == stream_route) request = with_topics(std::move(request), true);
     request.method = "GET";
     const HttpRoutes::Found found = routes.find(request.method, request.path);
     if (found.route == nullptr || !is_directory_route(*found.route))

@@ -4,9 +4,7 @@
 namespace starling::agent {
 
 std::expected<std::string, std::string> render_template(const std::string& /*text*/,
-                                                        const std::string& /*service*/,
-                                                        const std::vector<ServedInstance>&
-                                                        /*instances*/,
+                                                        const ServedServices& /*services*/,
                                                         bool /*stale*/) {
   return std::unexpected("this starling was built without templates (libkainjow-mustache-dev)");
 }

@@ -1,9 +1,9 @@
 // Replaces a program's configuration file, and restores the old one if validation fails.
 //
 // The new content is written next to the file and renamed over it atomically, with the same mode
-// and owner. The old file is kept under a hidden name until all commands have succeeded, so that
-// the next call can recover from an interrupted one. Blocks while the commands run. The calling
-// thread must block SIGPIPE.
+// and owner; a mount point is overwritten. The old file is kept under a hidden name until the check
+// has passed, so that the next call can recover from an interrupted one. Blocks while the commands
+// run. The calling thread must block SIGPIPE.
 #pragma once
 
 #include <cstdint>
@@ -19,6 +19,7 @@ struct FileSwap {
   std::string check;   // command that fails if the file is invalid; empty: none
   std::string reload;  // command that makes the program load the file; empty: none
   Duration command_time_max = std::chrono::seconds(30);
+  bool reload_pending = false;  // run the commands even if the content is unchanged
 };
 enum class Swapped : std::uint8_t {
   unchanged,  // the file already has this content; no command was run

@@ -23,15 +23,19 @@ struct ServedInstance {
   std::uint16_t port = 0;  // 0: unspecified, and absent in templates
   Tags tags;
   std::string id = {};  // unique within the member
+  std::vector<std::string> service_tags = {};
+  Tags meta = {};
   friend auto operator<=>(const ServedInstance&, const ServedInstance&) = default;
 };
 
-// The template can use `service`, `count`, `stale` and `instances`. Each instance has `name`, `id`,
-// `address`, `port`, `tags` (such as tags.svc_web or tags.zone) and `last`, which is true for the
-// final instance. Returns an error if the template is invalid.
-std::expected<std::string, std::string> render_template(
-    const std::string& text, const std::string& service,
-    const std::vector<ServedInstance>& instances, bool stale = false);
+// The instances of each service, by name.
+using ServedServices = std::map<std::string, std::vector<ServedInstance>>;
+
+// docs/guides/service-discovery.md lists the names that a template can use. Returns an error if the
+// template is invalid or has any other name, even in a section that is not rendered.
+std::expected<std::string, std::string> render_template(const std::string& text,
+                                                        const ServedServices& services,
+                                                        bool stale = false);
 
 std::string sanitize_for_template(std::string_view text);
 

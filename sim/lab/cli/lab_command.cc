@@ -28,8 +28,6 @@ int run_lab(std::span<const std::string> arguments, Console& console) {
   format.define(flags);
   const auto positional = parse_flags(flags, arguments, lab_help(), console);
   if (!positional) return positional.error();
-  if (!positional->empty()) return refuse("lab takes no arguments", lab_help(), console);
-  if (const auto error = format.validate()) return console.fail(*error);
   const auto options = values.finish();
   if (!options) return console.fail("Error: " + options.error());
 

@@ -104,5 +104,18 @@ TEST(Flags, UsageListsFlagsInOrder) {
             "  -count                    Number.\n");
 }
 
+TEST(FlagSyntax, ExactSyntaxTakesFlagsAnywhereWithUnits) {
+  FlagSet flags;
+  int size = 0;
+  flags.integer({"size", "", ""}, size);
+  using Words = std::vector<std::string>;
+  const auto parse = [&](const Words& words) { return flags.parse(words, FlagSet::Syntax::exact); };
+  EXPECT_EQ(parse({"a", "-size", "64MiB", "-1", "--", "-size"}).value(),
+            (Words{"a", "-1", "-size"}));
+  EXPECT_EQ(size, 64 << 20);
+  EXPECT_FALSE(parse({"-size=4GiB"}));
+  EXPECT_FALSE(parse({"-size=1k", "-size=2k"}));
+}
+
 }  // namespace
 }  // namespace starling::agent

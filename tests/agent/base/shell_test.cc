@@ -24,8 +24,8 @@ std::string read_to_end(const io::File& file) {
 }
 
 TEST(Shell, ConnectsInputAndOutput) {
-  auto process =
-      start_shell("cat; echo $A >&2; exit 3", {"PATH=/usr/bin:/bin", "A=1", "A=2"}, "in\n");
+  auto process = start_process(in_shell("cat; echo $A >&2; exit 3"),
+                               {"PATH=/usr/bin:/bin", "A=1", "A=2"}, "in\n");
   ASSERT_TRUE(process);
   EXPECT_EQ(read_to_end(process->output), "in\n2\n");
   int status = 0;

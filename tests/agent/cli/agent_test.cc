@@ -6,20 +6,20 @@ namespace starling::agent::cli {
 namespace {
 
 TEST(AgentCommand, UnknownFlagPrintsErrorAndHelp) {
-  const Outcome outcome = run_command(agent_command(), {"-x"});
+  const Outcome outcome = run_command(agent_command(), {"-x"}, true);
   EXPECT_EQ(outcome.status, 1);
   EXPECT_EQ(outcome.err, "flag provided but not defined: -x\n");
   EXPECT_TRUE(outcome.out.starts_with("==> Usage: starling agent [options]\n"));
 }
 
 TEST(AgentCommand, InvalidConfigurationExitsWithError) {
-  const Outcome outcome = run_command(agent_command(), {"-config-file", "/nonexistent"});
+  const Outcome outcome = run_command(agent_command(), {"-config-file", "/nonexistent"}, true);
   EXPECT_EQ(outcome.status, 1);
   EXPECT_EQ(outcome.err, "");
   EXPECT_EQ(outcome.out,
             "==> Error reading '/nonexistent': open /nonexistent: no such file or directory\n");
-  EXPECT_EQ(run_command(agent_command(), {"-profile=x"}).out, "==> Unknown profile: x\n");
-  EXPECT_EQ(run_command(agent_command(), {"-role=web", "-profile=x"}).out,
+  EXPECT_EQ(run_command(agent_command(), {"-profile=x"}, true).out, "==> Unknown profile: x\n");
+  EXPECT_EQ(run_command(agent_command(), {"-role=web", "-profile=x"}, true).out,
             "==> Deprecation warning: 'Role' has been replaced with 'Tags'\n"
             "==> Unknown profile: x\n");
 }

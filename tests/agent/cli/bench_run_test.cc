@@ -14,7 +14,7 @@ class BenchRunOnTwoAgents : public testing::Test {
     leave(a_);
   }
   static void leave(AgentThread& agent) {
-    EXPECT_TRUE(RpcClient::connect(agent.rpc, "").value().leave());
+    EXPECT_TRUE(RpcClient::connect(agent.rpc, "").value().call(LeaveRequest{}));
     agent.finish();
   }
   // The load would last for 50 minutes.

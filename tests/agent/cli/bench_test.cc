@@ -10,7 +10,7 @@ Outcome bench_on_new_agent(const std::vector<std::string>& agent_flags,
   AgentThread agent(agent_flags);
   flags.push_back("-rpc-addr=" + agent.rpc);
   const Outcome outcome = run_command(bench_command(), flags);
-  EXPECT_TRUE(RpcClient::connect(agent.rpc, "").value().leave());
+  EXPECT_TRUE(RpcClient::connect(agent.rpc, "").value().call(LeaveRequest{}));
   agent.finish();
   return outcome;
 }
@@ -30,7 +30,7 @@ TEST(BenchCommand, InvalidFlagsAreRefusedBeforeConnecting) {
       {{"-agent-flag=-x"}, "-agent-flag requires"},
       {{"-local=2", "-senders=1,3"}, "-senders must"},
       {{"-local=2", "-rpc-addr=x"}, "-local and -rpc-addr"},
-      {{"x"}, "Too many"}};
+      {{"x"}, "bench takes no arguments"}};
   for (const auto& [flags, message] : cases) {
     const Outcome outcome = run_command(bench_command(), flags);
     EXPECT_EQ(outcome.status, 1);
@@ -52,7 +52,7 @@ TEST(BenchCommand, AgentWithDisableBenchRefusesRun) {
   const Outcome outcome = bench_on_new_agent({"-node=a", "-disable-bench"}, {});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_EQ(
-      outcome.out,
+      outcome.err,
       "Error running the benchmark: benchmarks are disabled by -disable-bench: member=\"a\"\n");
 }
 

@@ -23,7 +23,7 @@ TEST(CellsCommand, MarksOwnAndUnreachableCells) {
 
 TEST(CellsCommand, FailsWithAgentError) {
   const Outcome outcome = run_cells_against({}, "no bridge");
-  EXPECT_EQ(outcome.out, "Error listing cells: no bridge\n");
+  EXPECT_EQ(outcome.err, "Error listing cells: no bridge\n");
   EXPECT_EQ(outcome.status, 1);
 }
 

@@ -15,7 +15,7 @@ TEST(CheckCommand, SendsFailureAndPrintsAgentError) {
   const Outcome outcome = run_command(
       check_command(), {"jobs", "-fail", "-output=full", "-rpc-addr=" + server.address()});
   EXPECT_EQ(server.received(), expected);
-  EXPECT_EQ(outcome.out, "Error updating check: no TTL check\n");
+  EXPECT_EQ(outcome.err, "Error updating check: no TTL check\n");
   EXPECT_EQ(outcome.status, 1);
 }
 

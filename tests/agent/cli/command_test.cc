@@ -1,7 +1,6 @@
 #include "agent/cli/command.h"
 
 #include <cstdlib>
-#include <filesystem>
 #include <sstream>
 
 #include <gtest/gtest.h>
@@ -12,8 +11,7 @@ namespace {
 TEST(RpcFlags, DefaultsComeFromEnvironment) {
   unsetenv("SERF_RPC_ADDR");
   unsetenv("SERF_RPC_AUTH");
-  EXPECT_EQ(RpcFlags().address,
-            std::filesystem::exists("/run/starling") ? "/run/starling/rpc" : "127.0.0.1:7373");
+  EXPECT_EQ(RpcFlags().address, "");
   EXPECT_EQ(RpcFlags().token, "");
   setenv("SERF_RPC_ADDR", "127.0.0.1:1", 1);
   setenv("SERF_RPC_AUTH", "secret", 1);
@@ -23,21 +21,21 @@ TEST(RpcFlags, DefaultsComeFromEnvironment) {
   unsetenv("SERF_RPC_AUTH");
 }
 
-TEST(ParseFlags, PrintsErrorToStderrAndHelpToStdout) {
+TEST(ParseFlags, PrintsErrorToStderrAndHelpToStdoutAsSerf) {
   std::ostringstream out;
   std::ostringstream err;
-  Console console{.out = out, .err = err};
+  Console console{.out = out, .err = err, .as_serf = true};
   FlagSet flags;
   const std::vector<std::string> arguments{"-x"};
-  EXPECT_EQ(parse_flags(flags, arguments, "the help", console).error(), 1);
+  EXPECT_EQ(parse_flags(flags, arguments, {.text = "the help"}, console).error(), 1);
   EXPECT_EQ(err.str(), "flag provided but not defined: -x\n");
   EXPECT_EQ(out.str(), "the help\n");
 }
 
-TEST(UsageError, PrintsMessageThenHelp) {
+TEST(UsageError, PrintsMessageThenHelpAsSerf) {
   std::ostringstream out;
-  Console console{.out = out, .err = out};
-  EXPECT_EQ(refuse("No name.", "the help", console), 1);
+  Console console{.out = out, .err = out, .as_serf = true};
+  EXPECT_EQ(refuse("No name.", {.text = "the help"}, console), 1);
   EXPECT_EQ(out.str(), "No name.\n\nthe help\n");
 }
 

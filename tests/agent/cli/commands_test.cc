@@ -29,24 +29,27 @@ TEST(Commands, MissingOrUnknownCommandPrintsUsageAndExits127) {
     EXPECT_EQ(result.status, 127);
     EXPECT_EQ(result.out, "");
     EXPECT_TRUE(
-        result.err.starts_with("Usage: starling [--version] [--help] <command> [<args>]\n"));
-    EXPECT_EQ(result.err.ends_with("Unknown command \"nonsense\".\n"), !arguments.empty());
+        result.err.starts_with(arguments.empty() ? "Usage: " : "Unknown command \"nonsense\"."));
   }
 }
 
-TEST(Commands, HelpGoesToStderr) {
-  const ProgramResult top = run_with({"--help"});
-  EXPECT_EQ(top.status, 0);
-  EXPECT_NE(top.err.find("    members "), std::string::npos);
-  const ProgramResult members = run_with({"members", "-name", "x", "-h"});
-  EXPECT_EQ(members.status, 0);
-  EXPECT_EQ(members.out, "");
-  EXPECT_TRUE(members.err.starts_with("Usage: starling members [options]\n"));
+TEST(Commands, HelpGoesToStdout) {
+  for (const std::vector<std::string>& arguments :
+       std::vector<std::vector<std::string>>{{"--help"},
+                                             {"help"},
+                                             {"help", "members"},
+                                             {"members", "-name", "x", "-h"},
+                                             {"agent", "-h"}}) {
+    const ProgramResult result = run_with(arguments);
+    EXPECT_EQ(result.status, 0);
+    EXPECT_TRUE(result.out.starts_with("Usage: starling "));
+    EXPECT_LT(std::ranges::count(result.out, '\n'), 70);
+  }
 }
 
-TEST(Commands, VersionFlagAppliesInAnyPosition) {
-  EXPECT_EQ(run_with({"members", "--version"}).out, run_with({"version"}).out);
-  EXPECT_EQ(run_with({"-v"}).status, 0);
+TEST(Commands, VersionFlagDoesNotReplaceACommand) {
+  EXPECT_EQ(run_with({"-v"}).out, run_with({"version"}).out);
+  EXPECT_EQ(run_with({"event", "deploy", "-v"}).status, 1);
 }
 
 TEST(Commands, RejectsFlagsBeforeCommandName) {
@@ -68,22 +71,23 @@ TEST(Commands, AreSortedAndHaveHelp) {
 
 TEST(Commands, KvValueMayLookLikeAFlag) {
   for (const char* const value : {"-v", "-h", "-1"}) {
-    const ProgramResult result = run_with({"kv", "set", "options", value, "-rpc-addr=127.0.0.1:1"});
-    EXPECT_TRUE(result.out.contains("dial tcp 127.0.0.1:1:")) << result.out;
+    const ProgramResult result =
+        run_with({"kv", "set", "options", "-rpc-addr=127.0.0.1:1", "--", value});
+    EXPECT_TRUE(result.err.contains("dial tcp 127.0.0.1:1:")) << result.err;
   }
-  EXPECT_EQ(run_with({"kv", "set", "-h"}).status, 0);
+  EXPECT_EQ(run_with({"kv", "set", "key", "-h"}).status, 1);
 }
 
 TEST(Commands, KvFlagsAreNotParsedAsKeys) {
   const ProgramResult result = run_with({"kv", "-rpc-addr=127.0.0.1:1", "list", "-format=json"});
-  EXPECT_TRUE(result.out.starts_with("{")) << result.out;
-  EXPECT_TRUE(run_with({"kv", "set", "-rpc-addr=127.0.0.1:1", "a"}).out.starts_with("Too few"));
+  EXPECT_TRUE(result.err.starts_with("{")) << result.err;
+  EXPECT_TRUE(run_with({"kv", "set", "-rpc-addr=127.0.0.1:1", "a"}).err.starts_with("Too few"));
 }
 
 TEST(Commands, LeaveRejectsAName) {
   const ProgramResult result = run_with({"leave", "-rpc-addr=127.0.0.1:1", "web-1"});
   EXPECT_EQ(result.status, 1);
-  EXPECT_TRUE(result.out.starts_with("leave takes no name")) << result.out;
+  EXPECT_TRUE(result.err.starts_with("leave takes no arguments")) << result.err;
 }
 
 }  // namespace

@@ -17,7 +17,7 @@ TEST(CompletionCommand, RequiresOneSupportedShell) {
        std::vector<std::vector<std::string>>{{}, {"csh"}, {"bash", "zsh"}}) {
     const Outcome outcome = run_command(completion_command(), arguments);
     EXPECT_EQ(outcome.status, 1);
-    EXPECT_TRUE(outcome.out.starts_with("A shell must be specified"));
+    EXPECT_TRUE(outcome.err.starts_with("A shell must be specified"));
   }
 }
 

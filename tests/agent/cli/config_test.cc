@@ -10,7 +10,7 @@ TEST(ConfigCommand, AcceptsValidFiles) {
   const std::string file = directory.write("b.txt", R"({"tags":{"x":"y"}})");
   const Outcome outcome = run_command(config_command(), {"check", directory.path(""), file});
   EXPECT_EQ(outcome.status, 0);
-  EXPECT_EQ(outcome.out,
+  EXPECT_EQ(outcome.err + outcome.out,
             "Warning: 'RejoinAfterLeave' enabled without snapshot file\nConfiguration is valid!\n");
 }
 
@@ -20,9 +20,9 @@ TEST(ConfigCommand, ReportsErrorsOfEveryFile) {
   directory.write("b.json", "{\n\n\"protocol\": \"x\"}");
   const Outcome outcome = run_command(config_command(), {"check", directory.path("")});
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_NE(outcome.out.find("a.json:2: \"nod\" is not a key"), std::string::npos) << outcome.out;
-  EXPECT_NE(outcome.out.find("b.json:3: protocol must be a number"), std::string::npos)
-      << outcome.out;
+  EXPECT_NE(outcome.err.find("a.json:2: \"nod\" is not a key"), std::string::npos) << outcome.err;
+  EXPECT_NE(outcome.err.find("b.json:3: protocol must be a number"), std::string::npos)
+      << outcome.err;
 }
 
 TEST(ConfigCommand, RejectsInvalidLogLevel) {
@@ -30,7 +30,7 @@ TEST(ConfigCommand, RejectsInvalidLogLevel) {
   const std::string file = directory.write("a.json", R"({"log_level":"loud"})");
   const Outcome outcome = run_command(config_command(), {"check", file});
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_EQ(outcome.out,
+  EXPECT_EQ(outcome.err,
             "Invalid log level: LOUD. Valid log levels are: [TRACE DEBUG INFO WARN ERR]\n");
 }
 
@@ -50,8 +50,8 @@ TEST(ConfigCommand, RequiresCheckAndAPath) {
   for (const auto& arguments : {std::vector<std::string>{}, {"check"}, {"show", "x"}}) {
     const Outcome outcome = run_command(config_command(), arguments);
     EXPECT_EQ(outcome.status, 1);
-    EXPECT_TRUE(outcome.out.starts_with("The subcommand 'check' and at least one path"))
-        << outcome.out;
+    EXPECT_TRUE(outcome.err.starts_with("The subcommand 'check' and at least one path"))
+        << outcome.err;
   }
 }
 
@@ -77,7 +77,7 @@ TEST(ConfigCommand, ReportsErrorsThatWouldFailStartup) {
   for (const auto& [keys, fault] : cases) {
     const Outcome outcome = checked(keys);
     EXPECT_EQ(outcome.status, 1) << keys;
-    EXPECT_TRUE(outcome.out.contains(fault)) << outcome.out;
+    EXPECT_TRUE(outcome.err.contains(fault)) << outcome.err;
   }
   EXPECT_EQ(checked(R"("rpc_addr": "/run/x", "bind": "[::]", "host_members": "a:3")").status, 0);
 }

@@ -57,8 +57,8 @@ TEST(DecodeCommand, RejectsInvalidArguments) {
   EXPECT_EQ(decode({}).status, 1);
   EXPECT_EQ(decode({"-udp", "00", "-tcp", "00"}).status, 1);
   EXPECT_EQ(decode({"-udp", "0x"}).err, "Error decoding: not hexadecimal\n");
-  EXPECT_TRUE(decode({"-key", "AAAA", "-udp", "00"}).out.starts_with("Invalid key 1: "));
-  EXPECT_TRUE(decode({"-port", "70000", "-udp", "00"}).out.starts_with("Invalid port: 70000"));
+  EXPECT_TRUE(decode({"-key", "AAAA", "-udp", "00"}).err.starts_with("Invalid key 1: "));
+  EXPECT_TRUE(decode({"-port", "70000", "-udp", "00"}).err.starts_with("Invalid port: 70000"));
   EXPECT_TRUE(decode({"-pcap", "/nonexistent"}).err.starts_with("Error reading capture: "));
 }
 

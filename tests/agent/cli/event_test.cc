@@ -22,22 +22,11 @@ TEST(EventCommand, CoalescesOnlyOnRequest) {
 
 TEST(EventCommand, RejectsWrongArgumentCount) {
   EXPECT_TRUE(run_command(event_command(), {})
-                  .out.starts_with("An event name must be specified.\n\nUsage: starling event"));
+                  .err.starts_with("An event name must be specified.\nUsage: starling event"));
   const Outcome outcome = run_command(event_command(), {"a", "b", "c"});
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_TRUE(outcome.out.starts_with(
-      "Too many command line arguments. Only a name and payload must be specified.\n\nUsage: "));
-}
-
-TEST(EventCommand, WarnsIfPayloadLooksLikeAnOption) {
-  const auto warns = [](const char* payload) {
-    return run_command(event_command(), {"-rpc-addr=127.0.0.1:1", "deploy", payload})
-        .err.contains("Options come before the name");
-  };
-  for (const char* payload : {"-order=fifo", "--optimistic"})
-    EXPECT_TRUE(warns(payload)) << payload;
-  for (const char* payload : {"", "-", "--", "-1", "-=", "order"})
-    EXPECT_FALSE(warns(payload)) << payload;
+  EXPECT_TRUE(outcome.err.starts_with(
+      "Too many command line arguments. Only a name and payload must be specified.\nUsage: "));
 }
 
 TEST(EventCommand, PublishesInOrder) {
@@ -55,19 +44,19 @@ TEST(EventCommand, PublishesInOrder) {
   EXPECT_EQ(outcome({"-format=json", "deploy"}).out,
             "{\"event\":\"deploy\",\"order\":\"fifo\",\"topic\":\"web\",\"id\":"
             "\"1766000000123456\",\"duplicate\":false}\n");
-  EXPECT_EQ(run_command(event_command(), {"-topic=web", "deploy"}).out, "-topic requires -order\n");
-  EXPECT_TRUE(outcome({"-id=k", "deploy"}).out.ends_with("require -order=total\n"));
+  EXPECT_EQ(run_command(event_command(), {"-topic=web", "deploy"}).err, "-topic requires -order\n");
+  EXPECT_TRUE(outcome({"-id=k", "deploy"}).err.ends_with("require -order=total\n"));
 }
 
 // The client validates the rule itself, because a Serf agent would not.
 TEST(EventCommand, RejectsInvalidGossipRule) {
   const Outcome unknown = run_command(event_command(), {"-gossip=nonsense", "deploy"});
   EXPECT_EQ(unknown.status, 1);
-  EXPECT_TRUE(unknown.out.starts_with("Unknown gossip rule: nonsense. It must be auto, count, "))
+  EXPECT_TRUE(unknown.err.starts_with("Unknown gossip rule: nonsense. It must be auto, count, "))
       << unknown.out;
   const Outcome number = run_command(event_command(), {"-gossip=decay:2", "deploy"});
   EXPECT_EQ(number.status, 1);
-  EXPECT_TRUE(number.out.starts_with("Invalid number in gossip rule decay:2: "));
+  EXPECT_TRUE(number.err.starts_with("Invalid number in gossip rule decay:2: "));
 }
 
 TEST(EventCommand, PrintsWarningAndHintOnStandardError) {
@@ -84,13 +73,13 @@ TEST(EventCommand, PrintsWarningAndHintOnStandardError) {
   const Outcome refused = outcome(
       {.error = "too large", .sequence = 2, .code = std::to_underlying(ErrorCode::too_large)});
   EXPECT_EQ(refused.status, 1);
-  EXPECT_TRUE(refused.out.contains("-starling-only"));
+  EXPECT_TRUE(refused.err.contains("-starling-only"));
 }
 
 TEST(EventCommand, RejectsUnusableFile) {
-  EXPECT_EQ(run_command(event_command(), {"-file=/nonexistent", "deploy"}).out,
+  EXPECT_EQ(run_command(event_command(), {"-file=/nonexistent", "deploy"}).err,
             "Error reading payload: open /nonexistent: no such file or directory\n");
-  EXPECT_EQ(run_command(event_command(), {"-file=-", "deploy", "v1"}).out,
+  EXPECT_EQ(run_command(event_command(), {"-file=-", "deploy", "v1"}).err,
             "-file cannot be combined with a payload argument\n");
 }
 

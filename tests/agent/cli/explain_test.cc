@@ -97,8 +97,8 @@ TEST(ExplainCommand, JsonOutputHasTypedValues) {
 TEST(ExplainCommand, UnknownNameIsAnError) {
   const Outcome text = explained({}, "unknown member \"x\"", {});
   EXPECT_EQ(text.status, 1);
-  EXPECT_EQ(text.out, "Error explaining x: unknown member \"x\"\n");
-  const Outcome strict = explained({}, "no", {"-strict", "-format=json"});
+  EXPECT_EQ(text.err, "Error explaining x: unknown member \"x\"\n");
+  const Outcome strict = explained({}, "no", {"-format=json"});
   EXPECT_EQ(strict.out, "");
   EXPECT_EQ(strict.err, "{\"error\":\"Error explaining x: no\"}\n");
   EXPECT_EQ(run_command(explain_command(), {}).status, 1);

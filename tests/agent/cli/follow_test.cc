@@ -48,7 +48,7 @@ Outcome followed(const std::string& topic, std::vector<std::string> more = {}) {
 TEST(FollowCommand, PrintsOneLinePerEvent) {
   const Outcome outcome = followed("web");
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_EQ(outcome.out,
+  EXPECT_EQ(outcome.out + outcome.err,
             "16  a  deploy  v\\x1b[1m\n"
             "gap: events after 1-0 up to 1-3 are lost (at most 3)\n"
             "19  b  x  \\xff  (late)\n"
@@ -142,8 +142,8 @@ TEST(FollowCommand, NamedConsumerResumesAfterItsLastLineUntilItIsDeleted) {
 }
 
 TEST(FollowCommand, RejectsInvalidArguments) {
-  EXPECT_TRUE(run_command(follow_command(), {"-after=x"}).out.starts_with("-after: "));
-  EXPECT_TRUE(run_command(follow_command(), {"a", "b"}).out.starts_with("At most one topic can"));
+  EXPECT_TRUE(run_command(follow_command(), {"-after=x"}).err.starts_with("-after: "));
+  EXPECT_TRUE(run_command(follow_command(), {"a", "b"}).err.starts_with("At most one topic can"));
 }
 
 }  // namespace

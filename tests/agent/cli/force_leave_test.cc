@@ -10,10 +10,10 @@ TEST(ForceLeaveCommand, MatchesSerfRecording) {
 TEST(ForceLeaveCommand, RequiresExactlyOneName) {
   const Outcome outcome = run_command(force_leave_command(), {"a", "b"});
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_TRUE(outcome.out.starts_with("A node name must be specified to force leave.\n\nUsage: "));
+  EXPECT_TRUE(outcome.err.starts_with("A node name must be specified to force leave.\nUsage: "));
 }
 
-// Runs force-leave -strict against a server that responds to the handshake, the member list request
+// Runs force-leave against a server that responds to the handshake, the member list request
 // and the force-leave request.
 Outcome force_leave_strict(const std::string& name, const std::vector<std::string>& members) {
   std::string bytes;
@@ -25,7 +25,7 @@ Outcome force_leave_strict(const std::string& name, const std::vector<std::strin
     append(bytes, MemberView{.name = member, .tags = no_tags});
   append(bytes, ResponseHeader{.error = "", .sequence = 3});
   OneShotServer server(bytes, SIZE_MAX);
-  return run_command(force_leave_command(), {"-rpc-addr=" + server.address(), "-strict", name});
+  return run_command(force_leave_command(), {"-rpc-addr=" + server.address(), name});
 }
 
 TEST(ForceLeaveCommand, StrictRejectsUnknownMember) {
@@ -39,8 +39,7 @@ TEST(ForceLeaveCommand, StrictRejectsUnknownMember) {
 }
 
 TEST(ForceLeaveCommand, StrictErrorsGoToStderr) {
-  const Outcome outcome =
-      run_command(force_leave_command(), {"-rpc-addr=127.0.0.1:1", "-strict", "x"});
+  const Outcome outcome = run_command(force_leave_command(), {"-rpc-addr=127.0.0.1:1", "x"});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_EQ(outcome.out, "");
   EXPECT_TRUE(outcome.err.starts_with("Error connecting to starling agent: "));

@@ -44,7 +44,7 @@ TEST(HostCommand, SendsProcessId) {
   EXPECT_EQ(outcome.out, "Hosting web\n");
   EXPECT_EQ(server.received(), expected);
   for (const char* const pid : {"0", "-5"}) {
-    EXPECT_EQ(run_command(host_command(), {"web", "-pid", pid}).out,
+    EXPECT_EQ(run_command(host_command(), {"web", "-pid", pid}).err,
               "Error: -pid must be a positive process ID\n");
   }
 }
@@ -54,7 +54,7 @@ TEST(HostCommand, PrintsAgentError) {
   append(responses, ResponseHeader{.error = "member is already hosted", .sequence = 2});
   OneShotServer server(responses, 1);
   const Outcome outcome = run_command(host_command(), {"gw", "-rpc-addr=" + server.address()});
-  EXPECT_EQ(outcome.out, "Error hosting gw: member is already hosted\n");
+  EXPECT_EQ(outcome.err, "Error hosting gw: member is already hosted\n");
   EXPECT_EQ(outcome.status, 1);
 }
 
@@ -63,9 +63,9 @@ TEST(HostCommand, RejectsInvalidArguments) {
        std::vector<std::vector<std::string>>{{}, {"a", "b"}, {"a", "-tag", "x=y", "b"}}) {
     const Outcome outcome = run_command(host_command(), arguments);
     EXPECT_EQ(outcome.status, 1);
-    EXPECT_TRUE(outcome.out.starts_with("A name must be specified to host.\n\nUsage: "));
+    EXPECT_TRUE(outcome.err.starts_with("A name must be specified to host.\nUsage: "));
   }
-  EXPECT_EQ(run_command(host_command(), {"a", "-tag", "x"}).out, "Error: Invalid tag: 'x'\n");
+  EXPECT_EQ(run_command(host_command(), {"a", "-tag", "x"}).err, "Error: Invalid tag: 'x'\n");
 }
 
 }  // namespace

@@ -34,7 +34,7 @@ TEST(HostedCommand, PrintsTextAndJson) {
 
 TEST(HostedCommand, PrintsAgentError) {
   const Outcome outcome = hosted("Unsupported command", {});
-  EXPECT_EQ(outcome.out, "Error retrieving hosted members: Unsupported command\n");
+  EXPECT_EQ(outcome.err, "Error retrieving hosted members: Unsupported command\n");
   EXPECT_EQ(outcome.status, 1);
 }
 

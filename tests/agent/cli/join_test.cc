@@ -24,11 +24,11 @@ TEST(JoinCommand, PrintsJson) {
   EXPECT_EQ(replayed_with("cli:join", "-format=json").out, "{\"reached\":2}\n");
   const Outcome failed = replayed_with("cli:join_fail", "-format=json");
   EXPECT_EQ(failed.status, 1);
-  EXPECT_TRUE(nlohmann::json::parse(failed.out).contains("error"));
+  EXPECT_TRUE(nlohmann::json::parse(failed.err).contains("error"));
 }
 
 TEST(JoinCommand, StrictErrorsGoToStderr) {
-  const Outcome failed = replayed_with("cli:join_fail", "-strict");
+  const Outcome failed = replayed_with("cli:join_fail", "-format=text");
   EXPECT_EQ(failed.status, 1);
   EXPECT_EQ(failed.out, "");
   EXPECT_TRUE(failed.err.starts_with("Error joining the cluster: "));
@@ -37,8 +37,7 @@ TEST(JoinCommand, StrictErrorsGoToStderr) {
 TEST(JoinCommand, RequiresAnAddress) {
   const Outcome outcome = run_command(join_command(), {});
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_TRUE(
-      outcome.out.starts_with("At least one address to join must be specified.\n\nUsage: "));
+  EXPECT_TRUE(outcome.err.starts_with("At least one address to join must be specified.\nUsage: "));
 }
 
 }  // namespace

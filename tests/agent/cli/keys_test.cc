@@ -30,10 +30,10 @@ TEST(KeysCommand, MatchesSerfRecording) {
 TEST(KeysCommand, RequiresExactlyOneAction) {
   const Outcome two = run_command(keys_command(), {"-list", "-use", "x"});
   EXPECT_EQ(two.status, 1);
-  EXPECT_EQ(two.out, "Only one of -install, -use, -remove, or -list allowed\n");
+  EXPECT_EQ(two.err, "Only one of -install, -use, -remove, or -list allowed\n");
   const Outcome none = run_command(keys_command(), {});
   EXPECT_EQ(none.status, 1);
-  EXPECT_TRUE(none.out.starts_with("Usage: starling keys"));
+  EXPECT_TRUE(none.err.contains("Usage: starling keys"));
 }
 
 }  // namespace

@@ -55,7 +55,7 @@ TEST(KvCommand, ReportsAgentErrors) {
   EXPECT_EQ(outcome.status, 1);
   EXPECT_EQ(outcome.out, "") << "a script would mistake the error for the value";
   EXPECT_EQ(outcome.err, "Error in get: key not found: 'a'\n");
-  EXPECT_EQ(kv({}, "key not found: 'a'", {"delete", "a"}).out,
+  EXPECT_EQ(kv({}, "key not found: 'a'", {"delete", "a"}).err,
             "Error in delete: key not found: 'a'\n");
 }
 
@@ -87,7 +87,8 @@ TEST(KvCommand, WatchRunsUntilAgentExits) {
   const Outcome outcome =
       run_command(kv_command(), {"-rpc-addr=" + server.address(), "watch", "a"});
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_EQ(outcome.out, "set a b 1\nlive\ndelete c\nthe agent has exited or crashed\n");
+  EXPECT_EQ(outcome.out + outcome.err,
+            "set a b 1\nlive\ndelete c\nthe agent has exited or crashed\n");
   EXPECT_EQ(server.received(), requests);
 }
 

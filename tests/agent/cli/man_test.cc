@@ -16,7 +16,7 @@ TEST(ManCommand, PrintsOverviewOrCommandPage) {
 TEST(ManCommand, FailsOnUnknownCommandOrUnwritableDirectory) {
   const Outcome outcome = run_command(man_command(), {"nonsense"});
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_TRUE(outcome.out.starts_with("Unknown command \"nonsense\".\n"));
+  EXPECT_TRUE(outcome.err.starts_with("Unknown command \"nonsense\".\n"));
   EXPECT_EQ(run_command(man_command(), {"-dir=/proc/none"}).status, 1);
 }
 

@@ -1,4 +1,4 @@
-// Tests how every command reports errors: by default (as Serf does), with -strict, and in JSON.
+// Tests how every command reports errors: by default, under the name serf, and in JSON.
 #include <map>
 #include <sstream>
 
@@ -18,10 +18,11 @@ struct SubcommandResult {
   std::string out, err;
 };
 
-SubcommandResult run_subcommand(const std::string& command, ArgumentList arguments) {
+SubcommandResult run_subcommand(const std::string& command, ArgumentList arguments,
+                                bool as_serf = false) {
   arguments.insert(arguments.begin(), command);
   std::ostringstream out, err;
-  Console console{.out = out, .err = err};
+  Console console{.out = out, .err = err, .as_serf = as_serf};
   const int status = run(arguments, console);
   return {status, out.str(), err.str()};
 }
@@ -29,13 +30,34 @@ SubcommandResult run_subcommand(const std::string& command, ArgumentList argumen
 // The commands that connect to an agent, each with the positional arguments that it requires.
 const std::map<std::string, ArgumentList>& rpc_commands() {
   static const std::map<std::string, ArgumentList> all{
-      {"bench", {}},          {"event", {"deploy"}}, {"explain", {"x"}},    {"follow", {}},
-      {"force-leave", {"x"}}, {"host", {"x"}},       {"hosted", {}},        {"info", {}},
-      {"join", {"x"}},        {"keys", {}},          {"kv", {"list"}},      {"leave", {}},
-      {"members", {}},        {"monitor", {}},       {"query", {"uptime"}}, {"reachability", {}},
-      {"rtt", {"x"}},         {"tags", {}},          {"top", {}},           {"topics", {}},
-      {"trace", {}},          {"unhost", {"x"}},     {"check", {"x"}},      {"services", {}},
-      {"cells", {}},          {"status", {}},
+      {"bench", {}},
+      {"event", {"deploy"}},
+      {"explain", {"x"}},
+      {"follow", {}},
+      {"force-leave", {"x"}},
+      {"host", {"x"}},
+      {"hosted", {}},
+      {"info", {}},
+      {"join", {"x"}},
+      {"keys", {}},
+      {"kv", {"list"}},
+      {"leave", {}},
+      {"members", {}},
+      {"monitor", {}},
+      {"query", {"uptime"}},
+      {"reachability", {}},
+      {"rtt", {"x"}},
+      {"tags", {}},
+      {"top", {}},
+      {"topics", {}},
+      {"trace", {}},
+      {"unhost", {"x"}},
+      {"check", {"x"}},
+      {"services", {}},
+      {"cells", {}},
+      {"status", {}},
+      {"token", {}},
+      {"maintenance", {"end"}},
   };
   return all;
 }
@@ -64,96 +86,64 @@ std::string error_in(const std::string& text) {
   return document["error"];
 }
 
-TEST(ErrorOutput, TableListsEveryCommandWithStrictFlag) {
+TEST(ErrorOutput, TableListsEveryCommandThatConnects) {
   for (const Command& command : all_commands()) {
-    const bool strict = std::ranges::any_of(
-        command.help.flags, [](const FlagDescription& flag) { return flag.text.name == "strict"; });
+    const bool connects = std::ranges::any_of(command.help.flags, [](const FlagDescription& flag) {
+      return flag.text.name == "rpc-addr";
+    });
     // render writes a file and has no -format flag.
-    const bool has_rpc_output = strict && command.name != "render";
+    const bool has_rpc_output = connects && command.name != "render" && command.name != "agent";
     EXPECT_EQ(has_rpc_output, rpc_commands().contains(std::string(command.name))) << command.name;
   }
 }
 
 class RpcCommands : public testing::TestWithParam<std::string> {};
 
-TEST_P(RpcCommands, PrintConnectionErrorToStdoutByDefault) {
-  const SubcommandResult plain = run_subcommand(GetParam(), connect_arguments(GetParam(), {}));
-  EXPECT_EQ(plain.status, 1);
-  EXPECT_TRUE(plain.out.starts_with("Error connecting to starling agent: ")) << plain.out;
-  EXPECT_EQ(plain.err, "");
+// Returns the standard error of a command that must fail without other output.
+std::string failure_of(const std::string& command, const ArgumentList& arguments) {
+  const SubcommandResult result = run_subcommand(command, arguments);
+  EXPECT_EQ(result.status, 1);
+  EXPECT_EQ(result.out, "");
+  return result.err;
 }
 
-TEST_P(RpcCommands, PrintConnectionErrorToStderrWithStrict) {
-  const SubcommandResult strict =
-      run_subcommand(GetParam(), connect_arguments(GetParam(), {"-strict"}));
-  EXPECT_EQ(strict.status, 1);
-  EXPECT_EQ(strict.out, "");
-  EXPECT_TRUE(strict.err.starts_with("Error connecting to starling agent: ")) << strict.err;
+TEST_P(RpcCommands, PrintConnectionErrorToStderrExceptAsSerf) {
+  const std::string error = failure_of(GetParam(), connect_arguments(GetParam(), {}));
+  EXPECT_TRUE(error.starts_with("Error connecting to starling agent: ")) << error;
+  const SubcommandResult serf = run_subcommand(GetParam(), connect_arguments(GetParam(), {}), true);
+  const std::string of_serf =
+      " event force-leave info join keys leave members monitor query reachability rtt tags ";
+  EXPECT_EQ(of_serf.contains(' ' + GetParam() + ' ') ? serf.out : serf.err, error);
 }
 
-TEST_P(RpcCommands, PrintConnectionErrorAsJson) {
-  const SubcommandResult json =
-      run_subcommand(GetParam(), connect_arguments(GetParam(), {"-format=json"}));
-  EXPECT_EQ(json.status, 1);
-  EXPECT_TRUE(error_in(json.out).starts_with("Error connecting")) << json.out;
-  EXPECT_EQ(json.err, "");
-  const SubcommandResult strict =
-      run_subcommand(GetParam(), connect_arguments(GetParam(), {"-strict", "-format", "json"}));
-  EXPECT_EQ(strict.status, 1);
-  EXPECT_EQ(strict.out, "");
-  EXPECT_TRUE(error_in(strict.err).starts_with("Error connecting")) << strict.err;
-}
-
-TEST_P(RpcCommands, RejectUnknownFlagInEveryMode) {
-  const SubcommandResult plain = run_subcommand(GetParam(), {"-nonsense"});
-  EXPECT_EQ(plain.status, 1);
-  EXPECT_EQ(plain.err, "flag provided but not defined: -nonsense\n");
-  EXPECT_TRUE(plain.out.starts_with("Usage: starling " + GetParam())) << plain.out;
-  for (const ArgumentList& arguments :
-       {ArgumentList{"-strict", "-nonsense"}, ArgumentList{"-nonsense", "-strict"}}) {
-    const SubcommandResult strict = run_subcommand(GetParam(), arguments);
-    EXPECT_EQ(strict.status, 1);
-    EXPECT_EQ(strict.out, "");
-    EXPECT_TRUE(strict.err.starts_with("flag provided but not defined: -nonsense\nUsage: "));
-  }
-  for (const ArgumentList& arguments :
-       {ArgumentList{"-format=json", "-nonsense"}, ArgumentList{"-nonsense", "-format=json"}}) {
-    const SubcommandResult json = run_subcommand(GetParam(), arguments);
-    EXPECT_EQ(json.status, 1);
-    EXPECT_EQ(error_in(json.out), "flag provided but not defined: -nonsense");
-    EXPECT_EQ(json.err, "");
+TEST_P(RpcCommands, ApplyOrRefuseAFlagInEveryPosition) {
+  const ArgumentList plain = connect_arguments(GetParam(), {});
+  for (std::ptrdiff_t position = 0; position <= std::ssize(plain); ++position) {
+    const auto with = [&](const ArgumentList& flags) {
+      ArgumentList arguments = plain;
+      arguments.insert(arguments.begin() + position, flags.begin(), flags.end());
+      return failure_of(GetParam(), arguments);
+    };
+    EXPECT_TRUE(error_in(with({"-format", "json"})).starts_with("Error connecting"));
+    EXPECT_EQ(with({"-format=yaml"}), "Invalid output format \"yaml\"\n");
+    EXPECT_TRUE(
+        with({"-nonsense"}).starts_with("flag provided but not defined: -nonsense\nUsage: "));
+    EXPECT_EQ(error_in(with({"-nonsense", "-format=json"})),
+              "flag provided but not defined: -nonsense");
   }
 }
 
-TEST_P(RpcCommands, RejectUnknownFormat) {
-  // As in Serf, these commands connect to the agent before they check the format.
-  const ArgumentList connect_first{"hosted", "info", "members", "query"};
-  if (std::ranges::find(connect_first, GetParam()) != connect_first.end()) return;
-  const SubcommandResult plain =
-      run_subcommand(GetParam(), connect_arguments(GetParam(), {"-format=yaml"}));
-  EXPECT_EQ(plain.status, 1);
-  EXPECT_NE(plain.out.find("nvalid output format \"yaml\""), std::string::npos) << plain.out;
-  const SubcommandResult strict =
-      run_subcommand(GetParam(), connect_arguments(GetParam(), {"-strict", "-format=yaml"}));
-  EXPECT_EQ(strict.out, "");
-  EXPECT_NE(strict.err.find("nvalid output format \"yaml\""), std::string::npos) << strict.err;
+TEST_P(RpcCommands, RefuseSurplusArguments) {
+  if (GetParam() == "join") return;  // takes any number
+  EXPECT_TRUE(
+      failure_of(GetParam(), connect_arguments(GetParam(), {"a", "b", "c"})).contains("Usage: "));
 }
 
-TEST_P(RpcCommands, RejectMissingArgumentsInEveryMode) {
-  // no required arguments
+TEST_P(RpcCommands, RefuseMissingArguments) {
   if (rpc_commands().at(GetParam()).empty() && required_flags(GetParam()).empty()) return;
   if (GetParam() == "top") return;  // -count is optional
-  const SubcommandResult plain = run_subcommand(GetParam(), {});
-  EXPECT_EQ(plain.status, 1);
-  EXPECT_NE(plain.out.find("Usage: starling " + GetParam()), std::string::npos) << plain.out;
-  EXPECT_EQ(plain.err, "");
-  const SubcommandResult strict = run_subcommand(GetParam(), {"-strict"});
-  EXPECT_EQ(strict.status, 1);
-  EXPECT_EQ(strict.out, "");
-  EXPECT_EQ(strict.err, plain.out);
-  const SubcommandResult json = run_subcommand(GetParam(), {"-format=json"});
-  EXPECT_EQ(json.status, 1);
-  EXPECT_FALSE(error_in(json.out).starts_with("no error")) << json.out;
+  EXPECT_TRUE(failure_of(GetParam(), {}).contains("Usage: starling " + GetParam()));
+  EXPECT_FALSE(error_in(failure_of(GetParam(), {"-format=json"})).starts_with("no error"));
 }
 
 std::string test_name_of(const std::string& name) {
@@ -169,11 +159,9 @@ std::vector<std::string> names() {
 INSTANTIATE_TEST_SUITE_P(All, RpcCommands, testing::ValuesIn(names()),
                          [](const auto& name) { return test_name_of(name.param); });
 
-TEST(ErrorOutput, FlagAfterEventNameIsThePayload) {
-  const SubcommandResult plain =
-      run_subcommand("event", {"-rpc-addr=127.0.0.1:1", "deploy", "-strict"});
-  EXPECT_TRUE(plain.err.starts_with("Warning: \"-strict\" is the payload.")) << plain.err;
-  EXPECT_TRUE(plain.out.starts_with("Error connecting")) << plain.out;
+TEST(ErrorOutput, FlagAfterEventNameIsThePayloadAsSerf) {
+  const ArgumentList arguments{"-rpc-addr=127.0.0.1:1", "deploy", "-nonsense"};
+  EXPECT_TRUE(run_subcommand("event", arguments, true).out.starts_with("Error connecting"));
 }
 
 }  // namespace

@@ -45,13 +45,13 @@ TEST(MemberPrinter, WritesJsonImmediately) {
   EXPECT_NE(out.str().find("\"name\": \"x\""), std::string::npos);
   EXPECT_EQ(printer.finish(), 0);
   EXPECT_TRUE(out.str().ends_with("    }\n  ]\n}\n"));
-  EXPECT_EQ(print("json", {}).out, "{\n  \"members\": null\n}\n");
+  EXPECT_EQ(print("json", {}).out, "{\"members\": []}\n");
 }
 
 TEST(MemberPrinter, IncompleteJsonListIsValidJson) {
   for (const bool strict : {false, true}) {
     std::ostringstream out, err;
-    Console console{.out = out, .err = err, .strict = strict, .json = true};
+    Console console{.out = out, .err = err, .as_serf = !strict, .json = true};
     MemberPrinter printer(console, "json", false);
     printer.add(member("x"));
     EXPECT_EQ(printer.fail("it is gone"), 1);
@@ -66,7 +66,7 @@ TEST(MemberPrinter, FailureBeforeFirstMemberPrintsOnlyTheError) {
   std::ostringstream out, err;
   Console console{.out = out, .err = err, .json = true};
   EXPECT_EQ(MemberPrinter(console, "json", false).fail("it is gone"), 1);
-  EXPECT_EQ(out.str(), "{\"error\":\"it is gone\"}\n");
+  EXPECT_EQ(err.str(), "{\"error\":\"it is gone\"}\n");
 }
 
 TEST(MemberPrinter, IncompleteColumnsAreDiscarded) {
@@ -75,7 +75,7 @@ TEST(MemberPrinter, IncompleteColumnsAreDiscarded) {
   MemberPrinter printer(console, "text", false);
   printer.add(member("x"));
   EXPECT_EQ(printer.fail("it is gone"), 1);
-  EXPECT_EQ(out.str(), "it is gone\n");
+  EXPECT_EQ(err.str(), "it is gone\n");
 }
 
 TEST(MemberPrinter, RejectsUnknownFormat) {

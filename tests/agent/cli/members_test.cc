@@ -50,10 +50,10 @@ TEST(MembersCommand, ReportsConnectionAndFormatErrors) {
   const nlohmann::json wrong_token = rpc_exchange("cli:auth_wrong");
   EXPECT_EQ(replay(wrong_token, members_command()).out,
             "Error connecting to starling agent: Invalid authentication token\n");
-  EXPECT_EQ(run_command(members_command(), {"-rpc-addr=127.0.0.1:1"}).out,
+  EXPECT_EQ(run_command(members_command(), {"-rpc-addr=127.0.0.1:1"}).err,
             "Error connecting to starling agent: dial tcp 127.0.0.1:1: connect: "
             "connection refused\n");
-  EXPECT_EQ(run_command(members_command(), {"-rpc-addr=bad"}).out,
+  EXPECT_EQ(run_command(members_command(), {"-rpc-addr=bad"}).err,
             "Error connecting to starling agent: dial tcp: address bad: missing port in "
             "address\n");
   nlohmann::json exchange = rpc_exchange("cli:members_none");
@@ -105,7 +105,7 @@ TEST(MembersCommand, IncompleteListExitsWithError) {
 }
 
 TEST(MembersCommand, WatchPrintsChanges) {
-  const Outcome json = run_members_watch({"-format=json", "-strict"});
+  const Outcome json = run_members_watch({"-format=json"});
   EXPECT_EQ(json.status, 1);
   EXPECT_TRUE(json.err.starts_with("{\"error\":\"Error retrieving members: ")) << json.err;
   std::istringstream lines(json.out);

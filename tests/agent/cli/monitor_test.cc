@@ -21,7 +21,7 @@ TEST(MonitorCommand, PrintsLogsAndEventsUntilAgentDisconnects) {
   OneShotServer server(responses, 90);
   const Outcome outcome = run_command(monitor_command(), {"-rpc-addr=" + server.address()});
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_EQ(outcome.out,
+  EXPECT_EQ(outcome.out + outcome.err,
             "Event Info:\n\tCoalesce: false\n\tEvent: \"user\"\n\tLTime: 2\n\tName: \"nn\"\n"
             "\tPayload: []byte{0x79, 0x79}\n"
             "2026/11/23 18:23:27 [INFO] agent: Received event: user-event: nn\n"
@@ -48,7 +48,7 @@ TEST(MonitorCommand, PrintsJson) {
   const Outcome outcome =
       run_command(monitor_command(), {"-rpc-addr=" + server.address(), "-format=json"});
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_EQ(outcome.out,
+  EXPECT_EQ(outcome.out + outcome.err,
             "{\"log\":\"[INFO] a line\"}\n"
             "{\"event\":{\"Coalesce\":true,\"Event\":\"user\",\"LTime\":4,\"Name\":\"x\","
             "\"Payload\":\"what\"}}\n"

@@ -14,7 +14,7 @@ TEST(QueryCommand, RejectsInvalidArguments) {
   const auto first_line = [](const std::vector<std::string>& arguments) {
     const Outcome outcome = run_command(query_command(), arguments);
     EXPECT_EQ(outcome.status, 1);
-    return outcome.out.substr(0, outcome.out.find('\n'));
+    return outcome.err.substr(0, outcome.err.find('\n'));
   };
   EXPECT_EQ(first_line({}), "A query name must be specified.");
   EXPECT_EQ(first_line({"a", "b", "c"}),
@@ -22,7 +22,7 @@ TEST(QueryCommand, RejectsInvalidArguments) {
   EXPECT_EQ(first_line({"-relay-factor=256", "load"}), "Relay factor must be between 0 and 255");
   EXPECT_EQ(first_line({"-relay-factor=-1", "load"}), "Relay factor must be between 0 and 255");
   EXPECT_EQ(first_line({"-tag=broken", "load"}), "Error: Invalid tag: 'broken'");
-  EXPECT_EQ(run_command(query_command(), {"-timeout=soon", "load"}).err,
+  EXPECT_EQ(run_command(query_command(), {"-timeout=soon", "load"}, true).err,
             "invalid value \"soon\" for flag -timeout: parse error\n");
 }
 
@@ -42,7 +42,7 @@ Outcome run_with_records(const std::vector<QueryRecord>& records,
                          std::vector<std::string> arguments) {
   OneShotServer server(query_responses(records), SIZE_MAX);
   arguments.insert(arguments.begin(), "-rpc-addr=" + server.address());
-  return run_command(query_command(), arguments);
+  return run_command(query_command(), arguments, true);
 }
 
 TEST(QueryCommand, TextStripsTrailingNewlineOfResponse) {
@@ -88,17 +88,17 @@ TEST(QueryCommand, StrictAndJsonReportLostConnection) {
     return run_command(query_command(), arguments);
   };
   EXPECT_EQ(lost({}).out, "Query 'load' dispatched\nAck from 'a'\n");  // as in Serf
-  const Outcome strict = lost({"-strict"});
+  const Outcome strict = lost({});
   EXPECT_EQ(strict.status, 1);
   EXPECT_TRUE(strict.err.starts_with("Lost connection to the agent: ")) << strict.err;
   const Outcome json = lost({"-format=json"});
-  EXPECT_TRUE(json.out.starts_with("{\"error\":\"Lost connection to the agent: ")) << json.out;
+  EXPECT_TRUE(json.err.starts_with("{\"error\":\"Lost connection to the agent: ")) << json.err;
 }
 
 TEST(QueryCommand, RejectsUnknownFormatBeforeSendingQuery) {
   OneShotServer server(query_responses({}), SIZE_MAX);
   const Outcome outcome =
-      run_command(query_command(), {"-rpc-addr=" + server.address(), "-format=z", "load"});
+      run_command(query_command(), {"-rpc-addr=" + server.address(), "-format=z", "load"}, true);
   EXPECT_EQ(outcome.status, 1);
   EXPECT_EQ(outcome.out, "Invalid format: z\n");
 }

@@ -58,7 +58,7 @@ TEST(RenderCommand, RendersInstancesThatAreUp) {
   // A partition must not take a site down.
   const Outcome empty = render({{}, {}}, arguments);
   EXPECT_EQ(empty.status, 1);
-  EXPECT_NE(empty.out.find("unchanged (see -allow-empty)"), std::string::npos) << empty.out;
+  EXPECT_NE(empty.err.find("unchanged (see -allow-empty)"), std::string::npos) << empty.err;
   EXPECT_EQ(io::read_text_file(out_path), "a 10.0.0.1:8080;d 10.0.0.1;");
   std::remove(template_path.c_str());
   std::remove(out_path.c_str());
@@ -72,9 +72,9 @@ TEST(RenderCommand, ExampleInHelpSkipsInstancesWithoutPort) {
 TEST(RenderCommand, RejectsMissingOrInvalidFlags) {
   EXPECT_EQ(run_command(render_command(), {"-service=web"}).status, 1);
   const std::vector<std::string> enough{"-service=we b", "-template=t", "-out=o"};
-  EXPECT_TRUE(run_command(render_command(), enough).out.starts_with("Invalid service name"));
+  EXPECT_TRUE(run_command(render_command(), enough).err.starts_with("Invalid service name"));
   EXPECT_TRUE(run_command(render_command(), {"-service=web", "-template=t", "-out=o", "-wait=1s"})
-                  .out.starts_with("-wait: expected MIN:MAX"));
+                  .err.starts_with("-wait: expected MIN:MAX"));
 }
 
 }  // namespace

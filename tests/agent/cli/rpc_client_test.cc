@@ -44,16 +44,16 @@ TEST(RpcClient, ReturnsHeaderErrorIfAgentThenDisconnects) {
     OneShotServer server(responses, 60);  // the server closes after reading 60 bytes
     auto client = RpcClient::connect(server.address(), "");
     EXPECT_TRUE(client);
-    return client ? call(*client).error() : "";
+    return client ? call(*client).error().text : "";
   };
   const auto trace = [](RpcClient& client) {
-    return client.trace_event({.name = "deploy", .sample = 200});
+    return client.call(TraceEventRequest{.name = "deploy", .sample = 200});
   };
   const auto explain = [](RpcClient& client) {
-    return client.explain({.node = "a member with a name that is long enough"});
+    return client.call(ExplainRequest{.node = "a member with a name that is long enough"});
   };
-  EXPECT_EQ(error_of(trace), "Unsupported command");
-  EXPECT_EQ(error_of(explain), "Unsupported command");
+  EXPECT_EQ(error_of(trace), "Unsupported command: the agent runs Serf or an older starling");
+  EXPECT_EQ(error_of(explain), "Unsupported command: the agent runs Serf or an older starling");
 }
 
 TEST(RpcClient, GarbageAndEndOfStreamAreErrors) {

@@ -25,7 +25,7 @@ TEST(RttCommand, RequiresOneOrTwoNodes) {
        {std::vector<std::string>{}, std::vector<std::string>{"a", "b", "c"}}) {
     const Outcome outcome = run_command(rtt_command(), arguments);
     EXPECT_EQ(outcome.status, 1);
-    EXPECT_TRUE(outcome.out.starts_with("One or two node names must be specified\n\nUsage: "));
+    EXPECT_TRUE(outcome.err.starts_with("One or two node names must be specified\nUsage: "));
   }
   EXPECT_EQ(run_command(rtt_command(), {"-format=xml", "a"}).status, 1);
 }

@@ -32,8 +32,8 @@ TEST(TagsCommand, MemberFlagUpdatesHostedMember) {
 }
 
 TEST(TagsCommand, RejectsMissingOrInvalidTags) {
-  EXPECT_TRUE(run_command(tags_command(), {}).out.starts_with("Usage: starling tags"));
-  EXPECT_EQ(run_command(tags_command(), {"-set", "foo"}).out, "Error: Invalid tag: 'foo'\n");
+  EXPECT_TRUE(run_command(tags_command(), {}).err.contains("Usage: starling tags"));
+  EXPECT_EQ(run_command(tags_command(), {"-set", "foo"}).err, "Error: Invalid tag: 'foo'\n");
 }
 
 }  // namespace

@@ -43,8 +43,8 @@ TEST(TopCommand, PrintsOneJsonObjectPerSample) {
 
 TEST(TopCommand, RejectsInvalidArguments) {
   EXPECT_EQ(run_command(top_command(), {"-interval=1ns"}).status, 1);
-  EXPECT_EQ(run_command(top_command(), {"-count=0"}).out, "-count must be at least 1\n");
-  EXPECT_EQ(run_command(top_command(), {"-format=xml"}).out, "Invalid output format \"xml\"\n");
+  EXPECT_EQ(run_command(top_command(), {"-count=0"}).err, "-count must be at least 1\n");
+  EXPECT_EQ(run_command(top_command(), {"-format=xml"}).err, "Invalid output format \"xml\"\n");
   EXPECT_EQ(run_command(top_command(), {"x"}).status, 1);
 }
 

@@ -74,12 +74,12 @@ TEST(TraceCommand, PrintsJson) {
 }
 
 TEST(TraceCommand, ReportsUnknownEventAndInvalidArguments) {
-  EXPECT_EQ(shown({}, "no recent event has the name \"x\"", {"x"}).out,
+  EXPECT_EQ(shown({}, "no recent event has the name \"x\"", {"x"}).err,
             "Error tracing the event: no recent event has the name \"x\"\n");
   EXPECT_EQ(run_command(trace_command(), {"a", "b"}).status, 1);
   for (const char* const sample : {"-sample=0", "-sample=251"}) {
     EXPECT_TRUE(run_command(trace_command(), {sample, "a"})
-                    .out.starts_with("-sample must be between 1 and 250."));
+                    .err.starts_with("-sample must be between 1 and 250."));
   }
 }
 

@@ -26,11 +26,11 @@ TEST(UnhostCommand, ReportsThatMemberHasLeft) {
 
 TEST(UnhostCommand, ReportsAgentErrorAndMissingName) {
   const Outcome outcome = unhost("no member \"gw\" is hosted here");
-  EXPECT_EQ(outcome.out, "Error unhosting gw: no member \"gw\" is hosted here\n");
+  EXPECT_EQ(outcome.err, "Error unhosting gw: no member \"gw\" is hosted here\n");
   EXPECT_EQ(outcome.status, 1);
   EXPECT_TRUE(
       run_command(unhost_command(), {})
-          .out.starts_with("A name must be specified to unhost.\n\nUsage: starling unhost name"));
+          .err.starts_with("A name must be specified to unhost.\nUsage: starling unhost name"));
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 
 #include "agent/base/member_names.h"
 #include "node/member/mirror/tag_sets.h"
+#include "node/member/mirror/tag_text.h"
 
 namespace starling::agent {
 namespace {
@@ -24,14 +25,13 @@ TEST(ServiceTag, WordAfterPortMarksInstanceDown) {
 }
 
 TEST(ServiceTag, RejectsMalformedTags) {
-  for (const std::string value :
-       {"", "0", "65536", "-1", "web", "8080down", " 8080", "+80", "host:80", "::1:80",
-        "[10.0.0.1]:80", "0.0.0.0:80", ":80", "[:80"}) {
+  for (const std::string value : {"", "65536", "-1", "web", "8080down", " 8080", "+80", "host:80",
+                                  "::1:80", "[10.0.0.1]:80", "0.0.0.0:80", ":80", "[:80"}) {
     EXPECT_EQ(service_of("svc.web", value), std::nullopt) << value;
   }
   EXPECT_EQ(service_of("web", "8080"), std::nullopt);
   EXPECT_EQ(service_of("svc.", "8080"), std::nullopt);
-  EXPECT_EQ(service_of("svc.a.b.c", "8080"), std::nullopt);
+  EXPECT_EQ(service_of("svc.a.b!c", "8080"), std::nullopt);
   EXPECT_EQ(service_of("svc." + std::string(64, 'a'), "8080"), std::nullopt);
 }
 
@@ -58,6 +58,16 @@ TEST(ServiceTag, InstancesHaveOwnIdsAndAddresses) {
       (std::vector<ServiceTag>{
           {.name = "web", .port = 80, .id = "a", .address = IpAddress::v4(10, 0, 0, 2)},
           {.name = "web", .port = 81, .id = "b"}}));
+}
+
+TEST(ServiceTag, OnlyTheLossOfAnAvailableInstanceIsUrgent) {
+  const auto urgent = [](const Tags& before, const Tags& after) {
+    return removes_service_instance(as_bytes(*metadata_of(before, 5)),
+                                    as_bytes(*metadata_of(after, 5)));
+  };
+  EXPECT_TRUE(urgent({{"svc.a", "1"}, {"svc.b", "2 down"}}, {{"svc.a", "1 down"}, {"svc.b", "2"}}));
+  EXPECT_TRUE(urgent({{"svc.a", "1 warning"}}, {}));
+  EXPECT_FALSE(urgent({{"svc.a", "1"}, {"svc.b", "2 down"}, {"x", "1"}}, {{"svc.a", "1 warning"}}));
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "agent/config/file.h"
+#include "agent/config/tag_space.h"
 
 namespace starling::agent {
 namespace {
@@ -14,28 +15,27 @@ std::string validate(std::string_view text) {
   return service ? "" : service.error();
 }
 
+Tags service_tags(const std::vector<std::string>& texts) {
+  Config config;
+  config.services = texts;
+  return publish_tags({}, initial_states(config), 5).value().tags;
+}
+
 TEST(Services, ParsesNameAndPort) {
-  EXPECT_EQ(read_service("Web:8080"), (ServiceSpec{.name = "web", .port = 8080, .check = {}}));
-  EXPECT_EQ(service_tags(std::vector<std::string>{"web:8080", "web:[fd00::1]:81"}),
+  EXPECT_EQ(service_tags({"Web:8080", "web:[fd00::1]:81"}),
             (Tags{{"svc.web", "8080"}, {"svc.web.web-81", "[fd00::1]:81"}}));
 }
 
-TEST(Services, ParsesObjectWithCheck) {
-  const auto service = read_service(
-      R"({"name": "db", "port": 5432, "check": {"tcp": "127.0.0.1:5432", "interval": "5s", "rise": 1}})");
+TEST(Services, ParsesConsulsSpellingsWithConsulsDefaults) {
+  const std::string text =
+      R"({"Name": "db", "ID": "db:1", "Port": 5432, "Address": "", "Tags": ["a b"], "Meta": {"k": "v"},
+    "Checks": [{"HTTP": "https://a", "TLSSkipVerify": true}, {"Args": ["a"], "CheckID": "b"}]})";
+  const auto service = read_service(text);
   ASSERT_TRUE(service) << service.error();
-  EXPECT_EQ(*service, (ServiceSpec{.name = "db",
-                                   .port = 5432,
-                                   .check = CheckSpec{.kind = CheckSpec::Kind::tcp,
-                                                      .what = "127.0.0.1:5432",
-                                                      .interval = 5s,
-                                                      .rise = 1}}));
-  // A service is down until its check succeeds.
-  EXPECT_EQ(service_value(*service, false), "5432 down");
-  EXPECT_EQ(service_tags(
-                std::vector<std::string>{R"({"name": "a", "port": 1, "check": {"script": "true"}})",
-                                         R"({"name": "b", "port": 2})"}),
-            (Tags{{"svc.a", "1 down"}, {"svc.b", "2"}}));
+  EXPECT_TRUE(service->checks.at(0).http.tls_skip_verify);
+  EXPECT_EQ(service->checks.at(0).timeout, 10s);
+  EXPECT_EQ(service->checks.at(1).timeout, 30s);
+  EXPECT_EQ(service_tags({text}), (Tags{{"svc.db.db:1", "5432,a%20b,@k=v down"}}));
 }
 
 TEST(Services, FileAcceptsStringsAndObjects) {
@@ -51,19 +51,8 @@ TEST(Services, FileAcceptsStringsAndObjects) {
 TEST(Services, RejectsInvalidServices) {
   EXPECT_EQ(validate("web"), "Invalid service web: a port is required, as in web:8080");
   for (const std::string_view text :
-       {"",
-        ":",
-        "web:",
-        "web:0",
-        "web:99999",
-        "we b:80",
-        ":80",
-        "a.b:80",
-        "{",
-        "{}",
-        R"({"name": "a"})",
-        R"({"name": "a", "port": "80"})",
-        R"({"name": "a", "port": 80, "x": 1})",
+       {"", ":", "web:", "web:0", "web:99999", "we b:80", ":80", "a.b:80", "{", "{}",
+        R"({"name": "a", "port": "80"})", R"({"name": "a", "port": 80, "x": 1})",
         R"({"name": "a", "port": 80, "check": {}})",
         R"({"name": "a", "port": 80, "check": {"http": "127.0.0.1"}})",
         R"({"name": "a", "port": 80, "check": {"tcp": "127.0.0.1"}})",
@@ -86,7 +75,7 @@ TEST(Services, CheckErrorsNameTheProblemWithoutQuotingValues) {
   const Tags errors{
       {R"("grpc": "secret")", "grpc_health_probe"},
       {R"("h2ping": "secret")", "unsupported check field"},
-      {R"("ttl": "1s", "interval": "1s")", "no other fields"},
+      {R"("ttl": "1s", "interval": "1s")", "no field interval"},
       {R"("args": "secret")", "list of strings"},
       {R"("tcp": "a:1", "body": "secret")", "need an http check"},
       {R"("http": "http://a", "header": {"A": "secret"})", "must have the form"},

@@ -93,19 +93,19 @@ TEST_F(CheckProbeTest, DestructorKillsRunningCommand) {
 }
 
 TEST_F(CheckProbeTest, CommandPassesOnlyWithExitStatus0) {
-  EXPECT_TRUE(ask(ProbeKind::script, "test \"$WORD\" = here").healthy);
+  EXPECT_EQ(ask(ProbeKind::script, "test \"$WORD\" = here").status, CheckStatus::passing);
   const auto failed = ask(ProbeKind::script, "exit 3");
-  EXPECT_FALSE(failed.healthy);
+  EXPECT_EQ(failed.status, CheckStatus::critical);
   EXPECT_EQ(failed.text, "exit status 3");
-  EXPECT_FALSE(ask(ProbeKind::script, "sleep 600", 100ms).healthy);
+  EXPECT_EQ(ask(ProbeKind::script, "sleep 600", 100ms).status, CheckStatus::critical);
 }
 
 TEST_F(CheckProbeTest, TcpCheckPassesIfPortAccepts) {
   const std::string address = serve("");
-  EXPECT_TRUE(ask(ProbeKind::tcp, address).healthy);
+  EXPECT_EQ(ask(ProbeKind::tcp, address).status, CheckStatus::passing);
   loop.forget(listen_socket->descriptor());
   listen_socket->close();
-  EXPECT_FALSE(ask(ProbeKind::tcp, address).healthy);
+  EXPECT_EQ(ask(ProbeKind::tcp, address).status, CheckStatus::critical);
 }
 
 TEST_F(CheckProbeTest, HttpCheckPassesOnlyWith2xx) {
@@ -114,18 +114,18 @@ TEST_F(CheckProbeTest, HttpCheckPassesOnlyWith2xx) {
   for (const auto& [status, healthy] : answers) {
     const std::string address = serve("HTTP/1.1 " + status + "\r\nContent-Length: 0\r\n\r\n");
     const auto answer = ask(ProbeKind::http, "http://" + address + "/health");
-    EXPECT_EQ(answer.healthy, healthy);
+    EXPECT_EQ(answer.status == CheckStatus::passing, healthy);
     EXPECT_EQ(answer.text, "HTTP " + status.substr(0, 3));
   }
 }
 
 TEST_F(CheckProbeTest, HttpCheckFailsOnTimeout) {
-  EXPECT_FALSE(ask(ProbeKind::http, "http://" + serve(""), 100ms).healthy);
+  EXPECT_EQ(ask(ProbeKind::http, "http://" + serve(""), 100ms).status, CheckStatus::critical);
 }
 
 TEST_F(CheckProbeTest, DeadNameServerDoesNotBlock) {
   const Instant start = EventLoop::now();
-  EXPECT_FALSE(ask(ProbeKind::http, "http://slow.example/", 100ms).healthy);
+  EXPECT_EQ(ask(ProbeKind::http, "http://slow.example/", 100ms).status, CheckStatus::critical);
   EXPECT_LT(EventLoop::now() - start, 4s);
 }
 

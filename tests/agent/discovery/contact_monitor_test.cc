@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "agent/discovery/service_index.h"
+#include "core/api/detection.h"
 #include "tests/agent/discovery/some_members.h"
 
 namespace starling::agent {

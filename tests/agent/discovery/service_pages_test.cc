@@ -55,6 +55,7 @@ TEST_F(ServicePagesTest, ListsInstancesInPages) {
   EXPECT_FALSE(all.contains("next"));
   EXPECT_EQ(all["instances"][1], Json::parse(R"({"name": "b", "address": "10.0.0.1", "port": 8081,
                                                  "id": "web", "state": "down",
+                                                 "tags": [], "meta": {},
                                                  "up": false, "status": "alive"})"));
   Json pages_read = Json::array();
   for (std::string from = "0"; !from.empty();) {

@@ -22,8 +22,9 @@ TEST(KvManager, ExecutesClientRequests) {
   EXPECT_EQ(f.ask("delete", "web/a"), "key not found: 'web/a'");
   EXPECT_EQ(f.ask("double", "web/a"), "unknown operation 'double'");
   EXPECT_EQ(f.changes, (std::vector<std::string>{"web/a=1", "web/b=2", "web/a= deleted"}));
-  Tags numbers;
-  f.map->add_stats(numbers);
+  MetricSink sink;
+  f.map->collect(sink);
+  Tags numbers = sink.stats();
   EXPECT_EQ(numbers["kv_keys"], "1");
   EXPECT_EQ(numbers["kv_keys_deleted"], "1");
 }

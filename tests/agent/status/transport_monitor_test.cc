@@ -30,8 +30,9 @@ TEST(TransportMonitor, SumsShardsAndWarnsOncePerIntervalWithoutOmittingLosses) {
   ASSERT_EQ(lines.size(), 2U);
   EXPECT_TRUE(lines[0].contains(" transport_send_failed=2")) << lines[0];
   EXPECT_TRUE(lines[1].contains(" transport_send_failed=120")) << lines[1];
-  Tags numbers;
-  monitor.add_stats(numbers);
+  MetricSink sink;
+  monitor.collect(sink);
+  Tags numbers = sink.stats();
   EXPECT_EQ(numbers["transport_send_failed"], "122");
   EXPECT_EQ(numbers["transport_link_up"], "1");
 }

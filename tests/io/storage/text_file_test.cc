@@ -63,7 +63,7 @@ TEST(TextFile, OverwritesMountedFileInPlace) {
   EXPECT_TRUE(written) << written.error();
   EXPECT_EQ(umount(path.c_str()), 0);
   EXPECT_EQ(directory.read("secret"), "new");
-  EXPECT_FALSE(file_exists(path + ".new"));
+  EXPECT_FALSE(file_exists(hidden_beside(path, ".new")));
 }
 
 TEST(TextFile, OverwritesInPlaceInReadOnlyDirectory) {
@@ -107,6 +107,18 @@ TEST(ResultFile, KeepsOldContentUntilWrite) {
   EXPECT_TRUE(ResultFile::open("/dev/null")->write("discarded"));
   EXPECT_EQ(ResultFile::open("/dev/full")->write("x").error(),
             "write /dev/full: no space left on device");
+}
+
+TEST(TextFile, KeepsOnlyTheGroupsAccessAndFollowsNoLinkAtTheTemporaryName) {
+  const test::TemporaryDirectory directory;
+  directory.write("victim", "precious");
+  directory.write("keys", "old");
+  ASSERT_EQ(chmod(directory.path("keys").c_str(), 0644), 0);
+  std::filesystem::create_symlink("victim", directory.path(".keys.new"));
+  ASSERT_TRUE(write_text_file(directory.path("keys"), "new"));
+  EXPECT_EQ(directory.read("victim"), "precious");
+  EXPECT_EQ(std::filesystem::status(directory.path("keys")).permissions(),
+            std::filesystem::perms{0640});
 }
 
 }  // namespace

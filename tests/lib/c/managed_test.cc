@@ -267,7 +267,7 @@ TEST(ManagedNode, StopThatCannotSaveTheUnreadEventsSkipsNone) {
   b.next(STARLING_READY);
   a.wait_for_peer();
   a.broadcast(1);
-  std::filesystem::create_directory(directory.path("events.new"));
+  std::filesystem::create_directory(directory.path(".events.new"));
   EXPECT_EQ(starling_stop(std::exchange(b.node, nullptr), wait_ms), STARLING_ESYSTEM);
   EXPECT_EQ(Managed("b", options).next(STARLING_USER_EVENT).name, "1");
 }

@@ -18,7 +18,7 @@ TEST(LimitMonitor, WarnsOncePerIntervalWithoutLosingCounts) {
   ASSERT_EQ(lines.size(), 2U);
   EXPECT_TRUE(lines[0].contains("raise kv_keys_max"));
   EXPECT_TRUE(lines[1].contains("limit=kv_store count=9 "));
-  EXPECT_TRUE(monitor.metrics().contains("{limit=\"kv_store\"} 10\n"));
+  EXPECT_EQ(monitor.totals().at("kv_store"), 10U);
 }
 
 TEST(LimitMonitor, RepeatsTheWarningOfALastingLimit) {

@@ -23,13 +23,14 @@ struct ActionsFixture {
 
 TEST(Actions, AllRequireToken) {
   const ActionsFixture f;
-  for (const HttpRoute& route : f.routes.all()) EXPECT_EQ(route.privilege, Privilege::admin);
+  for (const HttpRoute& route : f.routes.all())
+    EXPECT_EQ(route.privilege == Privilege::admin, route.method == "POST");
 }
 
 TEST(Actions, ForwardCommandsToBackend) {
   ActionsFixture f;
   EXPECT_EQ(f.post("/v1/event", R"({"name": "deploy", "payload": "v1"})").body, "{}\n");
-  EXPECT_EQ(f.post("/v1/join", R"({"addresses": ["a", "b"]})").body, "{\"reached\": 2}\n");
+  EXPECT_EQ(f.post("/v1/join", R"({"addresses": ["a", "b"]})").body, "{\"reached\":2}\n");
   EXPECT_EQ(f.post("/v1/force-leave", R"({"node": "x"})").status, 200U);
   EXPECT_EQ(f.post("/v1/tags", R"({"set": {"a": "b"}, "delete": ["c"]})").status, 200U);
   EXPECT_EQ(f.post("/v1/leave", "").status, 200U);

@@ -9,6 +9,12 @@
 namespace starling::agent {
 namespace {
 
+std::string kv_metrics(const KvManager& store) {
+  MetricSink sink;
+  store.collect(sink);
+  return sink.page();
+}
+
 struct KvRoutesFixture : KvFixture {
   using Arguments = std::vector<std::pair<std::string, std::string>>;
   BacklogPool backlogs{log, 32U << 20, [](bool) {}};

@@ -143,10 +143,8 @@ TEST(MemberPages, MillionMembersAreServedInShortBatches) {
        {"/v1/members?name=missing", "/v1/members?format=ndjson", "/v1/summary?by=role"}) {
     RecordedResponse response;
     HttpRequest request;
-    request.arguments = {
-        {"name", std::string(url).find("missing") != std::string::npos ? "missing" : ""},
-        {"format", std::string(url).find("ndjson") != std::string::npos ? "ndjson" : ""},
-        {"by", "role"}};
+    const std::string query = std::string(url).substr(std::string(url).find('?') + 1);
+    request.arguments = {{query.substr(0, query.find('=')), query.substr(query.find('=') + 1)}};
     const std::string path = std::string(url).substr(0, std::string(url).find('?'));
     f.routes.find("GET", path).route->handler(request, [&](HttpResponse got) {
       response.rest = std::move(got.rest);

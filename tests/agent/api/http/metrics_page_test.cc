@@ -10,6 +10,14 @@
 namespace starling::agent {
 namespace {
 
+std::string page_of(const starling::Stats& stats, const MemberChanges& changes = {}) {
+  MetricSink sink;
+  collect_engine(sink, stats);
+  collect_changes(sink, changes);
+  collect_process(sink);
+  return sink.page();
+}
+
 bool has_line(const std::string& page, const std::string& line) {
   return ("\n" + page).find("\n" + line + "\n") != std::string::npos;
 }
@@ -17,7 +25,7 @@ bool has_line(const std::string& page, const std::string& line) {
 TEST(MetricsPage, HasASeriesForEachCounter) {
   starling::Stats stats;
   stats.counters.packets_in = 7;
-  const std::string page = metrics_page(stats, {}, {});
+  const std::string page = page_of(stats);
   EXPECT_TRUE(has_line(page, "starling_packets_in_total 7"));
   for (const CounterText& counter : counter_texts) {
     if (counter.name.ends_with("_nanoseconds") || counter.name.starts_with("probes_within_"))
@@ -34,7 +42,7 @@ TEST(MetricsPage, ConvertsNanosecondsToSeconds) {
   stats.counters.probe_nanoseconds = 2'000'000'000;
   stats.counters.probes_within_1ms = 2;
   stats.counters.probes_within_2500us = 3;
-  const std::string page = metrics_page(stats, {}, {});
+  const std::string page = page_of(stats);
   EXPECT_TRUE(has_line(page, "starling_push_pull_seconds_sum 1.5"));
   EXPECT_TRUE(has_line(page, "starling_push_pull_seconds_count 3"));
   EXPECT_TRUE(has_line(page, "starling_probe_round_trip_seconds_bucket{le=\"0.001\"} 2"));
@@ -52,18 +60,16 @@ TEST(MetricsPage, ReportsMemberAndQueueState) {
   stats.broadcasts_dropped = 3;
   MemberChanges changes;
   changes.count(MemberEventKind::failed);
-  const std::string page = metrics_page(stats, changes, {.version = "1\"\\", .members_max = 64});
+  const std::string page = page_of(stats, changes);
   EXPECT_TRUE(has_line(page, "starling_members{status=\"alive\"} 7"));
   EXPECT_TRUE(has_line(page, "starling_members{status=\"leaving\"} 2"));
   EXPECT_TRUE(has_line(page, "starling_queue_age_seconds{queue=\"event\"} 1.5"));
   EXPECT_TRUE(has_line(page, "starling_member_changes_total{change=\"failed\"} 1"));
-  EXPECT_TRUE(has_line(page, "starling_members_max 64"));
   EXPECT_TRUE(has_line(page, "starling_broadcasts_dropped_total 3"));
-  EXPECT_NE(page.find("version=\"1\\\"\\\\\""), std::string::npos);
 }
 
 TEST(MetricsPage, DescribesEachFamilyOnce) {
-  std::istringstream page(metrics_page({}, {}, {}) + process_metrics());
+  std::istringstream page(page_of({}));
   std::set<std::string> seen;
   for (std::string line; std::getline(page, line);) {
     if (!line.starts_with("# TYPE ")) continue;
@@ -73,7 +79,7 @@ TEST(MetricsPage, DescribesEachFamilyOnce) {
 }
 
 TEST(ProcessMetrics, UseStandardNames) {
-  const std::string page = process_metrics();
+  const std::string page = page_of({});
   for (const char* const name : {"process_cpu_seconds_total", "process_resident_memory_bytes",
                                  "process_open_fds", "process_start_time_seconds"}) {
     const std::size_t at = page.find("\n" + std::string(name) + " ");
@@ -122,7 +128,7 @@ TEST(MetricsPage, ReportsDegradedPaths) {
   using namespace std::chrono_literals;
   starling::Stats stats;
   stats.paths_degraded = 2;
-  EXPECT_TRUE(has_line(metrics_page(stats, {}, {}), "starling_paths_degraded 2"));
+  EXPECT_TRUE(has_line(page_of(stats), "starling_paths_degraded 2"));
 }
 
 }  // namespace

@@ -14,7 +14,9 @@ TEST(OrderMetrics, ReportsStatusWithEscapedLabels) {
   status.counters.gaps = 2;
   status.counters.appends = 4;
   status.counters.append_nanoseconds = 2'000'000'000;
-  const std::string page = order_metrics(status, {{"ordered:web", 5}});
+  MetricSink sink;
+  collect_ordering(sink, status, {{"ordered:web", 5}});
+  const std::string& page = sink.page();
   for (const std::string line :
        {R"(sequencer_state{state="failing"} 1)", R"(sequencer_state{state="serving"} 0)",
         R"(order_leader_known{group="all"} 1)", R"(order_leader_known{group="bill,web"} 0)",

@@ -16,12 +16,12 @@ TEST(LabCommand, PrintsOneRowPerRule) {
 }
 
 TEST(LabCommand, RejectsInvalidFlagsAndArguments) {
-  EXPECT_EQ(lab_outcome({"-churn=1k"}).out,
+  EXPECT_EQ(lab_outcome({"-churn=1k"}).err,
             "Error: -churn: more than half of 1000 members would be down at the same time\n");
   EXPECT_EQ(lab_outcome({"-gossip=x"}).status, 1);
   const Outcome extra = lab_outcome({"now"});
   EXPECT_EQ(extra.status, 1);
-  EXPECT_TRUE(extra.out.starts_with("lab takes no arguments\n"));
+  EXPECT_TRUE(extra.err.starts_with("lab takes no arguments\n"));
 }
 
 TEST(LabCommand, JsonFormatPrintsOnlyJson) {
@@ -30,7 +30,7 @@ TEST(LabCommand, JsonFormatPrintsOnlyJson) {
   EXPECT_EQ(nlohmann::json::parse(outcome.out)["results"][0]["members"], 50);
   const Outcome unwritable = lab_outcome({"-format=json", "-csv=/nowhere/at/all"});
   EXPECT_EQ(unwritable.status, 1);
-  EXPECT_EQ(nlohmann::json::parse(unwritable.out)["error"],
+  EXPECT_EQ(nlohmann::json::parse(unwritable.err)["error"],
             "Error: open /nowhere/at/all: no such file or directory");
 }
 

@@ -32,13 +32,13 @@ class LabProgram(unittest.TestCase):
         self.assertEqual(json.loads(run(STARLING, *SMALL_RUN).stdout)["results"][0]["members"], 50)
         done = run(STARLING, "lab", "-churn=1k")
         self.assertEqual(
-            (done.returncode, done.stdout),
+            (done.returncode, done.stderr),
             (1, "Error: -churn: more than half of 1000 members would be down at the same time\n"),
         )
 
     def test_help_manual_page_and_completion_list_the_flags(self):
-        self.assertIn("-churn=", run(STARLING, "lab", "-h").stderr)
-        self.assertIn("-churn=", run(STARLING, "--help", "lab").stderr)
+        self.assertIn("-churn=", run(STARLING, "lab", "-h").stdout)
+        self.assertIn("-churn=", run(STARLING, "--help", "lab").stdout)
         self.assertIn("-churn", run(STARLING, "man", "lab").stdout)
         self.assertIn("-churn", run(STARLING, "completion", "bash").stdout)
 

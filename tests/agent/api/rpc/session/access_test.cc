@@ -12,10 +12,11 @@ TEST(RpcSessionAccess, EveryCommandIsClassifiedAndReadersRunOnlyReads) {
       "handshake", "auth",     "members", "members-filtered", "hosted",  "stream",      "follow",
       "stop",      "topics",   "stats",   "get-coordinate",   "explain", "trace-event", "kv",
       "cells",     "incidents"};
-  for (const std::string_view name : RpcSession::command_names()) {
+  for (const Operation& row : all_operations()) {
+    const std::string_view name = row.rpc;
+    if (name.empty()) continue;
     SCOPED_TRACE(name);
-    ASSERT_TRUE(listed_privilege("rpc", name));
-    EXPECT_EQ(required_privilege("rpc", name) != Privilege::admin, reads.contains(name));
+    EXPECT_EQ(row.privilege != Privilege::admin, reads.contains(name));
     if (reads.contains(name)) continue;
     for (const bool read_only : {false, true}) {
       RpcSessionFixture f;

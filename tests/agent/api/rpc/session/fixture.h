@@ -22,7 +22,7 @@ struct LateBackend : FakeBackend {
   bool hosts(std::string_view name) const override { return hosts_it(name); }
   void join(const JoinRequest& request, JoinDone done) override {
     record("join", std::to_string(request.existing.size()));
-    pending.push_back([done, count = request.existing.size()] { done(count, ""); });
+    pending.push_back([done, count = request.existing.size()] { done({count}, ""); });
   }
   void unhost_member(const UnhostMemberRequest& request, Done done) override {
     record("unhost-member", request.name);

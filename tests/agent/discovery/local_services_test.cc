@@ -1,0 +1,64 @@
+#include "agent/discovery/local_services.h"
+
+#include <gtest/gtest.h>
+
+namespace starling::agent {
+namespace {
+
+struct LocalServicesTest : testing::Test {
+  void define(const std::string& checks) {
+    const std::vector texts{R"({"name": "web", "port": 80, "checks": [)" + checks + "]}"};
+    services.set(read_services(texts).value());
+  }
+  // Runs the loop and `meanwhile` until this state is published.
+  bool publishes(
+      const std::string& state, const std::function<void()>& meanwhile = [] {}) {
+    const Instant until = EventLoop::now() + std::chrono::minutes(1);
+    for (; published != state && EventLoop::now() < until; meanwhile())
+      loop.run_once(std::chrono::milliseconds(10));
+    return published == state;
+  }
+
+  EventLoop loop;
+  Log log{LogLevel::err, [](std::string_view) {}};
+  std::string published = "down";
+  int refusals = 0;
+  LocalServices services{loop, log, [this](const auto& done) {
+                           if (refusals-- > 0) return done({ErrorCode::busy, "busy"});
+                           published = services.states().at(0).state;
+                         }};
+};
+
+TEST_F(LocalServicesTest, ArgumentsReachTheProgramWithoutAShell) {
+  define(R"({"args": ["test", "$x; '", "=", "$x; '"]})");
+  EXPECT_TRUE(publishes(""));
+  define(R"({"args": ["exit", "0"]})");
+  EXPECT_TRUE(publishes("down error"));
+}
+
+TEST_F(LocalServicesTest, RetriesARefusedChange) {
+  refusals = 1;
+  define(R"({"script": "exit 1"})");
+  EXPECT_TRUE(publishes("warning exit 1"));
+}
+
+TEST_F(LocalServicesTest, ReloadsNeitherResetNorExtendATtl) {
+  define(R"({"ttl": "1h"})");
+  EXPECT_EQ(services.update({.id = "web", .status = "fine"}).code, ErrorCode::invalid);
+  EXPECT_TRUE(services.update({.id = "service:web", .status = "passing"}).empty());
+  EXPECT_TRUE(publishes(""));
+  int reloads = 0;
+  EXPECT_TRUE(
+      publishes("down ttl", [&] { define(fmt::format(R"({{"ttl": "20{}ms"}})", ++reloads % 2)); }));
+}
+
+TEST_F(LocalServicesTest, SeveralTtlChecksNeedTheirOwnIds) {
+  define(R"({"ttl": "1h"}, {"ttl": "1h", "id": "Disk"})");
+  EXPECT_EQ(services.update({.id = "web", .status = "passing"}).code, ErrorCode::not_found);
+  services.update({.id = "service:web:1", .status = "passing"});
+  services.update({.id = "Disk", .status = "warning"});
+  EXPECT_TRUE(publishes("warning reported"));
+}
+
+}  // namespace
+}  // namespace starling::agent
