@@ -1,16 +1,19 @@
+{{- $perNode := eq .Values.kind "DaemonSet" -}}
 apiVersion: apps/v1
-kind: StatefulSet
+kind: {{ .Values.kind }}
 {{ include "starling.metadata" . }}
 spec:
+  {{- if not $perNode }}
   serviceName: {{ include "starling.name" . }}
   replicas: {{ .Values.replicas }}
   podManagementPolicy: Parallel  # start all pods at once; updates still replace one at a time
+  {{- end }}
   selector:
     matchLabels: {{ include "starling.labels" . }}
   template:
     metadata:
       labels: {{ include "starling.labels" . }}
-      annotations: {{ set (deepCopy .Values.podAnnotations) "checksum/config" (toJson .Values.config | sha256sum) | toJson }}
+      annotations: {{ set (deepCopy .Values.podAnnotations) "checksum/config" (include "starling.config" . | sha256sum) | toJson }}
     spec:
       terminationGracePeriodSeconds: 20  # time to leave the cluster
       automountServiceAccountToken: false
@@ -19,12 +22,17 @@ spec:
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
       affinity: {{ toJson .Values.affinity }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ . | quote }}
+      {{- end }}
+      {{- if not $perNode }}
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{ include "starling.labels" . }}
+      {{- end }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -32,13 +40,28 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch  # keeps the modes of the files in the data directory
         seccompProfile: {type: RuntimeDefault}  # often blocks io_uring; the agent then falls back to sockets
+      {{- if and $perNode .Values.persistence.enabled }}
+      initContainers:
+        - name: chown  # the kubelet creates a hostPath for root, and does not apply fsGroup to it
+          image: {{ .Values.persistence.chownImage | quote }}
+          command: [sh, -c, "chown 65532:65532 /state && chmod 700 /state"]
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            runAsNonRoot: false
+            runAsUser: 0
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL], add: [CHOWN, FOWNER]}
+          volumeMounts:
+            - {name: state, mountPath: /state}
+      {{- end }}
       containers:
         - name: starling
           {{- $repository := required "set image.repository to the registry path of your starling image" .Values.image.repository }}
           image: "{{ $repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args:
-            - -node=$(POD_NAME)
+            - -node=$(MEMBER_NAME)
             - -bind=$(POD_IP)
             - -http-addr=[::]:7380  # IPv4 too
             # The pod's search domains supply the cluster domain.
@@ -48,10 +71,10 @@ spec:
             {{- end }}
             - -data-dir=/var/lib/starling
             - -config-file=/etc/starling/config/config.json
-            - -config-file=/etc/starling/secret/secrets.json
+            - -config-dir=/etc/starling/secret
           env:
-            - name: POD_NAME
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: MEMBER_NAME
+              valueFrom: {fieldRef: {fieldPath: {{ ternary "spec.nodeName" "metadata.name" $perNode | quote }}}}
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
           ports:
@@ -78,6 +101,11 @@ spec:
         {{- if not .Values.persistence.enabled }}
         - name: state
           emptyDir: {}  # keeps the data directory only across container restarts
+        {{- else if $perNode }}
+        - name: state
+          hostPath:
+            path: {{ printf "%s/%s/%s" .Values.persistence.hostPath .Release.Namespace .Release.Name | quote }}
+            type: DirectoryOrCreate
         {{- end }}
         - name: run
           emptyDir: {}  # holds the RPC socket, which port-forward cannot reach
@@ -88,7 +116,7 @@ spec:
           secret:
             secretName: {{ .Values.secretName | quote }}
             defaultMode: 288  # 0440
-  {{- if .Values.persistence.enabled }}
+  {{- if and (not $perNode) .Values.persistence.enabled }}
   volumeClaimTemplates:
     - metadata: {name: state}
       spec:
