@@ -21,6 +21,11 @@ std::string environment_value(const char* name) {
   return value == nullptr ? "" : value;
 }
 
+// The first host has no token to save, so this empty file preserves its defaults.
+std::string founder_mark_path(const std::string& data_directory) {
+  return data_directory + "/bootstrap";
+}
+
 std::string saved_token_path(const std::string& data_directory) {
   return data_directory + "/join-token";
 }
@@ -90,12 +95,14 @@ std::expected<Config, std::string> setup_defaults(const Config& given) {
       requested && given.data_dir.empty() ? default_data_directory() : given.data_dir;
   const auto text = find_token(given, defaults.data_dir);
   if (!text) return std::unexpected(text.error());
+  defaults.bootstrap = given.bootstrap || (!defaults.data_dir.empty() &&
+                                           io::file_exists(founder_mark_path(defaults.data_dir)));
   if (given.dev) defaults.bind = "127.0.0.1:7946";
-  if (given.dev || given.bootstrap || !text->empty()) {
+  if (given.dev || defaults.bootstrap || !text->empty()) {
     defaults.http_addr = "127.0.0.1:7380";
     defaults.dns_addr = "127.0.0.1:8600";
   }
-  if (given.bootstrap || !text->empty()) {
+  if (defaults.bootstrap || !text->empty()) {
     defaults.rejoin_after_leave = true;
     if (defaults.data_dir == default_data_directory()) defaults.rpc_addr = private_rpc_socket();
   }
@@ -139,6 +146,11 @@ std::expected<std::string, std::string> save_setup(const Config& config,
                                                    const Keyring& keys) {
   if (!config.bootstrap && config.join_token.empty()) return "";
   const auto token = decode_join_token(config.join_token);
+  if (const std::string mark = founder_mark_path(config.data_dir);
+      !token && !io::file_exists(mark)) {
+    if (const auto marked = io::write_text_file(mark, ""); !marked)
+      return std::unexpected(marked.error());
+  }
   if (!io::file_exists(keyring_path)) {
     const auto written = io::write_text_file(keyring_path, node::keyring_text(keys));
     if (!written) return std::unexpected(written.error());

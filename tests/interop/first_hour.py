@@ -105,6 +105,9 @@ def wrong_join_token_is_refused_without_being_printed(stage):
     for host in (first, second):
         host.start("starling agent -bootstrap")
     second.stop()
+    first.stop()
+    first.start(f"starling agent -data-dir {first.data}")
+    expect(first.run("starling token -rpc-addr 127.0.0.1:7373").returncode == 1, "a restart has opened RPC")
     token = first.run("starling token").stdout.strip()
     (broken := stage.directory / "broken.json").write_text('{"join_token": "' + token)
     for line in (
