@@ -36,6 +36,17 @@ constexpr std::size_t suspicions_shown_max = 32;
 constexpr unsigned event_request_lines_max = 50;  // per second
 constexpr std::size_t logged_payload_bytes_max = 512;
 
+// Drops a client's tag whose instance is now configured. It would otherwise return, without checks,
+// when that definition is removed.
+Tags without_configured_instances(Tags tags, const Config& config) {
+  for (const ServiceState& service : initial_states(config)) {
+    if (!config.tags.contains(service.key) && tags.contains(service.key) &&
+        service_of(service.key, tags[service.key]).value_or(ServiceTag{}).up)
+      tags.erase(service.key);
+  }
+  return tags;
+}
+
 }  // namespace
 
 AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles files,
@@ -79,7 +90,8 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
   }
   services_.set(configured_services(parts_.config));
   static_cast<void>(fit(files.tags));  // engine_options() has checked them
-  parts_.node.tags.restore(std::move(files.tags), files.runtime_tags,
+  parts_.node.tags.restore(without_configured_instances(std::move(files.tags), parts_.config),
+                           files.runtime_tags,
                            {.fit = std::bind_front(&AgentBackend::fit, this),
                             .file_content = [this] { return tags_file_content(); }});
   parts_.engine.commands().user_events().on_warning([this](std::string_view warning) {
@@ -221,8 +233,18 @@ void AgentBackend::change_tags(const TagsRequest& request, Done done) {
     if (!wanted || wanted->endpoint(defined->address) != defined->endpoint({}))
       return done({ErrorCode::invalid, "the configuration defines " + key +
                                            "; edit and reload it, or use 'starling maintenance'"});
-    if (!wanted->up) continue;
     changed.erase(key);
+    // A default id is the service's name, which would also select its other instances.
+    const std::vector<std::string> selectors = selectors_of(service);
+    const bool shared =
+        defined->id.empty() && std::ranges::count(configured_services(parts_.config), defined->name,
+                                                  &ServiceSpec::name) > 1;
+    if (!wanted->up) {
+      changed[maintenance_key(selectors[shared ? 1 : 0])] = wanted->state;
+      continue;
+    }
+    changed.erase(maintenance_key(selectors[1]));
+    if (!shared) changed.erase(maintenance_key(selectors[0]));
     if (!maintenance_state(changed, service).empty())
       return done({ErrorCode::invalid, key + " is in maintenance; use 'starling maintenance end'"});
   }
@@ -293,7 +315,8 @@ bool AgentBackend::retains(std::string_view name) const {
 
 void AgentBackend::reload_tags(Tags before, const Tags& now, Done done) {
   if (tags_before_rejection_) before = *std::exchange(tags_before_rejection_, std::nullopt);
-  const Tags reloaded_set = reloaded_tags(own(), before, now);
+  const Tags reloaded_set =
+      without_configured_instances(reloaded_tags(own(), before, now), parts_.config);
   services_.set(configured_services(parts_.config));
   const auto published = publish_tags(reloaded_set, services_.states(), parts_.config.protocol);
   if (reloaded_set == own() && published && published->tags == tags() &&

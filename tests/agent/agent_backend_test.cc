@@ -62,7 +62,8 @@ TEST(AgentBackend, PersistsDrainedStateOfServiceWithoutCheck) {
     f.answer(&Backend::change_tags, TagsRequest{.tags = {{"svc.web", value}}, .delete_tags = {}});
     return io::read_tags_file(f.config.tags_file).value_or(Tags{});
   };
-  EXPECT_EQ(stored_after("80 draining"), (Tags{{"role", "web"}, {"svc.web", "80 draining"}}));
+  EXPECT_EQ(stored_after("80 draining"),
+            (Tags{{"role", "web"}, {maintenance_key("web"), "draining"}}));
   EXPECT_EQ(stored_after("80"), (Tags{{"role", "web"}}));
 }
 

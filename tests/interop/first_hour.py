@@ -174,6 +174,19 @@ def maintenance_survives_a_deploy_a_reload_and_a_restart(stage, *drain):
     expect_states(stage, host, {"web": "up", "later": "up"})
 
 
+@check(40)
+def tags_of_clients_follow_their_instances_through_reloads(stage):
+    host = serving(stage, "a")
+    host.do("tags", "-set", "svc.web=80")
+    reload_services(host, ["web:80", "web:81"])
+    expect_states(stage, host, {"web": "up", "web-81": "up"})
+    host.do("tags", "-set", "svc.web.web-81=81 draining")
+    reload_services(host, ["web:81"])
+    expect_states(stage, host, {"web": "draining"})
+    reload_services(host, [])
+    expect_states(stage, host, {})
+
+
 @check(60)
 def process_exit_removes_its_instance_as_an_urgent_update(stage):
     pid_file = stage.directory / "pid"
