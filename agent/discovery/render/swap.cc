@@ -66,8 +66,9 @@ std::expected<Swapped, std::string> swap_file(const FileSwap& file, const std::s
       return std::unexpected(restored.error() + ", after " + *failure);
     }
     unlink(backup.c_str());
-    return std::unexpected(written ? "Check failed, " + path + " left unchanged: " + *failure
-                                   : *failure);
+    const char* const result =
+        interrupted ? " restored from before an interrupted run: " : " left unchanged: ";
+    return std::unexpected(written ? "Check failed, " + path + result + *failure : *failure);
   }
   std::rename(backup.c_str(), unloaded.c_str());
   if (const auto error = run_command(file.reload, file.command_time_max))
