@@ -103,7 +103,7 @@ File create_replacement(const std::string& temporary, const std::string& target,
   if (struct stat old{}; stat(target.c_str(), &old) == 0) {
     const bool same_group = fchown(file.descriptor(), old.st_uid, old.st_gid) == 0 ||
                             fchown(file.descriptor(), static_cast<uid_t>(-1), old.st_gid) == 0;
-    if ((mode & S_IRWXO) == 0) old.st_mode &= ~mode_t{S_IRWXO};
+    if ((mode & S_IRWXO) == 0 && (old.st_mode & S_IRWXO) != 0) old.st_mode = mode;
     // Another group gains no access.
     mode = same_group ? old.st_mode & 07777 : (old.st_mode & 0707) | (old.st_mode & 7) << 3;
   }

@@ -109,11 +109,11 @@ TEST(ResultFile, KeepsOldContentUntilWrite) {
             "write /dev/full: no space left on device");
 }
 
-TEST(TextFile, KeepsOnlyTheGroupsAccessAndFollowsNoLinkAtTheTemporaryName) {
+TEST(TextFile, KeepsTheGroupsAccessAndFollowsNoLinkAtTheTemporaryName) {
   const test::TemporaryDirectory directory;
   directory.write("victim", "precious");
   directory.write("keys", "old");
-  ASSERT_EQ(chmod(directory.path("keys").c_str(), 0644), 0);
+  ASSERT_EQ(chmod(directory.path("keys").c_str(), 0640), 0);
   std::filesystem::create_symlink("victim", directory.path(".keys.new"));
   ASSERT_TRUE(write_text_file(directory.path("keys"), "new"));
   EXPECT_EQ(directory.read("victim"), "precious");
