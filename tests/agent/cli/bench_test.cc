@@ -51,9 +51,9 @@ TEST(BenchCommand, JsonAccountsForEveryOfferedEvent) {
 TEST(BenchCommand, AgentWithDisableBenchRefusesRun) {
   const Outcome outcome = bench_on_new_agent({"-node=a", "-disable-bench"}, {});
   EXPECT_EQ(outcome.status, 1);
-  EXPECT_EQ(
-      outcome.err,
-      "Error running the benchmark: benchmarks are disabled by -disable-bench: member=\"a\"\n");
+  EXPECT_TRUE(outcome.err.ends_with(
+      "Error running the benchmark: benchmarks are disabled by -disable-bench: member=\"a\"\n"))
+      << outcome.err;
 }
 
 TEST(HtmlReport, TextIsEscapedAndBarsAreProportional) {

@@ -22,6 +22,7 @@ TEST(CapiOptions, ReferenceListsEachKeyAndWhetherTheAgentHasIt) {
     const std::size_t listed = page.find("`" + key + "`");
     EXPECT_NE(listed, std::string::npos) << key;
     EXPECT_EQ(listed < own, agent.contains("\n    {\"" + key + "\",") ||
+                                agent.contains("Option{\"" + key + "\",") ||
                                 agent.contains("shared(\"" + key + "\","))
         << key;
   }
