@@ -134,7 +134,8 @@ void Servers::add_lookups(Directories& directories) {
   Context& context = directories.channels().context();
   for (fleet::CallServer::Options options :
        {member_lookups(context, parts_.backend), http_lookups(context, routes_),
-        dns_lookups(discovery_->dns_answers(), directories.view())}) {
+        dns_lookups(context, discovery_->dns_answers(), parts_.backend.members(),
+                    directories.view())}) {
     options.available = [this] { return discovery_->view().incomplete.empty(); };
     lookup_servers_.emplace_back(directories.channels(), std::move(options));
   }

@@ -191,6 +191,7 @@ DnsOutcome DnsAnswers::service(std::string_view name, const DnsQuestion& questio
       if (bytes_of(endpoint->address) > space) return false;
       space -= bytes_of(endpoint->address);
       distinct.insert(*endpoint);
+      if (requester.listed != nullptr) requester.listed->push_back(row);
     }
     return true;
   };

@@ -50,6 +50,7 @@ class DnsAnswers {
     // Send a truncated answer without records, so that the client retries over TCP.
     bool refer_to_stream = false;
     std::string_view agent = {};  // for a forwarded question, replaces Options::own_name
+    std::vector<RowSet::Row>* listed = nullptr;  // if set, receives the rows of the instances
   };
 
   // `members` and `services` must outlive it.

@@ -171,6 +171,9 @@ std::span<const LimitRow> limit_table() {
       {.name = "dns_lookups",
        .bound = "256 at once",
        .policy = "The question is answered as if no directory responded"},
+      {.name = "dns_leases",
+       .bound = "Per second, 256 lookups of an agent; at a directory, 4,096 with 262,144 instances",
+       .policy = "A removed instance stays in the agent's cached answer for up to `dns_ttl`"},
       {.name = "consumer_backlog",
        .bound = "64 MiB per handler or RPC client; 16 MiB for all HTTP streams; 1 MiB for a "
                 "handler's queries",

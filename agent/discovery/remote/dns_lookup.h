@@ -1,5 +1,8 @@
 // DNS answers about other cells, served by a directory and cached for their TTL.
 //
+// The call for an answer with instances stays open as a lease (Gray, Cheriton 1989). The directory
+// ends it with an error when one of their members changes, and the answer then expires.
+//
 // Without a directory, a question gets its last answer that had records. Otherwise it gets
 // SERVFAIL, and never NXDOMAIN or the instances of only one cell. Control thread only.
 #pragma once
@@ -45,10 +48,14 @@ class DnsForwarder {
     std::string key;
     Message answer;
     Instant expires;
+    std::unique_ptr<fleet::Call> lease;
     std::size_t bytes() const { return 2 * sizeof(Cached) + key.size() + answer.size(); }
   };
   bool needs_directory(const DnsQuestion& question, const Message& local) const;
-  void store(const std::string& key, Message answer);
+  // `done` receives `fallback` if no directory answers.
+  void forward(const std::string& key, const DnsLookup& lookup, Message fallback,
+               DnsServer::Done done);
+  void store(const std::string& key, Message answer, std::unique_ptr<fleet::Call> lease);
   void evict(std::list<Cached>::iterator entry);
 
   Directories& directories_;
@@ -56,11 +63,16 @@ class DnsForwarder {
   std::list<Cached> cache_;  // oldest first
   std::map<std::string_view, std::list<Cached>::iterator> by_key_;
   std::size_t cache_bytes_ = 0;
-  std::list<std::unique_ptr<fleet::Call>> lookups_;
+  std::list<std::unique_ptr<fleet::Call>> lookups_;  // not yet answered
 };
 
+// A lease covers the default dns_ttl. Beyond these bounds, a directory answers without one.
+inline constexpr Duration dns_lease_time = std::chrono::seconds(1);
+inline constexpr std::size_t dns_leases_max = 4096, dns_leased_instances_max = 262'144;
+
 // Returns the directory's server. It denies no name while `view` is partial, so the agents keep
-// their last answers. The arguments must outlive it.
-fleet::CallServer::Options dns_lookups(DnsAnswers& answers, const fleet::View& view);
+// their last answers. `members` is the table of `answers`. The arguments must outlive the server.
+fleet::CallServer::Options dns_lookups(Context& context, DnsAnswers& answers,
+                                       MembersMirror& members, const fleet::View& view);
 
 }  // namespace starling::agent

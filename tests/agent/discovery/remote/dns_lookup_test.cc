@@ -15,7 +15,7 @@ struct AnswersFrom {
 
 TEST_F(LookupTest, CachedDnsAnswersOutliveTheDirectoryOnlyIfTheyHaveRecords) {
   AnswersFrom all{cluster.fleet_node(0).view.members()}, cell{cluster.host(5).mirror};
-  serve(dns_lookups(all.answers, cluster.fleet_node(0).view));
+  serve(dns_lookups(directory(), all.answers, all.members, cluster.fleet_node(0).view));
   const Config config;
   DnsForwarder forwarder(client(), config);
   const auto outcome = [&](const std::string& member) {
@@ -51,6 +51,76 @@ TEST_F(LookupTest, ServiceWithoutADirectoryIsNotAnsweredFromTheCell) {
   EXPECT_EQ(static_cast<DnsOutcome>(answer[3] & std::byte{0xf}), DnsOutcome::server_failure);
 }
 
+struct DnsLeaseTest : LookupTest {
+  void start() {
+    for (const std::size_t agent : {35uz, 36uz}) set_tags(agent, {{"svc.pg", "5432"}});
+    run_for(2s);
+    all.emplace(cluster.fleet_node(0).view.members());
+    cell.emplace(cluster.host(5).mirror);
+    serve(dns_lookups(directory(), all->answers, all->members, cluster.fleet_node(0).view));
+    forwarder.emplace(client(), config);
+  }
+  // Returns whether the cache has answered.
+  bool ask() {
+    const std::size_t before = records.size();
+    forwarder->answer(cell->answers, question_of({.name = "pg.service.starling"}), {},
+                      [this](auto given) { records.push_back(std::to_integer<int>(given.at(7))); });
+    return records.size() > before;
+  }
+
+  Config config;
+  std::optional<AnswersFrom> all, cell;
+  std::optional<DnsForwarder> forwarder;
+  std::vector<int> records;  // in each answer
+};
+
+TEST_F(DnsLeaseTest, OnlyAChangeOfAListedMemberEndsTheCaching) {
+  start();
+  EXPECT_FALSE(ask());
+  set_tags(37, {{"svc.web", "80"}});
+  run_for(800ms);
+  EXPECT_TRUE(ask());
+  set_tags(35, {{"svc.pg", "5432 down process"}});
+  run_for(80ms);
+  EXPECT_FALSE(ask());
+  run_for(20ms);
+  EXPECT_EQ(records, (std::vector{2, 2, 1}));
+}
+
+TEST_F(DnsLeaseTest, AnswerOutlivesItsLeaseWithALongerTtl) {
+  config.dns_ttl = 1min;
+  start();
+  ask();
+  run_for(10s);
+  EXPECT_TRUE(ask());
+}
+
+TEST_F(DnsLeaseTest, DirectoryAnswersBeyondItsLeasesAndRecovers) {
+  start();
+  std::list<Directories> clients;
+  std::list<DnsForwarder> forwarders;
+  for (std::size_t agent = 4; agent < 12; ++agent) {
+    clients.emplace_back(cluster.fleet_node(agent));
+    for (int i = 0; i < 2; ++i) forwarders.emplace_back(clients.back(), config);
+  }
+  std::size_t answered = 0;
+  for (std::size_t i = 0; i < DnsForwarder::lookups_max + 10; ++i) {
+    for (DnsForwarder& each : forwarders)
+      each.answer(cell->answers, question_of({.name = "pg.service.starling"}),
+                  {.bytes_max = 512 + i},
+                  [&](auto given) { answered += given.at(7) == std::byte{2}; });
+    run_for(2ms);
+  }
+  run_for(3s);
+  EXPECT_EQ(answered, forwarders.size() * (DnsForwarder::lookups_max + 10));
+  EXPECT_GT(cluster.host(5).logged("Too many leases"), 0U);
+  const auto warnings = cluster.host(0).logged("Too many leases");
+  EXPECT_GT(warnings, 0U);
+  ask();
+  run_for(1s);
+  EXPECT_EQ(cluster.host(0).logged("Too many leases"), warnings);
+}
+
 using RestartedDirectory = fleet::WholeFleetTest;
 
 TEST_F(RestartedDirectory, DeniesNoNameInAMinority) {
@@ -60,8 +130,9 @@ TEST_F(RestartedDirectory, DeniesNoNameInAMinority) {
   DnsForwarder forwarder(directories, config);
   const auto outcome = [&](const std::string& member) {
     AnswersFrom all{fleet_at(0).view.members()}, cell{host(1)->mirror};
-    const fleet::CallServer server(fleet_at(0).channels,
-                                   dns_lookups(all.answers, fleet_at(0).view));
+    const fleet::CallServer server(
+        fleet_at(0).channels,
+        dns_lookups(fleet_at(0).channels.context(), all.answers, all.members, fleet_at(0).view));
     std::vector<std::byte> answer;
     forwarder.answer(cell.answers, question_of({.name = member + ".node.starling"}), {},
                      [&](auto given) { answer = std::move(given); });
