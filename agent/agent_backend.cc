@@ -89,6 +89,7 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
         "encrypt_verify_incoming once all members have the key");
   }
   services_.set(configured_services(parts_.config));
+  services_.restore(files.reports);
   static_cast<void>(fit(files.tags));  // engine_options() has checked them
   parts_.node.tags.restore(without_configured_instances(std::move(files.tags), parts_.config),
                            files.runtime_tags,

@@ -20,6 +20,7 @@
 #include "agent/config/config.h"
 #include "agent/discovery/local_services.h"
 #include "agent/discovery/remote/explain_lookup.h"
+#include "agent/discovery/report_file.h"
 #include "agent/handlers/filter.h"
 #include "agent/host/engine_runner.h"
 #include "agent/host/engine_settings.h"
@@ -164,8 +165,10 @@ class AgentBackend : public Backend {
   const Parts parts_;
   member::Member& member_;
   Hosting hosting_;
+  ReportFile report_file_{parts_.engine.loop(), member_.context(), report_file_path(parts_.config)};
   LocalServices services_{parts_.engine.loop(), parts_.log,
-                          [this](Done done) { parts_.node.tags.set(own(), std::move(done)); }};
+                          [this](Done done) { parts_.node.tags.set(own(), std::move(done)); },
+                          std::bind_front(&ReportFile::save, &report_file_)};
   Tags published_tags_;
   PathQuery path_query_;
   std::optional<ExplainLookup> explain_lookup_;  // in a fleet

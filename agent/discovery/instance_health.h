@@ -26,6 +26,7 @@ class InstanceHealth {
   Instant advance(Instant now);
 
   const ServiceSpec& service() const { return service_; }
+  CheckStatus status(std::size_t check) const { return results_[check].status; }
   // Returns the state in the tag: "", "warning REASON" or "down REASON".
   const std::string& state() const { return state_; }
 

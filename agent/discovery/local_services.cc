@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "agent/discovery/report_file.h"
+#include "io/environment.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::agent {
@@ -18,10 +20,11 @@ std::string pid_file_of(const ServiceSpec& service) {
 
 }  // namespace
 
-LocalServices::LocalServices(EventLoop& loop, Log& log, Publish publish)
+LocalServices::LocalServices(EventLoop& loop, Log& log, Publish publish, Save save)
     : loop_(loop),
       log_(log),
       publish_(std::move(publish)),
+      save_(std::move(save)),
       processes_(loop, {.on_start = std::bind_front(&LocalServices::on_process, this, true),
                         .on_end = std::bind_front(&LocalServices::on_process, this, false),
                         .log = &log}) {}
@@ -84,6 +87,7 @@ void LocalServices::on_process(bool running, const std::string& id) {
   }
   record(instance, 0, {.text = "the process has exited", .reason = "process"});
   instance.health.fail_all("process");
+  if (!instance.reported.empty()) save_reports();
   stop_probes(instance);
 }
 
@@ -108,11 +112,49 @@ Error LocalServices::update(const CheckUpdateRequest& request) {
       found = true;
     }
   }
-  if (found) return {};
+  if (found) {
+    save_reports();
+    return {};
+  }
   return {ErrorCode::not_found,
           fmt::format("no TTL check has the id {}; use the agent that defines it, and the check's "
                       "own id if its instance has several",
                       go_quote(id.substr(0, logged_output_bytes_max)))};
+}
+
+void LocalServices::save_reports() {
+  const std::uint64_t now_us = io::system_environment().wall_us(nullptr, {});
+  std::string content;
+  for (const auto& [id, instance] : instances_) {
+    const ServiceSpec& service = instance.health.service();
+    for (std::size_t i = 0; i < service.checks.size(); ++i) {
+      const auto report = instance.reported.find(service.checks[i].id);
+      if (report == instance.reported.end()) continue;
+      const auto age_us = (EventLoop::now() - report->second) / std::chrono::microseconds(1);
+      content +=
+          encode_fields(SavedReport{id, report->first, service.port, instance.health.status(i),
+                                    now_us - static_cast<std::uint64_t>(age_us)});
+    }
+  }
+  save_(std::move(content));
+}
+
+void LocalServices::restore(std::string_view saved) {
+  const auto file = read_message<SavedReports>(as_bytes(saved));
+  if (!file) return log_.warn("agent: The checks file is damaged; TTL checks wait for new reports");
+  const std::uint64_t now_us = io::system_environment().wall_us(nullptr, {});
+  for (const SavedReport& report : file->reports.to_vector()) {
+    const auto at = instances_.find(std::string(report.instance));
+    if (at == instances_.end() || report.at_us > now_us) continue;
+    const ServiceSpec& service = at->second.health.service();
+    const auto check = std::ranges::find(service.checks, report.check, &CheckSpec::id);
+    const Duration age = std::chrono::microseconds(now_us - report.at_us);
+    if (check == service.checks.end() || service.port != report.port || age >= check->ttl) continue;
+    at->second.reported[check->id] = EventLoop::now() - age;
+    if (report.status == check->initial) continue;
+    record(at->second, static_cast<std::size_t>(check - service.checks.begin()),
+           {.status = report.status, .text = "reported before the restart", .reason = "reported"});
+  }
 }
 
 void LocalServices::record(Instance& instance, std::size_t check,

@@ -19,8 +19,10 @@ class LocalServices {
   // The loop calls `publish` when states() has changed, once for simultaneous changes. It calls it
   // again after a second if the callback receives ErrorCode::busy or failed.
   using Publish = std::function<void(std::function<void(const Error&)>)>;
+  // Receives an encoded SavedReports whenever that changes.
+  using Save = std::function<void(std::string)>;
   // `loop` and `log` must outlive this object.
-  LocalServices(EventLoop& loop, Log& log, Publish publish);
+  LocalServices(EventLoop& loop, Log& log, Publish publish, Save save);
   ~LocalServices();
   LocalServices(const LocalServices&) = delete;
   LocalServices& operator=(const LocalServices&) = delete;
@@ -28,6 +30,9 @@ class LocalServices {
   // Replaces the definitions. An instance with the same id and endpoint keeps its results. The
   // caller publishes the new states().
   void set(const std::vector<ServiceSpec>& services);
+  // Applies the reports that the previous run has saved, for the rest of their TTLs. Call after the
+  // first set(). Damaged content is logged and ignored.
+  void restore(std::string_view saved);
   // Applies the result of a TTL check and restarts its timer. Fails with invalid or not_found.
   Error update(const CheckUpdateRequest& request);
   std::vector<ServiceState> states() const;
@@ -42,6 +47,7 @@ class LocalServices {
   void stop_probes(Instance& instance);
   void on_process(bool running, const std::string& id);
   void record(Instance& instance, std::size_t check, const CheckProbe::Answer& answer);
+  void save_reports();
   // Returns the next expiry.
   Instant expire_reports(Instance& instance, Instant now);
   void advance_at(Instant due);
@@ -50,6 +56,7 @@ class LocalServices {
   EventLoop& loop_;
   Log& log_;
   const Publish publish_;
+  const Save save_;
   std::map<std::string, Instance> instances_;  // by id
   EventLoop::TimerId timer_ = 0;
   Instant publish_at_ = Instant::max();

@@ -76,6 +76,10 @@ io::StatePaths state_paths(const Config& config) {
   return paths;
 }
 
+std::string report_file_path(const Config& config) {
+  return config.data_dir.empty() ? "" : config.data_dir + "/checks";
+}
+
 std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
   // Serf's files have their own formats and errors.
   io::StatePaths paths = state_paths(config);
@@ -89,7 +93,8 @@ std::expected<NamedFiles, std::string> read_named_files(const Config& config) {
                    .keyring = saved->keyring,
                    .hosted = {},
                    .map = std::move(saved->kv),
-                   .runtime_tags = saved->tags};
+                   .runtime_tags = saved->tags,
+                   .reports = io::read_text_file(report_file_path(config)).value_or("")};
   if (io::file_exists(paths.handlers)) {
     auto content = io::read_text_file(paths.handlers, SIZE_MAX);
     if (!content) return std::unexpected("data_dir: " + content.error());

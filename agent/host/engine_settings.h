@@ -24,9 +24,12 @@ struct NamedFiles {
   std::optional<std::string> policy = {};  // valid text
   node::RuntimeTags runtime_tags = {};     // as found in the data directory
   std::string handlers = {};               // a valid SavedRuns
+  std::string reports = {};                // a SavedReports, unless it is damaged
 };
 // Returns the files that the agent writes.
 io::StatePaths state_paths(const Config& config);
+// Returns the path of the ReportFile, or "" without a data directory.
+std::string report_file_path(const Config& config);
 // Returns the validated text of `policy_file`, nullopt if it is not set, or an error.
 std::expected<std::optional<std::string>, std::string> read_policy_file(const Config& config);
 // The error is a message for the user.

@@ -316,3 +316,17 @@ def replaced_credentials_apply_without_a_signal(stage):
     (link / "key").write_text("damaged")
     agent.expect_logged("Failed to reload: failed to start TLS")
     expect(serves("second"), "a damaged key has stopped the server")
+
+
+@check(40)
+def ttl_report_survives_a_crash(stage):
+    services = [{"name": name, "port": 80, "check": {"ttl": "1h"}} for name in ("web", "silent")]
+    viewer = serving(stage, "viewer")
+    options = f"-data-dir={stage.directory}/data", f"-join={viewer.address}"
+    host = serving(stage, "a", *options, config={"services": services})
+    host.do("check", "web")
+    stage.wait("the report is saved", lambda: ((stage.directory / "data/checks").exists(), None), 20)
+    host.kill()
+    host.start()
+    for agent in (host, viewer):
+        expect_states(stage, agent, {"web": "up", "silent": "down"})

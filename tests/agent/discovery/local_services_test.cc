@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "agent/discovery/report_file.h"
+
 namespace starling::agent {
 namespace {
 
@@ -21,12 +23,14 @@ struct LocalServicesTest : testing::Test {
 
   EventLoop loop;
   Log log{LogLevel::err, [](std::string_view) {}};
-  std::string published = "down";
+  std::string published = "down", saved;
   int refusals = 0;
-  LocalServices services{loop, log, [this](const auto& done) {
+  LocalServices services{loop, log,
+                         [this](const auto& done) {
                            if (refusals-- > 0) return done({ErrorCode::busy, "busy"});
                            published = services.states().at(0).state;
-                         }};
+                         },
+                         [this](std::string content) { saved = std::move(content); }};
 };
 
 TEST_F(LocalServicesTest, ArgumentsReachTheProgramWithoutAShell) {
@@ -58,6 +62,30 @@ TEST_F(LocalServicesTest, SeveralTtlChecksNeedTheirOwnIds) {
   services.update({.id = "service:web:1", .status = "passing"});
   services.update({.id = "Disk", .status = "warning"});
   EXPECT_TRUE(publishes("warning reported"));
+}
+
+TEST_F(LocalServicesTest, RestartNeitherResetsNorExtendsATtl) {
+  define(R"({"ttl": "1h"})");
+  services.update({.id = "web", .status = "passing"});
+  const SavedReport report = read_message<SavedReports>(as_bytes(saved)).value().reports.to_vector().at(0);
+  const auto state_after_restart = [&](int minutes, std::uint16_t port = 80) {
+    SavedReport earlier = report;
+    earlier.at_us -= static_cast<std::uint64_t>(minutes * 60'000'000LL);
+    earlier.port = port;
+    services.set({});
+    define(R"({"ttl": "1h"})");
+    services.restore(encode_fields(earlier));
+    loop.run_once({});
+    return services.states().at(0).state;
+  };
+  EXPECT_EQ(state_after_restart(61), "down");
+  EXPECT_EQ(state_after_restart(-30), "down") << "the clock was set back";
+  EXPECT_EQ(state_after_restart(0, 81), "down");
+  EXPECT_EQ(state_after_restart(40), "");
+  define(R"({"ttl": "30m"})");
+  EXPECT_TRUE(publishes("down ttl"));
+  services.restore(saved.substr(1));
+  EXPECT_TRUE(log.ring().back().text.contains("damaged"));
 }
 
 }  // namespace
