@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include "io/errno_text.h"
+#include "io/storage/text_file.h"
 
 namespace starling::agent {
 namespace {
@@ -36,6 +37,21 @@ Acceptor::Acceptor(EventLoop& loop, Log& log, ListenSocket listen_socket, Names 
       names_(std::move(names)),
       on_connection_(std::move(on_connection)) {
   loop_.watch(listen_socket_.descriptor(), POLLIN, [this](short) { accept_pending(); });
+  if (listen_socket_.path().empty()) return;
+  const auto exists = [path = listen_socket_.path()] { return std::size_t{io::file_exists(path)}; };
+  file_watch_.emplace(loop_, exists, [this] {
+    restore_file();
+    return false;  // the absence never becomes the accepted state
+  });
+}
+
+void Acceptor::restore_file() {
+  loop_.forget(listen_socket_.descriptor());
+  const auto reopened = listen_socket_.reopen();
+  loop_.watch(listen_socket_.descriptor(), POLLIN, [this](short) { accept_pending(); });
+  log_.refused(names_.kind)
+      .warn("{}: The socket {} was removed; {}", names_.server, listen_socket_.path(),
+            reopened ? "created it again" : "restore its directory: " + reopened.error());
 }
 
 Acceptor::~Acceptor() {

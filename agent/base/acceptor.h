@@ -1,14 +1,16 @@
 // Accepts connections on a listening socket, for servers on the control thread.
 //
 // Backs off briefly when the process runs out of file descriptors, because the listener would
-// otherwise wake the loop again at once. Accepts at most 64 connections per loop iteration. Owned
-// by a server; control thread only.
+// otherwise wake the loop again at once. Accepts at most 64 connections per loop iteration.
+// Creates a UNIX socket again if its file is removed. Owned by a server; control thread only.
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "agent/base/event_loop.h"
+#include "agent/base/file_watch.h"
 #include "agent/base/listen_socket.h"
 #include "agent/base/log/log.h"
 
@@ -35,6 +37,7 @@ class Acceptor {
 
  private:
   void accept_pending();
+  void restore_file();
   void back_off(int error);
   void update_interest();  // polls the listener unless backing off
 
@@ -45,6 +48,7 @@ class Acceptor {
   const OnConnection on_connection_;
   bool batch_ended_ = false;
   EventLoop::TimerId backoff_timer_ = 0;
+  std::optional<FileWatch> file_watch_;
 };
 
 }  // namespace starling::agent

@@ -173,6 +173,7 @@ std::expected<ListenSocket, std::string> ListenSocket::open_unix(const std::stri
     if (bind(listen_socket.descriptor(), here, sizeof *address) != 0) return failed_call("bind");
   }
   listen_socket.path_ = path;
+  listen_socket.mode_ = mode;
   struct stat made {};
   if (lstat(path.c_str(), &made) == 0) listen_socket.inode_ = made.st_ino;
   if (listen(listen_socket.descriptor(), SOMAXCONN) != 0) return failed_call("listen");
@@ -184,10 +185,20 @@ ListenSocket::ListenSocket(ListenSocket&& other) noexcept
     : socket_(std::move(other.socket_)),
       bound_(other.bound_),
       path_(std::exchange(other.path_, {})),
+      mode_(other.mode_),
       inode_(other.inode_) {}
 
 ListenSocket::~ListenSocket() {
   close();
+}
+
+std::expected<void, std::string> ListenSocket::reopen() {
+  auto opened = open_unix(path_, mode_);
+  if (!opened) return std::unexpected(opened.error());
+  socket_ = std::move(opened->socket_);
+  inode_ = opened->inode_;
+  opened->path_.clear();
+  return {};
 }
 
 void ListenSocket::close() {

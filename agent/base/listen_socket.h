@@ -55,6 +55,9 @@ class ListenSocket {
   int descriptor() const { return socket_.descriptor(); }
   // TCP only. Has the actual port even if port 0 was requested.
   const Endpoint& bound() const { return bound_; }
+  const std::string& path() const { return path_; }  // empty for TCP
+  // Listens at path() again, with another descriptor(). After an error, nothing has changed.
+  std::expected<void, std::string> reopen();
   bool is_open() const { return socket_.open(); }
   void close();
 
@@ -66,7 +69,8 @@ class ListenSocket {
   io::File socket_;
   Endpoint bound_;
   std::string path_;  // the UNIX socket file to remove on close
-  ino_t inode_ = 0;   // of path_
+  mode_t mode_ = 0;
+  ino_t inode_ = 0;  // of path_
 };
 
 }  // namespace starling::agent

@@ -106,6 +106,7 @@ Store::Opened FileStore::open(std::optional<std::uint64_t>) {
 
 void FileStore::close() {
   file_.close();
+  directory_.close();
   lock_.close();
 }
 
@@ -119,7 +120,9 @@ std::expected<bool, std::string> FileStore::lock(Opened& opened) {
   if (!directory_.open()) return std::unexpected(journal_error("open", directory, errno));
   io::File file(::open(path("lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   if (!file.open()) return std::unexpected(journal_error("open", path("lock"), errno));
-  if (flock(file.descriptor(), LOCK_EX | LOCK_NB) != 0) {
+  // The directory's lock, where it is supported, survives the removal of the file.
+  if (flock(file.descriptor(), LOCK_EX | LOCK_NB) != 0 ||
+      (flock(directory_.descriptor(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)) {
     if (errno != EWOULDBLOCK) return std::unexpected(journal_error("lock", directory, errno));
     const std::vector<std::string> names = names_in(file);
     if (!names.empty()) opened.holder.name = names.back();

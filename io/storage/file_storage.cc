@@ -54,7 +54,7 @@ struct FileStorage::Shared {
   SnapshotFile::Result execute(const std::string& path, const Operation& operation);
 
   std::array<std::string, node::state_file_count> paths;
-  File lock;
+  DirectoryLock lock;
   std::optional<SnapshotFile> snapshot;  // belongs to its thread
 
   std::mutex mutex;  // guards the following
@@ -107,7 +107,7 @@ SnapshotFile::Result FileStorage::Shared::execute(const std::string& path,
   return {};
 }
 
-FileStorage::FileStorage(const StatePaths& paths, std::function<void()> wake, File lock)
+FileStorage::FileStorage(const StatePaths& paths, std::function<void()> wake, DirectoryLock lock)
     : shared_(std::make_shared<Shared>()) {
   shared_->paths = {paths.snapshot, paths.keyring, paths.tags, paths.kv, paths.handlers};
   shared_->lock = std::move(lock);

@@ -19,7 +19,7 @@ class FileStorage final : public node::Storage {
   // `wake` requests a call of complete(). Other threads call it until this object is destroyed, and
   // it must not block. `lock` is from lock_data_directory(), and stays open until the last write
   // ends.
-  FileStorage(const StatePaths& paths, std::function<void()> wake, File lock = {});
+  FileStorage(const StatePaths& paths, std::function<void()> wake, DirectoryLock lock = {});
   // Drops the queued operations. A thread that is blocked on the disk is left behind.
   ~FileStorage() override;
 

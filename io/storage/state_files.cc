@@ -29,6 +29,18 @@ std::expected<Tags, std::string> read_tags(
   return text->empty() ? Tags{} : decode(*text, path);
 }
 
+// Returns false if another process has claimed the directory. A directory takes only shared record
+// locks, and flock() is reserved for the creation of sockets in it.
+bool claim_directory(const File& directory) {
+  struct flock own {
+  }, other{};
+  own.l_type = F_RDLCK;
+  other.l_type = F_WRLCK;
+  const bool supported = fcntl(directory.descriptor(), F_OFD_SETLK, &own) == 0 &&
+                         fcntl(directory.descriptor(), F_OFD_GETLK, &other) == 0;
+  return !supported || other.l_type == F_UNLCK;
+}
+
 }  // namespace
 
 StatePaths in_data_directory(const std::string& directory, StatePaths paths) {
@@ -44,8 +56,8 @@ StatePaths in_data_directory(const std::string& directory, StatePaths paths) {
   return paths;
 }
 
-std::expected<File, std::string> lock_data_directory(const std::string& directory) {
-  if (directory.empty()) return File();
+std::expected<DirectoryLock, std::string> lock_data_directory(const std::string& directory) {
+  if (directory.empty()) return DirectoryLock();
   std::filesystem::path at;
   for (const std::filesystem::path& part : std::filesystem::path(directory)) {
     at /= part;
@@ -55,10 +67,14 @@ std::expected<File, std::string> lock_data_directory(const std::string& director
     sync_directory_of(at);
   }
   at /= "lock";
-  File lock(::open(at.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-  if (!lock.open()) return file_failure("data_dir: open", at, errno);
-  if (flock(lock.descriptor(), LOCK_EX | LOCK_NB) == 0) return lock;
-  if (errno != EWOULDBLOCK) return file_failure("data_dir: lock", at, errno);
+  DirectoryLock lock{.file = File(::open(at.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600))};
+  if (!lock.file.open()) return file_failure("data_dir: open", at, errno);
+  if (flock(lock.file.descriptor(), LOCK_EX | LOCK_NB) == 0) {
+    lock.directory = File(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    if (claim_directory(lock.directory)) return lock;
+  } else if (errno != EWOULDBLOCK) {
+    return file_failure("data_dir: lock", at, errno);
+  }
   return std::unexpected("data_dir: " + directory +
                          " is in use by another node; stop it, or choose another directory");
 }

@@ -20,9 +20,14 @@ struct StatePaths {
 };
 // Places the files without a path in `directory`, unless that is empty.
 StatePaths in_data_directory(const std::string& directory, StatePaths paths = {});
-// Creates the directory with mode 0700 if it is missing, and locks it until the result is closed.
+// Only the file's lock reaches other hosts of a network file system, and only the directory's
+// survives the removal of that file.
+struct DirectoryLock {
+  File file = {}, directory = {};
+};
+// Creates the directory with mode 0700 if it is missing, and locks it while the result exists.
 // Does nothing if `directory` is empty.
-std::expected<File, std::string> lock_data_directory(const std::string& directory);
+std::expected<DirectoryLock, std::string> lock_data_directory(const std::string& directory);
 
 // Reads a JSON array of base64 keys; the first is the primary. The file must exist.
 std::expected<Keyring, std::string> read_keyring_file(const std::string& path);

@@ -330,3 +330,19 @@ def ttl_report_survives_a_crash(stage):
     host.start()
     for agent in (host, viewer):
         expect_states(stage, agent, {"web": "up", "silent": "down"})
+
+
+@check(60)
+def removed_socket_returns_and_removed_lock_admits_no_second_agent(stage):
+    [host] = connected_hosts(stage, 1)
+    host.start("starling agent -bootstrap")
+    socket = f"{host.data}/rpc"
+    mode = os.stat(socket).st_mode
+    for _ in range(2):
+        os.remove(socket)
+        host.expect_output("starling members", "alive")
+    expect_equal(os.stat(socket).st_mode, mode, "the mode of the new socket")
+    os.remove(f"{host.data}/lock")
+    expect("in use by another node" in (done := host.run("starling agent -bootstrap")).stderr, str(done))
+    host.stop()
+    expect(not os.path.exists(socket), "the new socket outlives the agent")
