@@ -559,6 +559,8 @@ struct Agent::Reload {
     if (what == Reloads::everything) loaded = load_config(arguments, LoadFor::reload);
     if (!loaded && policy && *policy == "")
       policy = std::unexpected("the file is empty; send SIGHUP to apply it");
+    if (loaded && !io::read_text_file(running.tags_file).value_or("").empty())
+      tags = io::read_tags_file(running.tags_file);
     const std::string& path = running.keyring_file;
     if (path.empty() || (!loaded && *running.key_queries)) return;
     keyring = io::read_keyring_file(path);
@@ -570,8 +572,9 @@ struct Agent::Reload {
   std::expected<std::optional<std::string>, std::string> policy;
   std::optional<std::expected<LoadedConfig, ConfigError>> loaded;
   std::optional<std::expected<Keyring, std::string>> keyring;
-  std::string read_only_keyring;      // the file's text, if the agent cannot write it
-  std::uint64_t keyring_version = 0;  // of the file when the reading began
+  std::optional<std::expected<Tags, std::string>> tags;
+  std::string read_only_keyring;  // the file's text, if the agent cannot write it
+  std::uint64_t keyring_version = 0, tags_version = 0;  // of the files when the reading began
 };
 
 // While key queries can change the keys, a restored keyring file may be outdated. Only SIGHUP then
@@ -595,12 +598,15 @@ void Agent::begin_reload(Reloads what) {
   out_.info(what == Reloads::everything ? "Reloading configuration..."
                                         : "Reloading changed credential files...");
   const auto started = reload_call_.start([this, what, arguments = arguments_, running = config_,
-                                           version = node_->keyring_file.saved_version()] {
+                                           version = node_->keyring_file.saved_version(),
+                                           tags_version = node_->tags_file.saved_version()] {
     const auto read = std::make_shared<Reload>(arguments, running, what);
     read->keyring_version = version;
+    read->tags_version = tags_version;
     return [this, read] {
       loop_.cancel(slow_reload_);
       if (stopping_) return;
+      if (read->tags) apply_tags_file(*read);
       if (read->loaded) finish_reload(*read->loaded);
       apply_credentials(*read);
       service_manager_.reloaded();
@@ -626,6 +632,16 @@ void Agent::finish_reload(std::expected<LoadedConfig, ConfigError>& loaded) {
   if (const auto error = backend_->validate_reload(loaded->config)) return out_.err(*error);
   apply_config(loaded->config);
   servers_->reload();
+}
+
+void Agent::apply_tags_file(const Reload& read) {
+  const auto done = [this](const std::string& error) {
+    if (!error.empty()) out_.err("Failed to reload the tags file: " + error);
+  };
+  if (!*read.tags) return done(read.tags->error());
+  if (node_->tags_file.pending() || node_->tags_file.saved_version() != read.tags_version)
+    return done("a client's change is replacing it; repeat the edit");
+  backend_->apply_tags_file(**read.tags, done);
 }
 
 // An invalid configuration does not delay the revocation of a credential.

@@ -86,6 +86,7 @@ class Agent {
   void begin_reload(Reloads what = Reloads::everything);
   void finish_reload(std::expected<LoadedConfig, ConfigError>& loaded);
   void apply_credentials(const Reload& read);
+  void apply_tags_file(const Reload& read);
   void apply_keys(const Reload& read);
   void apply_config(const Config& fresh);
   void stop_with(int status);

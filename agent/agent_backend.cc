@@ -327,6 +327,18 @@ void AgentBackend::reload_tags(Tags before, const Tags& now, Done done) {
   if (reloaded_set != own()) tags_before_rejection_ = std::move(before);
 }
 
+void AgentBackend::apply_tags_file(Tags edited, Done done) {
+  const Config& config = parts_.config;
+  const Tags saved = tags_for_file(own(), config);
+  if (edited == saved) return done({});
+  for (const auto& tag : saved) {
+    if (tag.first.starts_with(maintenance_key(""))) edited.insert(tag);
+  }
+  Tags next = reloaded_tags(own(), saved, tags_for_file(std::move(edited), config));
+  next.merge(own_tags(config));
+  parts_.node.tags.set(without_configured_instances(std::move(next), config), std::move(done));
+}
+
 void AgentBackend::host_member(const HostMemberRequest& request, Done done) {
   const auto invalid =
       parts_.config.validate_node_names ? validate_node_name(request.name) : std::nullopt;

@@ -67,6 +67,8 @@ class AgentBackend : public Backend {
   // Applies the configured services, and a change of the configured tags from `before` to `now`,
   // keeping tags set by clients. A rejected change is retried on the next reload.
   void reload_tags(Tags before, const Tags& now, Done done);
+  // Applies the content of an edited `tags_file`. It does not end a maintenance.
+  void apply_tags_file(Tags edited, Done done);
   // Adds the metrics that both stats() and GET /metrics have.
   void collect(MetricSink& sink, const starling::Stats& engine) const;
   const Tags& tags() const { return published_tags_; }    // as peers list them

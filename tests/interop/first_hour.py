@@ -346,3 +346,19 @@ def removed_socket_returns_and_removed_lock_admits_no_second_agent(stage):
     expect("in use by another node" in (done := host.run("starling agent -bootstrap")).stderr, str(done))
     host.stop()
     expect(not os.path.exists(socket), "the new socket outlives the agent")
+
+
+@check(40)
+def reload_applies_an_edited_tags_file(stage):
+    (file := stage.directory / "tags").write_text('{"old": "1"}')
+    host = serving(stage, "a", f"-tags-file={file}", "-service=web:80", "-zone=z")
+    host.do("maintenance", "start")
+    file.write_text("{")
+    host.process.send_signal(signal.SIGHUP)
+    host.expect_logged("Failed to reload the tags file")
+    file.write_text('{"new": "2"}')
+    host.process.send_signal(signal.SIGHUP)
+    expected = {"new": "2", "zone": "z", "svc.web": "80 maintenance"}
+    stage.wait("the tags", lambda: ((seen := json.loads(host.do("info", "-format=json"))["tags"]) == expected, seen), 20)
+    host.do("tags", "-set=more=3")
+    expect_equal(json.loads(file.read_text())["new"], "2", "the edit")
