@@ -173,6 +173,11 @@ bool Agent::open_transports() {
   auto earlier = storage_->open_snapshot(config_, clock_incarnation(), random_seed());
   if (!earlier) return failed(earlier.error());
   earlier_ = std::move(*earlier);
+  if (!config_.join_token.empty() && !config_.bootstrap && config_.start_join.empty() &&
+      earlier_.alive <= 1 && config_.retry_join == std::vector{format_endpoint(advertise_)})
+    return failed(
+        "the only seed of the join token is this host's own address; give each host a unique "
+        "-advertise, or add -bootstrap if this host replaces that seed");
   return true;
 }
 
@@ -432,10 +437,6 @@ void Agent::print_banner() {
 }
 
 void Agent::start_joins() {
-  if (!config_.join_token.empty() && config_.retry_join == std::vector{format_endpoint(advertise_)})
-    out_.warn(
-        "Warning: the only seed of the join token is this host's own address; unless this is the "
-        "first host, give each host a unique -advertise");
   engine_->join_commands().allow(config_.start_join);
   engine_->join_commands().allow(config_.retry_join);
   if (!config_.start_join.empty())

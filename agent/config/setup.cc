@@ -147,7 +147,7 @@ std::expected<std::string, std::string> save_setup(const Config& config,
   if (!config.bootstrap && config.join_token.empty()) return "";
   const auto token = decode_join_token(config.join_token);
   if (const std::string mark = founder_mark_path(config.data_dir);
-      !token && !io::file_exists(mark)) {
+      config.bootstrap && !io::file_exists(mark)) {
     if (const auto marked = io::write_text_file(mark, ""); !marked)
       return std::unexpected(marked.error());
   }

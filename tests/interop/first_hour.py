@@ -3,6 +3,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import signal
 import ssl
 import subprocess
@@ -362,3 +363,16 @@ def reload_applies_an_edited_tags_file(stage):
     stage.wait("the tags", lambda: ((seen := json.loads(host.do("info", "-format=json"))["tags"]) == expected, seen), 20)
     host.do("tags", "-set=more=3")
     expect_equal(json.loads(file.read_text())["new"], "2", "the edit")
+
+
+@check(60)
+def token_that_leads_only_to_its_own_host_needs_bootstrap(stage):
+    first, second = connected_hosts(stage, 2)
+    first.start("starling agent -bootstrap")
+    line = f"STARLING_JOIN_TOKEN={first.run('starling token').stdout.strip()} starling agent"
+    expect("own address" in (done := second.run(line + " -advertise 10.0.0.1")).stderr, str(done))
+    first.stop()
+    shutil.rmtree(first.data)
+    first.start(line + " -bootstrap")
+    second.start(line)
+    first.expect_output("starling members", "alive", 2)
