@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <chrono>
 #include <set>
+#include <sstream>
+#include <utility>
 
 #include "agent/api/member_filter.h"
 #include "agent/base/dns/addresses.h"
@@ -165,10 +167,26 @@ std::expected<void, std::string> render_file(RenderFlags& options, const RenderI
   return {};
 }
 
-int follow(RpcClient& client, RenderFlags options, const DebounceTimes& times,
+// Prints each different error once. Returns false if it is interrupted first.
+bool reconnect(std::optional<RpcClient>& client, const RpcFlags& rpc,
+               const InterruptDescriptor& interrupt, const Console& console) {
+  for (std::string reported; !interrupt.wait(std::chrono::seconds(1));) {
+    std::ostringstream error;
+    Console attempt{.out = error, .err = error};
+    if (auto next = connect(rpc, attempt)) {
+      client.emplace(std::move(*next)).interrupt_by(interrupt.descriptor());
+      return true;
+    }
+    if (std::exchange(reported, error.str()) != error.str())
+      console.errors() << reported << std::flush;
+  }
+  return false;
+}
+
+int follow(std::optional<RpcClient> client, RenderFlags options, const DebounceTimes& times,
            const Console& console) {
   const InterruptDescriptor interrupt;
-  client.interrupt_by(interrupt.descriptor());
+  client->interrupt_by(interrupt.descriptor());
   Debouncer debouncer(times);
   std::optional<RenderInput> before;
   ServedServices last;
@@ -176,9 +194,15 @@ int follow(RpcClient& client, RenderFlags options, const DebounceTimes& times,
   Instant retry = Instant::max();
   for (;;) {
     const Instant began = EventLoop::now();
-    auto now = input_of(client, options);
+    auto now = input_of(*client, options);
     if (!now && interrupt.interrupted()) return 0;
-    if (!now) return console.fail("Error retrieving members: " + now.error());
+    if (!now && !before) return console.fail("Error retrieving members: " + now.error());
+    if (!now) {
+      console.errors() << "Error retrieving members: " << now.error() << "; reconnecting\n"
+                       << std::flush;
+      if (!reconnect(client, options.rpc, interrupt, console)) return 0;
+      continue;
+    }
     const Instant seen = EventLoop::now();
     if (now != before) debouncer.changed(seen);
     before = std::move(*now);
@@ -222,7 +246,7 @@ int run_render(std::span<const std::string> arguments, Console& console) {
   ::pthread_sigmask(SIG_BLOCK, &blocked, nullptr);
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
-  if (!options.once) return follow(*client, options, *times, console);
+  if (!options.once) return follow(std::move(client), options, *times, console);
   const auto input = input_of(*client, options);
   if (!input) return console.fail("Error retrieving members: " + input.error());
   ServedServices none;

@@ -258,6 +258,9 @@ def render_takes_several_services_and_refuses_unknown_names(stage):
     expect_output("81 80 ")
     agent.do("tags", "-set=svc.api=81 draining", "-set=svc.web.b=82")
     expect_output("81 80 82 ")
+    agent.kill()
+    agent.start()
+    expect_output("81 80 ")
 
 
 @check(40)
