@@ -35,6 +35,7 @@ class BacklogPool {
 
   std::size_t bytes() const { return bytes_; }
   bool full() const { return bytes_ >= bytes_max_; }
+  bool lags() const { return lagging_ > 0; }
   // Counts the events and log lines that RPC and HTTP clients did not receive.
   std::uint64_t missed_by_clients = 0;
 

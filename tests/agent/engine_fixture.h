@@ -16,17 +16,19 @@ struct EngineFixtureOptions {
   Keyring keyring;
   // Default query timeout, in units of 100 ms.
   unsigned query_timeout_mult = SerfOptions().query_timeout_mult;
+  std::uint32_t members_max = 64;
 };
 
 struct EngineFixture {
   EventLoop loop;
   Log log{LogLevel::err, [](std::string_view) {}};
-  MembersMirror members{64};
+  MembersMirror members;
   std::vector<std::string> joined;  // names of member-join events
   std::function<void(const Event&)> on_event = [](const Event&) {};
   std::unique_ptr<EngineRunner> engine;
 
-  explicit EngineFixture(std::string name, const EngineFixtureOptions& hosting = {}) {
+  explicit EngineFixture(std::string name, const EngineFixtureOptions& hosting = {})
+      : members(hosting.members_max) {
     EngineOptions options;
     options.name = std::move(name);
     options.seed = 7;
@@ -37,7 +39,7 @@ struct EngineFixture {
     options.swim.suspicion_mult = 10;
     options.swim.stream_timeout = std::chrono::seconds(30);
     options.serf.broadcast_timeout = std::chrono::seconds(60);
-    options.capacity.members_max = 64;
+    options.capacity.members_max = hosting.members_max;
     options.keyring = hosting.keyring;
     options.serf.query_timeout_mult = hosting.query_timeout_mult;
     auto opened = io::open_transport({.bind = {IpAddress::v4(127, 0, 0, 1), 0},

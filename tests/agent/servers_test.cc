@@ -7,30 +7,24 @@
 #include "agent/api/operations.h"
 #include "io/storage/text_file.h"
 #include "tests/agent/api/http/web_client.h"
-#include "tests/agent/host/kv_fixture.h"
-#include "tests/agent/small_backend.h"
+#include "tests/agent/service_fixture.h"
 
 namespace starling::agent {
 namespace {
 
-struct ServersFixture {
-  Config config;
-  EventLoop loop;
-  FakeBackend backend;
-  KvFixture store;
-  Health health{store.node, EventLoop::now()};
-  MemberHistory history;
-  Metrics metrics;
+struct ServersFixture : BackendFixture {
+  ServersFixture() : BackendFixture("a") {}
+  Health health{node, EventLoop::now()};
   std::unique_ptr<Servers> servers;
 
   std::string open() {
     auto opened = Servers::open({.config = config,
                                  .loop = loop,
-                                 .log = backend.lines,
-                                 .node = store.node,
+                                 .log = log,
+                                 .node = node,
                                  .health = health,
-                                 .backend = backend,
-                                 .kv = *store.map,
+                                 .backend = service,
+                                 .kv = member_services.map(),
                                  .history = history,
                                  .metrics = metrics,
                                  .facts = {}});
@@ -60,7 +54,7 @@ TEST(Servers, HealthzAndReadyzReflectHealth) {
   EXPECT_EQ(f.ask("/healthz").body, "ok\n");
   EXPECT_EQ(f.ask("/readyz").status, 503U);
   EXPECT_EQ(f.ask("/readyz").body, "starting\n");
-  f.store.node.start();
+  f.node.start();
   EXPECT_EQ(f.ask("/readyz").body, "ready\n");
 }
 

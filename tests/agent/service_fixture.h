@@ -18,8 +18,9 @@ struct BackendFixture : NodeFixture {
   int ends = 0;
   AgentBackend service;
 
+  // If `table` is set, the backend lists it instead of the engine's members.
   explicit BackendFixture(const std::string& name, const Change& change = {},
-                          const EngineFixtureOptions& options = {})
+                          const EngineFixtureOptions& options = {}, MembersMirror* table = nullptr)
       : NodeFixture(name, change, options),
         member_services(
             {.config = config,
@@ -33,17 +34,18 @@ struct BackendFixture : NodeFixture {
         service({.config = config,
                  .log = log,
                  .metrics = metrics,
-                 .members = members,
+                 .members = table != nullptr ? *table : members,
                  .history = history,
                  .engine = *engine,
                  .node = node,
                  .member_services = member_services,
                  .collect = [](MetricSink& sink) { sink.detail("more", 7); },
                  .on_end = [this](bool) { ++ends; }},
-                options_of(*this), {.tags = {{"role", "web"}}, .keyring = {}, .hosted = {}}, {}) {
+                options_of(*this),
+                {.tags = {{"role", "web"}}, .keyring = {}, .hosted = options.hosted}, {}) {
     on_event = [this](const Event& event) { history.apply(event); };
     engine->hooks().on_query = [this](const SeenQuery& query) { queries.push_back(query.name); };
-    EXPECT_TRUE(run_until([&] { return members.size() == 1; }));
+    EXPECT_TRUE(run_until([&] { return members.size() == 1 + options.hosted.size(); }));
   }
 
   // Runs the loop until the request completes. Returns its error.

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "agent/api/rpc/session.h"
-#include "tests/agent/small_backend.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/fuzz/instant_backend.h"
 
 namespace starling {
 namespace {
@@ -41,7 +41,7 @@ void run_until_idle(RpcSession& session) {
 }
 
 SessionResult run_session(Bytes input, bool with_token, std::uint8_t chunk_seed, bool whole) {
-  agent::FakeBackend backend;
+  agent::InstantBackend backend;
   const agent::RpcAccess access{
       .tokens = {.admin = with_token ? "t" : "", .reader = with_token ? "r" : ""}};
   const auto session = std::make_shared<RpcSession>(backend, access, "peer", [] {});

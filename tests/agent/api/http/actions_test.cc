@@ -1,23 +1,28 @@
 #include "agent/api/http/actions.h"
 
 #include "tests/agent/api/http/read_body.h"
-#include "tests/agent/small_backend.h"
+#include "tests/agent/api/server_fixture.h"
 
 namespace starling::agent {
 namespace {
 
-struct ActionsFixture {
-  FakeBackend plain;
+struct ActionsFixture : StartedBackend {
   HttpRoutes routes;
-  mutable EventLoop loop;
-  explicit ActionsFixture(FakeBackend* backend = nullptr) {
-    add_actions(routes, backend == nullptr ? plain : *backend, loop, std::chrono::milliseconds(1));
+  explicit ActionsFixture(const EngineFixtureOptions& options = {}) : StartedBackend(options) {
+    add_actions(routes, service, loop, std::chrono::milliseconds(1));
   }
-  RecordedResponse post(std::string_view path, std::string body) const {
+  // Reads until the body has `text`.
+  bool receives(RecordedResponse& response, std::string_view text) {
+    return run_until([&] {
+      response.read_available();
+      return response.body.contains(text);
+    });
+  }
+  RecordedResponse post(std::string_view path, std::string body) {
     HttpRequest request;
     request.method = "POST";
     request.body = std::move(body);
-    return call_route(routes, path, std::move(request));
+    return call_route(routes, path, std::move(request), &loop);
   }
 };
 
@@ -27,70 +32,60 @@ TEST(Actions, AllRequireToken) {
     EXPECT_EQ(route.privilege == Privilege::admin, route.method == "POST");
 }
 
-TEST(Actions, ForwardCommandsToBackend) {
+TEST(Actions, ChangeTheNode) {
   ActionsFixture f;
   EXPECT_EQ(f.post("/v1/event", R"({"name": "deploy", "payload": "v1"})").body, "{}\n");
-  EXPECT_EQ(f.post("/v1/join", R"({"addresses": ["a", "b"]})").body, "{\"reached\":2}\n");
+  EXPECT_EQ(f.await_events(1), StartedBackend::Names{"deploy"});
+  EXPECT_EQ(f.post("/v1/join", R"({"addresses": [")" + f.gossip_address() + R"("]})").body,
+            "{\"reached\":1}\n");
   EXPECT_EQ(f.post("/v1/force-leave", R"({"node": "x"})").status, 200U);
-  EXPECT_EQ(f.post("/v1/tags", R"({"set": {"a": "b"}, "delete": ["c"]})").status, 200U);
+  EXPECT_EQ(f.post("/v1/tags", R"({"set": {"a": "b"}, "delete": ["role"]})").status, 200U);
+  EXPECT_EQ(f.service.tags(), (Tags{{"a", "b"}}));
   EXPECT_EQ(f.post("/v1/leave", "").status, 200U);
-  EXPECT_EQ(f.plain.asked, (std::vector<std::string>{"event deploy", "join 2", "force-leave x"}));
+  EXPECT_TRUE(f.node.has_left());
+  EXPECT_EQ(f.post("/v1/event", R"({"name": "late"})").status, 503U);
 }
 
-TEST(Actions, QueryStreamsResponsesWithBoundedBuffer) {
+TEST(Actions, QueryStreamsResponsesUntilItsClientDisconnects) {
   ActionsFixture f;
-  struct Slow : FakeBackend {
-    QueryCallbacks open;
-    QueryTicket send_query(const QueryRequest&, QueryCallbacks callbacks, Done done) override {
-      open = std::move(callbacks);
-      done("");
-      return 7;
-    }
-  } slow;
-  const ActionsFixture g(&slow);
-  RecordedResponse response = g.post("/v1/query", R"({"name": "load", "timeout": "2s"})");
+  RecordedResponse response = f.post("/v1/query", R"({"name": "load", "timeout": "1m"})");
+  EXPECT_TRUE(f.receives(response, "{\"ack\": \"a\"}\n ")) << "a keepalive follows";
   EXPECT_FALSE(response.ended);
-  while (response.body.empty()) {  // wait for the keepalive that detects a disconnected client
-    g.loop.run_once(std::chrono::seconds(1));
-    response.read_available();
-  }
-  EXPECT_EQ(response.body, " ");
-  response.body.clear();
-  slow.open.on_ack("a");
-  slow.open.on_response("a", "0.5");
-  response.read_available();
-  EXPECT_EQ(response.body, "{\"ack\": \"a\"}\n{\"response\": \"a\", \"payload\": \"0.5\"}\n");
-  slow.open.on_done();
-  response.read_available();
-  EXPECT_TRUE(response.body.ends_with("{\"done\": true}\n"));
+  f.service.respond_to_query(f.await_query(), "0.5", [](const Error&) {});
+  EXPECT_TRUE(f.receives(response, "{\"response\": \"a\", \"payload\": \"0.5\"}\n"));
+  EXPECT_TRUE(f.receives(response, "{\"done\": true}\n"));
   EXPECT_TRUE(response.ended);
-  EXPECT_TRUE(slow.asked.empty());
 
-  response = g.post("/v1/query", R"({"name": "load"})");
-  const std::string payload(1000, 'x');
-  constexpr int responses = 5000;
-  for (int i = 0; i < responses; ++i) slow.open.on_response("a", payload);
-  slow.open.on_done();
+  response = f.post("/v1/query", R"({"name": "load", "timeout": "1m"})");
+  EXPECT_EQ(f.open_queries(), 1U);
+  response = {};
+  EXPECT_EQ(f.open_queries(), 0U);
+}
+
+TEST(Actions, QueryCountsTheResponsesThatASlowClientLoses) {
+  constexpr std::size_t responses = 250;
+  EngineFixtureOptions options{.hosted_max = 256, .members_max = 256};
+  for (std::size_t i = 1; i < responses; ++i) options.hosted.push_back({.name = std::to_string(i)});
+  ActionsFixture f(options);
+  RecordedResponse response = f.post("/v1/query", R"({"name": "load", "timeout": "1m"})");
+  const std::uint64_t query = f.await_query();
+  const std::string payload(900, '\x01');  // six times as long in JSON
+  for (std::size_t i = 0, sent = 0; i < responses; ++i) {
+    f.engine->member().queries().respond(
+        query, payload, [&](const Error&) { ++sent; }, i == 0 ? "" : std::to_string(i));
+    ASSERT_TRUE(f.run_until([&] { return sent > i; }));
+  }
+  ASSERT_TRUE(f.run_until([&] { return f.open_queries() == 0; }));
   response.read_available();
-  EXPECT_LT(response.body.size(), std::size_t{1} << 21)
-      << "the buffer for a slow client is bounded";
-  const auto lines = std::ranges::count(response.body, '\n');
+  EXPECT_LT(response.body.size(), 1'100'000U);
+  const auto received =
+      static_cast<std::size_t>(std::ranges::count(response.body, '\\')) / payload.size();
   EXPECT_TRUE(response.body.ends_with(
-      "{\"done\": true, \"lost\": " + std::to_string(responses - lines + 1) + "}\n"));
-  slow.asked.clear();
-  g.post("/v1/query", R"({"name": "load"})");  // the client disconnects immediately
-  EXPECT_EQ(slow.asked, std::vector<std::string>{"forget 7"});
-  slow.open.on_response("a", "too late");
+      "{\"done\": true, \"lost\": " + std::to_string(responses - received) + "}\n"));
 }
 
 TEST(Actions, MapErrorsToStatusCodes) {
-  struct Refusing : FakeBackend {
-    Error error;
-    EventAdmission submit_event(const EventView&, const std::shared_ptr<EventSender>&) override {
-      return {EventAdmission::Status::finished, error};
-    }
-  } backend;
-  const ActionsFixture f(&backend);
+  ActionsFixture f;
   for (const char* const body :
        {"", "x", "[]", "{}", R"({"name": 1})", R"({"name": "a", "coalesce": "x"})",
         R"({"name": "a", "other": 1})", "\xff", R"({"name": "a")"}) {
@@ -99,11 +94,10 @@ TEST(Actions, MapErrorsToStatusCodes) {
   EXPECT_EQ(f.post("/v1/query", R"({"name": "a", "timeout": "soon"})").status, 400U);
   EXPECT_EQ(f.post("/v1/join", R"({"addresses": "a"})").status, 400U);
   EXPECT_EQ(f.post("/v1/tags", R"({"set": {"a": 1}})").status, 400U);
-  EXPECT_TRUE(backend.asked.empty());
-  backend.error = "Leave already in progress";
-  EXPECT_EQ(f.post("/v1/event", R"({"name": "a"})").status, 409U);
-  backend.error = "no member is called timeout-1";
-  EXPECT_EQ(f.post("/v1/event", R"({"name": "a"})").status, 409U);
+  EXPECT_EQ(f.post("/v1/event", R"({"name": "a", "gossip": "nonsense"})").status, 400U);
+  EXPECT_EQ(f.post("/v1/maintenance", R"({"service": "x", "enable": true})").status, 404U);
+  EXPECT_TRUE(f.delivered.empty());
+  EXPECT_EQ(http_error(Error("no member is called timeout-1")).status, 409U);
   using enum ErrorCode;
   for (const auto& [code, status] : std::map<ErrorCode, unsigned>{{invalid, 400},
                                                                   {denied, 403},
@@ -111,8 +105,7 @@ TEST(Actions, MapErrorsToStatusCodes) {
                                                                   {stopped, 503},
                                                                   {timeout, 504},
                                                                   {not_saved, 507}}) {
-    backend.error = {code, "text"};
-    EXPECT_EQ(f.post("/v1/event", R"({"name": "a"})").status, status);
+    EXPECT_EQ(http_error(Error(code, "text")).status, status);
   }
   EXPECT_EQ(f.post("/v1/event", std::string(60'000, '[')).status, 400U);
 }

@@ -6,7 +6,7 @@
 
 #include "agent/base/event_loop.h"
 #include "tests/agent/api/http/read_body.h"
-#include "tests/agent/small_backend.h"
+#include "tests/agent/api/server_fixture.h"
 #include "tests/node/member/member_event.h"
 #include "tests/support/sanitized.h"
 
@@ -15,13 +15,12 @@ namespace {
 
 using Json = nlohmann::json;
 
-struct MemberPagesFixture {
-  FakeBackend backend;
-  MemberPages pages{backend};
+struct MemberPagesFixture : StartedBackend {
+  MemberPages pages{service};
   HttpRoutes routes;
   MemberPagesFixture() { pages.add_to(routes); }
   void join(int from, int to) {
-    for (int i = from; i < to; ++i) backend.mirror.apply(joined("m" + std::to_string(i)));
+    for (int i = from; i < to; ++i) mirror.apply(member::joined("m" + std::to_string(i)));
   }
 };
 
@@ -88,34 +87,27 @@ TEST(MemberPages, ConcurrentListsAreLimited) {
 
 TEST(MemberPages, ExplainSingleMember) {
   MemberPagesFixture f;
-  f.backend.mirror.apply(joined("known"));
-  const Json json = Json::parse(call_route(f.routes, "/v1/members/known").body);
+  f.mirror.apply(joined("a"));
+  const Json json = Json::parse(call_route(f.routes, "/v1/members/a", {}, &f.loop).body);
   EXPECT_EQ(json["member"]["status"], "alive");
-  EXPECT_EQ(json["explain"]["member"]["name"], "known");
-  EXPECT_EQ(call_route(f.routes, "/v1/members/other").status, 404U);
+  EXPECT_EQ(json["explain"]["member"]["name"], "a");
+  EXPECT_EQ(call_route(f.routes, "/v1/members/other", {}, &f.loop).status, 404U);
 }
 
 TEST(MemberPages, ExplanationHasTypedValuesAndToleratesInvalidUtf8) {
-  struct Accused : FakeBackend {
-    void explain(const ExplainRequest&, ExplainDone done) override {
-      done({.death = ExplainedDeath{.by = "b\xff", .incarnation = 3},
-            .history = {{1.5, "declared dead by b\xff"}}},
-           "");
-    }
-  } backend;
-  MemberPages pages{backend};
-  HttpRoutes routes;
-  pages.add_to(routes);
-  const Json why = Json::parse(call_route(routes, "/v1/members/x").body)["explain"];
-  EXPECT_EQ(why["death"]["incarnation"], 3);
-  EXPECT_EQ(why["death"]["by"], "b\uFFFD");
-  EXPECT_EQ(why["history"][0]["ago_s"], 1.5);
+  MemberPagesFixture f;
+  ASSERT_EQ(f.answer(&Backend::host_member, HostMemberRequest{.name = "x\xff"}), "");
+  const Json why =
+      Json::parse(call_route(f.routes, "/v1/members/x\xff", {}, &f.loop).body)["explain"];
+  EXPECT_EQ(why.at("member").at("name"), "x\uFFFD");
+  EXPECT_TRUE(why.at("member").at("incarnation").is_number_integer());
+  EXPECT_TRUE(why.at("history").at(0).at("ago_s").is_number());
 }
 
 TEST(MemberPages, SummaryCountsByTag) {
   MemberPagesFixture f;
   f.join(0, 10);
-  f.backend.mirror.apply(member_event("m0", MemberStatus::failed, MemberEventKind::failed));
+  f.mirror.apply(member_event("m0", MemberStatus::failed, MemberEventKind::failed));
   const Json json = Json::parse(call_route(f.routes, "/v1/summary?by=role").body);
   EXPECT_EQ(json["all"]["alive"], 9);
   EXPECT_EQ(json["all"]["failed"], 1);

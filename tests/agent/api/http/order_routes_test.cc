@@ -3,16 +3,14 @@
 #include <nlohmann/json.hpp>
 
 #include "tests/agent/api/http/read_body.h"
-#include "tests/agent/small_backend.h"
+#include "tests/agent/api/server_fixture.h"
 
 namespace starling::agent {
 namespace {
 
-struct OrderRoutesFixture {
-  FakeBackend backend;
-  EventLoop loop;
+struct OrderRoutesFixture : StartedBackend {
   HttpRoutes routes;
-  OrderRoutesFixture() { add_order_routes(routes, backend, loop); }
+  OrderRoutesFixture() { add_order_routes(routes, service, loop); }
 
   // For a request that is refused at once.
   unsigned status_of(std::string method, std::string_view url, std::string body = "") {
@@ -30,6 +28,10 @@ struct OrderRoutesFixture {
     routes.find("POST", "/v1/publish").route->handler(request, [this](HttpResponse response) {
       responses.push_back(nlohmann::json::parse(response.body));
     });
+  }
+  // Waits until `count` publications are confirmed and delivered.
+  void settle(std::size_t count) {
+    EXPECT_TRUE(run_until([&] { return responses.size() == count && ordered.size() == count; }));
   }
   std::vector<nlohmann::json> responses;
 };
@@ -71,7 +73,7 @@ TEST(OrderRoutes, FollowerResumesAfterLastEventId) {
   OrderRoutesFixture f;
   RecordedResponse first = call_route(f.routes, "/v1/follow?topic=t");
   for (const char* payload : {"text", "\xff"}) f.publish(payload);
-  f.backend.member.settle();
+  f.settle(2);
   first.read_available();
   const auto events = ordered_in(first.body);
   ASSERT_EQ(events.size(), 2U);
@@ -91,8 +93,8 @@ TEST(OrderRoutes, PublicationsWaitForSpaceAndFollowerReadsOneAtATime) {
   OrderRoutesFixture f;
   RecordedResponse follower = call_route(f.routes, "/v1/follow");
   for (int i = 0; i < 6; ++i) f.publish(std::string(1U << 20, 'x'));
-  EXPECT_FALSE(f.backend.member.waiting_for_space.empty());
-  f.backend.member.settle();
+  EXPECT_FALSE(f.service.ordering().has_space());
+  f.settle(6);
   EXPECT_EQ(f.responses.size(), 6U);
   follower.read_available();
   EXPECT_EQ(ordered_in(follower.body).size(), 6U);

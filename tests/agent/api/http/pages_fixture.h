@@ -1,36 +1,31 @@
-// Test fixture: the agent's HTTP routes and stream topics, without a running agent.
+// Test fixture: the agent's HTTP routes and stream topics, without a socket.
 #pragma once
 
 #include "agent/api/http/agent_pages.h"
 #include "agent/api/http/topics.h"
 #include "tests/agent/api/http/read_body.h"
-#include "tests/agent/small_backend.h"
+#include "tests/agent/api/server_fixture.h"
 #include "tests/node/member/member_event.h"
 
 namespace starling::agent {
 
-struct PagesFixture {
-  Config config;
+struct PagesFixture : StartedBackend {
   AgentProperties facts{.bind = "127.0.0.1:7946", .advertise = "10.0.0.1:7946", .io = "sockets"};
-  FakeBackend backend;
-  MemberHistory history;
   Accusations accusations;
   StatsHistory readings;
   CallbackList<const HandlerEvent&> events;
   AgentPages pages{{.config = config,
                     .facts = facts,
-                    .backend = backend,
+                    .backend = service,
                     .history = history,
                     .accusations = accusations,
                     .readings = readings}};
-  EventLoop loop;
-  EventStreams streams{loop, backend.consumers};
+  EventStreams streams{loop, service.backlogs()};
   HttpRoutes routes;
 
   PagesFixture() {
-    config.node_name = "known";
     pages.add_to(routes);
-    add_topics(streams, {.members = backend.mirror,
+    add_topics(streams, {.members = mirror,
                          .readings = readings,
                          .accusations = accusations,
                          .events = events,
@@ -42,6 +37,7 @@ struct PagesFixture {
                   streams.open(request, done);
                 }});
   }
+  RecordedResponse get(std::string_view url) { return call_route(routes, url, {}, &loop); }
   void suspect(std::string_view name, std::string_view by) {
     events::Trace trace;
     trace.kind = TraceKind::suspect_started;

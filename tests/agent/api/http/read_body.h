@@ -8,10 +8,11 @@
 #include <gtest/gtest.h>
 
 #include "agent/api/http/routes.h"
+#include "agent/base/event_loop.h"
 
 namespace starling::agent {
 
-// A handler's immediate response. Chunks are read until the body ends or has to wait.
+// A handler's response. Chunks are read until the body ends or has to wait.
 struct RecordedResponse {
   unsigned status = 0;
   std::string type, body;
@@ -33,9 +34,10 @@ struct RecordedResponse {
   }
 };
 
-// Calls the route for a URL such as "/v1/members?limit=2&from=3". Does no percent-decoding.
+// Calls the route for a URL such as "/v1/members?limit=2&from=3". Does no percent-decoding. Runs
+// `loop`, if it is set, until the handler responds.
 inline RecordedResponse call_route(const HttpRoutes& routes, std::string_view url,
-                                   HttpRequest request = {}) {
+                                   HttpRequest request = {}, EventLoop* loop = nullptr) {
   const std::size_t query_start = url.find('?');
   const std::string_view path = url.substr(0, query_start);
   std::string_view rest = query_start == std::string_view::npos ? "" : url.substr(query_start + 1);
@@ -57,6 +59,9 @@ inline RecordedResponse call_route(const HttpRoutes& routes, std::string_view ur
     read.body = response.body;
     read.rest = std::move(response.rest);
   });
+  const Instant until = EventLoop::now() + std::chrono::minutes(1);
+  while (loop != nullptr && read.status == 0 && EventLoop::now() < until)
+    loop->run_once(std::chrono::milliseconds(20));
   read.read_available();
   return read;
 }

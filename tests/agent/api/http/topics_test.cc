@@ -29,7 +29,7 @@ TEST(Topics, CountsAreSentOnlyOnChange) {
 
 TEST(Topics, MembersSendsListThenChanges) {
   PagesFixture f;
-  for (int i = 0; i < 2000; ++i) f.backend.mirror.apply(joined("m" + std::to_string(i)));
+  for (int i = 0; i < 2000; ++i) f.mirror.apply(joined("m" + std::to_string(i)));
   RecordedResponse stream = call_route(f.routes, "/v1/stream?topics=members&list=true&name=m.*");
   std::size_t members = 0;
   for (std::size_t at = 0; (at = stream.body.find("event: member\n", at)) != std::string::npos;
@@ -37,10 +37,10 @@ TEST(Topics, MembersSendsListThenChanges) {
     ++members;
   EXPECT_EQ(members, 2000U);
   EXPECT_TRUE(stream.body.ends_with("event: listed\ndata: {}\n\n"));
-  f.backend.mirror.apply(joined("other"));
-  f.backend.mirror.apply(member_event("m7", MemberStatus::failed, MemberEventKind::failed));
-  f.backend.mirror.apply(member_event("m8", MemberStatus::leaving, std::nullopt));
-  f.backend.mirror.apply(reaped("m7"));
+  f.mirror.apply(joined("other"));
+  f.mirror.apply(member_event("m7", MemberStatus::failed, MemberEventKind::failed));
+  f.mirror.apply(member_event("m8", MemberStatus::leaving, std::nullopt));
+  f.mirror.apply(reaped("m7"));
   const std::string updates = more(stream);
   EXPECT_EQ(updates.find("other"), std::string::npos);
   EXPECT_NE(updates.find("{\"change\": \"failed\", \"member\": {\"name\": \"m7\""),
@@ -57,7 +57,7 @@ TEST(Topics, SlowExpressionEndsStream) {
   PagesFixture f;
   RecordedResponse slow = call_route(f.routes, "/v1/stream?topics=members&name=(.?){1000}z");
   const std::string name(100, 'x');
-  for (int i = 0; i < 20'000; ++i) f.backend.mirror.apply(joined(name + std::to_string(i)));
+  for (int i = 0; i < 20'000; ++i) f.mirror.apply(joined(name + std::to_string(i)));
   EXPECT_EQ(more(slow), "event: reload\ndata: {}\n\n");
   EXPECT_TRUE(slow.ended);
 }
@@ -114,8 +114,8 @@ TEST(Topics, PreviewClientThatDoesNotReadPausesNoLogAndGetsAGap) {
     f.events.notify(event);
     f.readings.add(EventLoop::now(), {});
   }
-  EXPECT_FALSE(f.backend.consumer_lags);
-  EXPECT_EQ(f.backend.consumers.missed_by_clients, 0U);
+  EXPECT_FALSE(f.service.backlogs().lags());
+  EXPECT_EQ(f.service.backlogs().missed_by_clients, 0U);
   const std::string buffered = more(stream);
   EXPECT_LT(buffered.size(), 65U << 10);
   f.readings.add(EventLoop::now(), {});
@@ -127,7 +127,7 @@ TEST(Topics, PreviewClientThatDoesNotReadPausesNoLogAndGetsAGap) {
 
 TEST(Topics, SuspicionsIncludeRow) {
   PagesFixture f;
-  f.backend.mirror.apply(joined("x"));
+  f.mirror.apply(joined("x"));
   RecordedResponse stream = call_route(f.routes, "/v1/stream?topics=suspicions");
   f.suspect("x", "a");
   EXPECT_EQ(more(stream),
@@ -138,24 +138,26 @@ TEST(Topics, SuspicionsIncludeRow) {
 TEST(Topics, StatsAreSentImmediatelyAndOnEachReading) {
   PagesFixture f;
   RecordedResponse stream = call_route(f.routes, "/v1/stream?topics=stats");
-  EXPECT_NE(stream.body.find("event: stats\ndata: {\"node\":\"x\""), std::string::npos)
-      << stream.body;
+  const auto has_stats = [&] {
+    return more(stream).contains("event: stats\ndata: {\"node\":\"a\"");
+  };
+  EXPECT_TRUE(f.run_until(has_stats));
   f.readings.add(EventLoop::now(), {});
-  EXPECT_TRUE(more(stream).starts_with("event: stats\n"));
+  EXPECT_TRUE(f.run_until(has_stats));
 }
 
 TEST(Topics, AliveFilterStillReportsFailure) {
   for (const std::string list : {"true", "false"}) {
     PagesFixture f;
-    f.backend.mirror.apply(joined("early"));
+    f.mirror.apply(joined("early"));
     RecordedResponse stream =
         call_route(f.routes, "/v1/stream?topics=members&status=alive&list=" + list);
-    f.backend.mirror.apply(joined("late"));
+    f.mirror.apply(joined("late"));
     EXPECT_EQ(more(stream).find("matches"), std::string::npos);
     for (const char* const name : {"early", "late"}) {
-      f.backend.mirror.apply(member_event(name, MemberStatus::failed, MemberEventKind::failed));
+      f.mirror.apply(member_event(name, MemberStatus::failed, MemberEventKind::failed));
       EXPECT_TRUE(more(stream).ends_with(", \"matches\": false}\n\n")) << name << ' ' << list;
-      f.backend.mirror.apply(reaped(name));
+      f.mirror.apply(reaped(name));
       EXPECT_EQ(more(stream), "");
     }
   }

@@ -9,8 +9,8 @@
 #include "agent/base/dns/addresses.h"
 #include "agent/cli/rpc_client.h"
 #include "io/address.h"
+#include "tests/agent/api/server_fixture.h"
 #include "tests/agent/cli/replay.h"
-#include "tests/agent/small_backend.h"
 #include "tests/agent/timeouts.h"
 #include "tests/node/member/member_event.h"
 
@@ -19,38 +19,20 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Optionally delays the completion of events.
-struct SlowBackend : FakeBackend {
-  EventLoop& loop;
-  Duration event_takes{};
-
-  explicit SlowBackend(EventLoop& runs_on) : loop(runs_on) {}
-  EventAdmission submit_event(const EventView& event,
-                              const std::shared_ptr<EventSender>& sender) override {
-    if (event_takes == Duration::zero()) return FakeBackend::submit_event(event, sender);
-    loop.after(event_takes, [sender] { sender->on_done("", ""); });
-    return {};
-  }
-};
-
 // Disables all timeouts, because a test may be descheduled. Tests of a timeout set it explicitly.
 RpcOptions without_timeouts(const RpcAccess& access = {}) {
   return {.access = access, .handshake_timeout = {}, .request_timeout = {}, .stall_timeout = {}};
 }
 
 // A server with its event loop on a separate thread.
-struct RpcServerFixture {
-  EventLoop loop;
-  SlowBackend backend{loop};
-  MembersMirror& members = backend.mirror;
-  Log& log = backend.lines;
+struct RpcServerFixture : StartedBackend {
   std::unique_ptr<RpcServer> server;
   std::string address;
   std::size_t wrong_tokens = 0;  // compared since count_wrong_tokens(), on the loop's thread
   std::thread thread;
 
   explicit RpcServerFixture(const RpcOptions& options = without_timeouts()) {
-    auto started = RpcServer::listen("127.0.0.1:0", loop, backend, options);
+    auto started = RpcServer::listen("127.0.0.1:0", loop, service, options);
     EXPECT_TRUE(started);
     server = std::move(*started);
     address = format_endpoint(server->bound());
@@ -123,7 +105,7 @@ TEST(RpcServer, SendsLongListsInPieces) {
   RpcServerFixture f;
   constexpr std::size_t many = 100'000;  // far more than the buffers of a socket hold
   f.on_loop([&] {
-    for (std::size_t i = 0; i < many; ++i) f.members.apply(joined("member-" + std::to_string(i)));
+    for (std::size_t i = 0; i < many; ++i) f.mirror.apply(joined("member-" + std::to_string(i)));
     return true;
   });
   auto client = cli::RpcClient::connect(f.address, "");
@@ -181,10 +163,6 @@ TEST(RpcServer, RespondsBeforeClosing) {
 // before it reads.
 TEST(RpcServer, RespondsToHalfClosedClient) {
   RpcServerFixture f;
-  f.on_loop([&] {
-    f.backend.event_takes = 20ms;
-    return true;
-  });
   std::string requests, answers;
   append(requests, RequestHeader{.command = "handshake", .sequence = 1});
   append(requests, HandshakeRequest{.version = 1});
@@ -454,7 +432,7 @@ TEST(RpcServer, DisconnectsClientThatDoesNotRead) {
   RpcServerFixture f({.handshake_timeout = {}, .request_timeout = {}, .stall_timeout = 500ms});
   f.on_loop([&] {
     for (std::size_t i = 0; i < 100'000; ++i) {
-      f.members.apply(joined("member-" + std::to_string(i)));
+      f.mirror.apply(joined("member-" + std::to_string(i)));
     }
     return true;
   });
@@ -478,11 +456,11 @@ TEST(RpcServer, ZeroDisablesTimeouts) {
 TEST(RpcServer, ListenErrorsIncludeAddress) {
   RpcServerFixture f;
   EventLoop loop;
-  EXPECT_EQ(RpcServer::listen(f.address, loop, f.backend, {}).error(),
+  EXPECT_EQ(RpcServer::listen(f.address, loop, f.service, {}).error(),
             "listen tcp " + f.address + ": bind: address already in use");
-  EXPECT_EQ(RpcServer::listen("127.0.0.1", loop, f.backend, {}).error(),
+  EXPECT_EQ(RpcServer::listen("127.0.0.1", loop, f.service, {}).error(),
             "listen tcp: address 127.0.0.1: missing port in address");
-  EXPECT_EQ(RpcServer::listen("192.0.2.1:1", loop, f.backend, {}).error(),
+  EXPECT_EQ(RpcServer::listen("192.0.2.1:1", loop, f.service, {}).error(),
             "listen tcp 192.0.2.1:1: bind: cannot assign requested address");
 }
 

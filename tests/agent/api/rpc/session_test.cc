@@ -38,7 +38,7 @@ TEST(RpcSession, MatchesRecordedSerfExchanges) {
       if (step["dir"] == "client->server") {
         f.session->receive(bytes);
       } else {
-        EXPECT_EQ(f.take(), bytes) << name;
+        EXPECT_EQ(f.await_output(), bytes) << name;
         const bool closed = step.value("connection_closed_by_server", false);
         EXPECT_EQ(f.session->closing(), closed) << name;
       }
@@ -49,25 +49,18 @@ TEST(RpcSession, MatchesRecordedSerfExchanges) {
 
 // The outcome of a key change is sent even with an error.
 TEST(RpcSession, KeyCommandsReturnOutcome) {
-  RpcSessionFixture f;
+  const std::string first = "AAAAAAAAAAAAAAAAAAAAAA==", second = "AQEBAQEBAQEBAQEBAQEBAQ==";
+  EngineFixtureOptions options{.query_timeout_mult = 600};
+  ASSERT_TRUE(options.keyring.add(*decode_key(first)));
+  RpcSessionFixture f(options);
   f.greet();
-  std::uint64_t sequence = 5;
-  for (const KeyChange change : key_changes) {
-    std::string request, answer = header("1/2 nodes reported failure", ++sequence);
-    append(request, RequestHeader{.command = std::string(to_text(change)), .sequence = sequence});
-    append(request, KeyRequestBody{"MTIz"});
-    append(answer,
-           KeyOutcome{.messages = {{"a", "no"}}, .num_err = 1, .num_nodes = 2, .num_resp = 2});
-    EXPECT_EQ(f.ask(request), answer);
-  }
-  EXPECT_EQ(f.asked,
-            (std::vector<std::string>{"install-key MTIz", "use-key MTIz", "remove-key MTIz"}));
-  std::string request, answer = header("", 9);
-  append(request, RequestHeader{.command = "list-keys", .sequence = 9});
-  append(answer, KeyOutcome{.keys = std::map<std::string, std::uint64_t>{{"k", 2}},
-                            .num_nodes = 2,
-                            .num_resp = 2});
-  EXPECT_EQ(f.ask(request), answer);
+  const nlohmann::json refused = f.call("use-key", KeyRequestBody{second});
+  EXPECT_NE(refused.at("Error"), "");
+  EXPECT_EQ(refused.at("NumErr"), 1) << refused;
+  EXPECT_EQ(f.call("install-key", KeyRequestBody{second})["Error"], "");
+  EXPECT_EQ(f.call("use-key", KeyRequestBody{second})["Error"], "");
+  EXPECT_EQ(f.call("remove-key", KeyRequestBody{first})["Error"], "");
+  EXPECT_EQ(f.call("list-keys")["Keys"], nlohmann::json({{second, 1}}));
 }
 
 // Sending one byte at a time produces the same responses.
@@ -81,51 +74,47 @@ TEST(RpcSession, PartialRequestsAreBuffered) {
   std::string answers;
   for (const char byte : bytes) answers += f.ask({&byte, 1});
   EXPECT_EQ(answers, header("", 1) + header("", 2));
-  EXPECT_EQ(f.asked, std::vector<std::string>{"event x"});
+  EXPECT_EQ(f.await_events(1), StartedBackend::Names{"x"});
 }
 
 TEST(RpcSession, GetCoordinateHandlesKnownAndUnknownMembers) {
   RpcSessionFixture f;
   f.greet();
-  std::string known, unknown;
-  append_coordinate(known, Coordinate{});
+  EXPECT_EQ(f.call("get-coordinate", CoordinateRequest{.node = "a"})["Coord"]["Vec"].size(), 8U);
+  std::string unknown;
   append_coordinate(unknown, std::nullopt);
-  EXPECT_EQ(f.request("get-coordinate", CoordinateRequest{.node = "known"}), header("", 9) + known);
   EXPECT_EQ(f.request("get-coordinate", CoordinateRequest{.node = "x"}), header("", 9) + unknown);
 }
 
 TEST(RpcSession, ExplainReturnsDetailsOrError) {
   RpcSessionFixture f;
   f.greet();
-  std::string known, unknown;
-  append(known, ExplainResponse{.member = ExplainedMember{.name = "known"}});
+  EXPECT_TRUE(f.request("explain", ExplainRequest{.node = "a"}).contains(f.gossip_address()));
+  std::string unknown = header("unknown member \"x\"", 9);
   append(unknown, ExplainResponse{});
-  EXPECT_EQ(f.request("explain", ExplainRequest{.node = "known"}), header("", 9) + known);
-  EXPECT_EQ(f.request("explain", ExplainRequest{.node = "x"}),
-            header("no such member", 9) + unknown);
+  EXPECT_EQ(f.request("explain", ExplainRequest{.node = "x"}), unknown);
 }
 
 TEST(RpcSession, TraceEventReturnsTraceOrError) {
   RpcSessionFixture f;
   f.greet();
-  std::string known, unknown;
-  append(known, EventTrace{.members = 5});
-  append(unknown, EventTrace{});
-  EXPECT_EQ(f.request("trace-event", TraceEventRequest{.name = "known", .sample = 5}),
-            header("", 9) + known);
-  EXPECT_EQ(f.request("trace-event", TraceEventRequest{.name = "x"}),
-            header("no such event", 9) + unknown);
+  std::string empty;
+  append(empty, EventTrace{});
+  const TraceEventRequest trace{.name = "deploy", .sample = 5};
+  EXPECT_NE(f.call("trace-event", trace)["Error"], "");
+  EXPECT_TRUE(f.request("trace-event", trace).ends_with(empty));
+  f.request("event", EventRequest{.name = "deploy"});
+  f.await_events(1);
+  EXPECT_EQ(f.call("trace-event", trace)["Error"], "");
+  EXPECT_FALSE(f.request("trace-event", trace).ends_with(empty));
 }
 
 TEST(RpcSession, KvGetReturnsEntryOrError) {
   RpcSessionFixture f;
   f.greet();
-  std::string known, unknown;
-  append(known, KvResponse{.entries = {{.key = "known", .value = "v", .writer = "x", .id = 5}}});
-  append(unknown, KvResponse{});
-  EXPECT_EQ(f.request("kv", KvRequest{.operation = "get", .key = "known"}), header("", 9) + known);
-  EXPECT_EQ(f.request("kv", KvRequest{.operation = "get", .key = "x"}),
-            header("no such key", 9) + unknown);
+  EXPECT_EQ(f.call("kv", KvRequest{.operation = "set", .key = "k", .value = "blue"})["Error"], "");
+  EXPECT_TRUE(f.request("kv", KvRequest{.operation = "get", .key = "k"}).contains("blue"));
+  EXPECT_EQ(f.call("kv", KvRequest{.operation = "get", .key = "x"})["Error"], "key not found: 'x'");
 }
 
 TEST(RpcSession, HeaderFieldsPersist) {
@@ -142,43 +131,44 @@ TEST(RpcSession, HeaderFieldsPersist) {
             header("", 78) + first.substr(header("", 77).size()));
 }
 
+// Returns a join with the sequence number 1, and an event with 2.
+std::string join_and_event(const RpcSessionFixture& f) {
+  return request_bytes("join", 1, JoinRequest{.existing = {f.gossip_address()}}) +
+         request_bytes("event", 2, EventRequest{.name = "e"});
+}
+
 TEST(RpcSession, RequestsWaitForThePendingOne) {
   RpcSessionFixture f;
   f.greet();
-  EXPECT_EQ(f.request("join", JoinRequest{.existing = {"a"}, .replay = false}, 1), "");
+  EXPECT_EQ(f.send(join_and_event(f)), "");
   EXPECT_TRUE(f.session->busy());
-  EXPECT_EQ(f.request("event", EventRequest{.name = "e", .payload = {}, .coalesce = false}, 2), "");
-  EXPECT_EQ(f.asked, std::vector<std::string>{"join 1"});
-  f.pending.at(0)();
+  EXPECT_FALSE(f.events_pending());
+  ASSERT_TRUE(f.run_until([&] { return !f.session->output().empty(); }));
+  EXPECT_FALSE(f.events_pending())
+      << "the next request must not start inside the completion callback";
   std::string expected = header("", 1);
   append(expected, JoinResponseBody{1});
-  EXPECT_EQ(f.asked, std::vector<std::string>{"join 1"})
-      << "the next request must not start inside the completion callback";
   EXPECT_EQ(f.take(), expected);
-  EXPECT_EQ(f.take(), header("", 2));
-  EXPECT_EQ(f.asked.back(), "event e");
+  EXPECT_TRUE(f.events_pending());
+  EXPECT_EQ(f.await_output(), header("", 2));
 }
 
 TEST(RpcSession, CompletesRequestsAfterInputEnds) {
   RpcSessionFixture f;
   f.greet();
-  f.request("join", JoinRequest{.existing = {"a"}, .replay = false}, 1);
-  f.request("event", EventRequest{.name = "e", .payload = {}, .coalesce = false}, 2);
+  f.send(join_and_event(f));
   f.session->end_input();
   EXPECT_FALSE(f.session->closing());
-  f.pending.at(0)();
-  EXPECT_FALSE(f.session->closing());
-  f.take();
-  EXPECT_EQ(f.session->output(), header("", 2));
+  EXPECT_TRUE(f.await_output().ends_with(header("", 2)));
   EXPECT_TRUE(f.session->closing());
 }
 
 TEST(RpcSession, ClientMayDisconnectBeforeResponse) {
   RpcSessionFixture f;
   f.greet();
-  f.request("join", JoinRequest{.existing = {"a"}, .replay = false});
+  f.send(request_bytes("leave", 1, LeaveRequest{}));
   f.session.reset();
-  f.pending.at(0)();
+  EXPECT_TRUE(f.run_until([&] { return f.ends == 1; }));
 }
 
 // A rejected request's body is read as a header, which yields two responses, as in Serf.
@@ -231,33 +221,28 @@ std::string query_record(const QueryRecord& record, std::uint64_t sequence) {
   return bytes;
 }
 
+// It ends when the only member responds.
+const QueryRequest long_query{.name = "load", .timeout_ns = 60'000'000'000, .want_acks = true};
+
 TEST(RpcSession, QuerySendsRecordsUntilDone) {
   RpcSessionFixture f;
   f.greet();
-  EXPECT_EQ(
-      f.request("query", QueryRequest{.name = "load", .payload = {}, .nodes = {}, .tags = {}}, 5),
-      header("", 5));
-  f.queries.at(0).on_ack("a");
-  EXPECT_EQ(f.take(), query_record({"a", "", "ack"}, 5));
-  f.queries[0].on_response("b", "0.1");
-  EXPECT_EQ(f.take(), query_record({"b", "0.1", "response"}, 5));
-  f.queries[0].on_done();
-  EXPECT_EQ(f.take(), query_record({"", "", "done"}, 5));
-  EXPECT_EQ(f.request("query",
-                      QueryRequest{.name = "refused", .payload = {}, .nodes = {}, .tags = {}}, 6),
-            header("no", 6));
-  f.session.reset();
-  EXPECT_EQ(f.asked, (std::vector<std::string>{"query load", "query refused"}));
+  f.send(request_bytes("query", 5, long_query));
+  EXPECT_EQ(f.await_output("ack"), header("", 5) + query_record({"a", "", "ack"}, 5));
+  f.service.respond_to_query(f.await_query(), "0.1", [](const Error&) {});
+  EXPECT_EQ(f.await_output("done"),
+            query_record({"a", "0.1", "response"}, 5) + query_record({"", "", "done"}, 5));
+  EXPECT_NE(f.call("query", QueryRequest{.name = "_serf_refused"})["Error"], "");
+  EXPECT_EQ(f.open_queries(), 0U);
 }
 
 TEST(RpcSession, DisconnectCancelsOpenQueries) {
   RpcSessionFixture f;
   f.greet();
-  f.request("query", QueryRequest{.name = "load", .payload = {}, .nodes = {}, .tags = {}}, 5);
+  f.request("query", long_query);
+  EXPECT_EQ(f.open_queries(), 1U);
   f.session.reset();
-  EXPECT_EQ(f.asked, (std::vector<std::string>{"query load", "forget 1"}));
-  f.queries.at(0).on_ack("a");  // too late, and harmless
-  f.queries[0].on_done();
+  EXPECT_EQ(f.open_queries(), 0U);
 }
 
 TEST(RpcSession, StreamedQueryAcceptsResponsesUntilDeadline) {
@@ -269,14 +254,17 @@ TEST(RpcSession, StreamedQueryAcceptsResponsesUntilDeadline) {
   event.name = "load";
   event.time = LamportTime{9};
   event.payload = "q?";
-  event.query = 41;
+  std::string response;
+  f.service.send_query(long_query, {.on_response = [&](auto, auto payload) { response = payload; }},
+                       [](const Error&) {});
+  event.query = f.await_query();
   event.deadline = EventLoop::now() + std::chrono::minutes(1);
   f.session->publish(event, false);
   // As recorded from a Serf agent, except for the name.
   EXPECT_EQ(f.take(), header("", 10) + from_hex("85a54576656e74a57175657279a2494401a54c54696d6509a4"
                                                 "4e616d65a46c6f6164a75061796c6f6164c402713f"));
   EXPECT_EQ(f.request("respond", RespondRequest{.id = 1, .payload = "0.4"}, 11), header("", 11));
-  EXPECT_EQ(f.asked.back(), "respond 41 0.4");
+  EXPECT_TRUE(f.run_until([&] { return response == "0.4"; }));
   EXPECT_EQ(f.request("respond", RespondRequest{.id = 2, .payload = {}}, 12),
             header("No pending queries matching ID", 12));
   event.deadline = EventLoop::now() - std::chrono::seconds(1);
@@ -340,23 +328,18 @@ TEST(RpcSession, ClientThatWouldMissAKvChangeIsEvicted) {
   const KvChange change{.key = "k", .value = std::string(1U << 20, 'x')};
   for (int i = 0; i < 40; ++i) f.session->publish(change);
   EXPECT_TRUE(f.session->evicted());
-  EXPECT_EQ(f.backend.consumers.bytes(), 0U);
+  EXPECT_EQ(f.service.backlogs().bytes(), 0U);
 }
 
-TEST(RpcSession, ForwardsHostingCommandsToBackend) {
+TEST(RpcSession, HostsAMember) {
   RpcSessionFixture f;
   f.greet();
-  EXPECT_EQ(
-      f.request("host-member", HostMemberRequest{.name = "n", .tags = {}, .advertise = "10.0.0.1"}),
-      header("", 9));
-  EXPECT_EQ(
-      f.request("member-tags", MemberTagsRequest{.member = "n", .tags = {}, .delete_tags = {"x"}}),
-      header("", 9));
-  EXPECT_EQ(f.request("unhost-member", UnhostMemberRequest{.name = "n"}), "");
-  f.pending.at(0)();
-  EXPECT_EQ(f.take(), header("not today", 9));
-  EXPECT_EQ(f.asked, (std::vector<std::string>{"host-member n at 10.0.0.1", "member-tags n",
-                                               "unhost-member n"}));
+  EXPECT_EQ(f.request("host-member", HostMemberRequest{.name = "n"}), header("", 9));
+  EXPECT_EQ(f.request("member-tags", MemberTagsRequest{.member = "n", .tags = {{"x", "blue"}}}),
+            header("", 9));
+  EXPECT_TRUE(f.run_until([&] { return f.members.find("n").value().tags.contains("blue"); }));
+  EXPECT_EQ(f.request("unhost-member", UnhostMemberRequest{.name = "n"}), header("", 9));
+  EXPECT_NE(f.call("unhost-member", UnhostMemberRequest{.name = "n"})["Error"], "");
 }
 
 TEST(RpcSession, HostileInputCloses) {
@@ -381,7 +364,7 @@ TEST(RpcSession, OneMebibyteIsTheLimit) {
   RpcSessionFixture f;
   f.greet();
   ForceLeaveRequest request{.node = std::string((1U << 20) - 200, 'x')};
-  EXPECT_EQ(f.request("force-leave", request), header("", 9));
+  EXPECT_EQ(f.call("force-leave", request)["Seq"], 9);
   request.node = std::string((1U << 20) + 1, 'x');
   EXPECT_EQ(f.request("force-leave", request), "");
   EXPECT_TRUE(f.session->closing());
@@ -404,8 +387,8 @@ TEST(RpcSession, StreamsAreBounded) {
 }
 
 TEST(RpcSession, WrongTokenLogLinesAreRateLimited) {
-  RpcSessionFixture f;
   LogLimiter limiter;
+  RpcSessionFixture f;
   f.log.limit_by(&limiter);
   f.access.tokens.admin = "right";
   f.greet();
@@ -445,11 +428,7 @@ TEST(RpcSession, DetectsPartialRequests) {
 TEST(RpcSession, StatsReturnsBackendStatistics) {
   RpcSessionFixture f;
   f.greet();
-  std::string bytes;
-  append(bytes, RequestHeader{.command = "stats", .sequence = 3});
-  std::string expected = header("", 3);
-  append_stats(expected, {{"agent", {{"name", "x"}}}});
-  EXPECT_EQ(f.ask(bytes), expected);
+  EXPECT_EQ(f.call("stats")["agent"]["name"], "a");
 }
 
 }  // namespace

@@ -1,20 +1,21 @@
 #include "agent/discovery/remote/member_lookup.h"
 
+#include "tests/agent/api/server_fixture.h"
 #include "tests/agent/cells_fixture.h"
-#include "tests/agent/small_backend.h"
 
 namespace starling::agent {
 namespace {
 
 TEST_F(LookupTest, DirectoryFiltersTheMemberList) {
-  FakeBackend backend;
+  StartedBackend backend;
   for (const char* name : {"web-1", "db-1"})
     backend.mirror.apply({.status = MemberStatus::alive, .name = name});
-  serve(member_lookups(directory(), backend));
+  serve(member_lookups(directory(), backend.service));
   const std::string list = read_all(*look_up_members(client(), {.name = "web.*"}));
   EXPECT_TRUE(list.contains("web-1"));
   EXPECT_FALSE(list.contains("db-1"));
   EXPECT_TRUE(read_all(*look_up_members(client(), {.name = "("})).contains("invalid filter"));
+  server.reset();
 }
 
 TEST_F(LookupTest, SubscriberNeedsNoDirectoryForItsTag) {

@@ -23,9 +23,9 @@ TEST(RpcSessionAccess, EveryCommandIsClassifiedAndReadersRunOnlyReads) {
       f.access = {.tokens = {.admin = "a", .reader = "r"}, .read_only = read_only};
       f.greet();
       f.request("auth", AuthRequest{read_only ? "a" : "r"});
-      EXPECT_TRUE(f.request(std::string(name), EventRequest{})
+      EXPECT_TRUE(f.send(request_bytes(std::string(name), 9, EventRequest{}))
                       .starts_with(header(permission_error(read_only), 9)));
-      EXPECT_TRUE(f.asked.empty());
+      EXPECT_FALSE(f.events_pending() || f.node.is_leaving());
     }
   }
 }

@@ -1,4 +1,4 @@
-// Test fixture: an RpcSession without a socket, with a partly asynchronous backend.
+// Test fixture: an RpcSession without a socket.
 #pragma once
 
 #include <functional>
@@ -6,52 +6,44 @@
 #include <string>
 #include <vector>
 
+#include <nlohmann/json.hpp>
+
 #include "agent/api/rpc/session.h"
-#include "tests/agent/small_backend.h"
+#include "tests/agent/api/server_fixture.h"
 
 namespace starling::agent {
 
-// Defers some requests. Their completions are stored in `pending`.
-struct LateBackend : FakeBackend {
-  std::vector<std::function<void()>> pending;
-  std::vector<QueryCallbacks> queries;
-  std::function<bool(std::string_view name)> hosts_it = [](auto name) {
-    return name.ends_with('7');
-  };
+template <class Body>
+std::string request_bytes(std::string command, std::uint64_t sequence, const Body& body) {
+  std::string bytes;
+  append(bytes, RequestHeader{.command = std::move(command), .sequence = sequence});
+  append(bytes, body);
+  return bytes;
+}
 
-  bool hosts(std::string_view name) const override { return hosts_it(name); }
-  void join(const JoinRequest& request, JoinDone done) override {
-    record("join", std::to_string(request.existing.size()));
-    pending.push_back([done, count = request.existing.size()] { done({count}, ""); });
+// Merges each header with the body that follows it.
+inline std::vector<nlohmann::json> merged_messages(std::string_view bytes) {
+  std::vector<nlohmann::json> messages;
+  while (!bytes.empty()) {
+    const std::size_t size = ValueScanner().scan(as_bytes(bytes)).value();
+    const nlohmann::json value = nlohmann::json::from_msgpack(bytes.substr(0, size));
+    bytes.remove_prefix(size);
+    if (value.contains("Seq")) messages.emplace_back();
+    messages.back().update(value);
   }
-  void unhost_member(const UnhostMemberRequest& request, Done done) override {
-    record("unhost-member", request.name);
-    pending.push_back([done] { done("not today"); });
-  }
-  QueryTicket send_query(const QueryRequest& request, QueryCallbacks callbacks,
-                         Done done) override {
-    record("query", request.name);
-    queries.push_back(std::move(callbacks));
-    done(request.name == "refused" ? "no" : "");
-    return queries.size();
-  }
-};
+  return messages;
+}
 
-struct RpcSessionFixture {
-  LateBackend backend;
+// The node completes a request only while a test runs the loop.
+struct RpcSessionFixture : StartedBackend {
+  using StartedBackend::StartedBackend;
   RpcAccess access;
-  MembersMirror& members = backend.mirror;
-  Log& log = backend.lines;
-  std::vector<std::string>& asked = backend.asked;
-  std::vector<std::function<void()>>& pending = backend.pending;
-  std::vector<QueryCallbacks>& queries = backend.queries;
   std::shared_ptr<RpcSession> session =
-      std::make_shared<RpcSession>(backend, access, "peer", [] {});
-  bool to_the_end = true;  // take() calls continue_work() until the session has finished
+      std::make_shared<RpcSession>(service, access, "peer", [] {});
 
   // On a busy machine, even a few requests can exceed the time budget of one loop iteration.
   void finish_work() {
-    while (to_the_end && session->unfinished()) session->continue_work();
+    while (session->unfinished()) session->continue_work();
   }
   std::string take() {
     finish_work();
@@ -60,22 +52,39 @@ struct RpcSessionFixture {
     finish_work();
     return out;
   }
-  std::string ask(std::string_view bytes) {
+  // Runs the loop until all requests but publications have their responses, and until the output
+  // has `text`.
+  std::string await_output(std::string_view text = "") {
+    std::string out;
+    EXPECT_TRUE(run_until([&] {
+      for (out += take(); !session->output().empty();) out += take();
+      return !events_pending() && (!session->busy() || session->closing()) && out.contains(text);
+    }));
+    return out;
+  }
+  // Returns only the immediate output.
+  std::string send(std::string_view bytes) {
     session->receive(bytes);
     return take();
   }
-  void greet() {
-    std::string bytes;
-    append(bytes, RequestHeader{.command = "handshake", .sequence = 0});
-    append(bytes, HandshakeRequest{.version = 1});
-    ask(bytes);
+  std::string ask(std::string_view bytes) {
+    session->receive(bytes);
+    return await_output();
   }
+  void greet() { send(request_bytes("handshake", 0, HandshakeRequest{.version = 1})); }
   template <class Body>
   std::string request(std::string command, const Body& body, std::uint64_t sequence = 9) {
+    return ask(request_bytes(std::move(command), sequence, body));
+  }
+  // Returns the header and the body of the response as one object.
+  template <class Body>
+  nlohmann::json call(std::string command, const Body& body) {
+    return merged_messages(request(std::move(command), body)).at(0);
+  }
+  nlohmann::json call(std::string command) {
     std::string bytes;
-    append(bytes, RequestHeader{.command = std::move(command), .sequence = sequence});
-    append(bytes, body);
-    return ask(bytes);
+    append(bytes, RequestHeader{.command = std::move(command), .sequence = 9});
+    return merged_messages(ask(bytes)).at(0);
   }
 };
 

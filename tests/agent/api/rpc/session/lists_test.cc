@@ -1,6 +1,5 @@
 // Member lists, which a session encodes while they are sent.
 #include <set>
-#include <thread>
 
 #include <gtest/gtest.h>
 
@@ -40,7 +39,7 @@ TEST(RpcSession, ListsAreWrittenWhileTheyAreSent) {
   for (const std::size_t piece : {1'000UL, 50'000UL, 1'000'000UL}) {
     RpcSessionFixture f;
     f.greet();
-    fill(f.members);
+    fill(f.mirror);
     ask_for(f, "members");
     std::string received;
     std::size_t max_pending = 0;
@@ -62,7 +61,7 @@ TEST(RpcSession, RecordsAndRequestsWaitForTheListToEnd) {
   RpcSessionFixture f;
   f.greet();
   f.request("stream", StreamRequest{.type = "*"}, 5);
-  fill(f.members);
+  fill(f.mirror);
   ask_for(f, "members");
   std::string request;
   append(request, RequestHeader{.command = "event", .sequence = 10});
@@ -72,9 +71,8 @@ TEST(RpcSession, RecordsAndRequestsWaitForTheListToEnd) {
   event.kind = HandlerEvent::Kind::user;
   event.name = "deploy";
   f.session->publish(event, false);
-  EXPECT_TRUE(f.asked.empty());
-  std::string received;
-  while (!f.session->output().empty()) received += f.take();
+  EXPECT_FALSE(f.events_pending());
+  const std::string received = f.await_output();
   std::string after;
   EXPECT_EQ(list_in(received, after).size(), many);
   std::string expected = header("", 5);
@@ -86,12 +84,12 @@ TEST(RpcSession, RecordsAndRequestsWaitForTheListToEnd) {
 TEST(RpcSession, MembersReapedDuringListingAreStillSent) {
   RpcSessionFixture f;
   f.greet();
-  fill(f.members);
+  fill(f.mirror);
   ask_for(f, "members");
   std::string received = f.take();
   for (std::size_t i = 0; i < many / 2; ++i) {
-    f.members.apply(reaped("member-" + std::to_string(i)));
-    f.members.apply(joined("new-" + std::to_string(i)));
+    f.mirror.apply(reaped("member-" + std::to_string(i)));
+    f.mirror.apply(joined("new-" + std::to_string(i)));
   }
   while (!f.session->output().empty()) received += f.take();
   std::string after;
@@ -103,18 +101,18 @@ TEST(RpcSession, MembersReapedDuringListingAreStillSent) {
 TEST(RpcSession, SlowClientIsClosedIfListChangesTooMuch) {
   RpcSessionFixture f;
   f.greet();
-  fill(f.members);
+  fill(f.mirror);
   ask_for(f, "members");
-  for (std::size_t i = 0; i < many; ++i) f.members.apply(reaped("member-" + std::to_string(i)));
+  for (std::size_t i = 0; i < many; ++i) f.mirror.apply(reaped("member-" + std::to_string(i)));
   while (!f.session->output().empty()) f.take();
   EXPECT_TRUE(f.session->closing());
   EXPECT_NE(f.log.ring().back().text.find("too slow"), std::string::npos);
 }
 
 TEST(RpcSession, FilteredAndHostedListsSelectMembers) {
-  RpcSessionFixture f;
+  RpcSessionFixture f({.hosted = {{.name = "a7"}, {.name = "b7"}}});
   f.greet();
-  for (const char* name : {"a7", "b7", "b8"}) f.members.apply(joined(name));
+  for (const char* name : {"a7", "b7", "b8"}) f.mirror.apply(joined(name));
   std::string after;
   EXPECT_EQ(list_in(f.request("members-filtered",
                               MembersFilteredRequest{.name = "b.*", .status = "alive", .tags = {}}),
@@ -125,27 +123,19 @@ TEST(RpcSession, FilteredAndHostedListsSelectMembers) {
 }
 
 TEST(RpcSession, SelectsMembersInBatches) {
-  RpcSessionFixture f;
-  f.to_the_end = false;
+  RpcSessionFixture f({.hosted = {{.name = "m7"}}});
   f.greet();
-  constexpr int members = 12;
-  for (int i = 0; i < members; ++i) f.members.apply(joined("m" + std::to_string(i)));
-  f.backend.hosts_it = [](std::string_view name) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(1));
-    return name == "m7";
-  };
-  std::string bytes;
-  append(bytes, RequestHeader{.command = "hosted", .sequence = 3});
-  EXPECT_EQ(f.ask(bytes), "");
-  EXPECT_TRUE(f.session->unfinished());
-  EXPECT_TRUE(f.session->busy());
-  int batches = 1;
-  for (; f.session->unfinished() && batches <= members; ++batches) f.session->continue_work();
-  EXPECT_GT(batches, 1);
-  const std::string answer = f.take();
-  EXPECT_TRUE(answer.starts_with(header("", 3)));
-  EXPECT_NE(answer.find("m7"), std::string::npos);
-  EXPECT_EQ(answer.find("m8"), std::string::npos);
+  // The table grows until a selection exceeds the time of one batch.
+  for (std::size_t size = 1024; size <= 1U << 21 && !f.session->unfinished(); size *= 2) {
+    f.take();
+    for (std::size_t i = f.mirror.size(); i < size; ++i)
+      f.mirror.apply(joined("m" + std::to_string(i)));
+    ask_for(f, "hosted");
+  }
+  EXPECT_TRUE(f.session->unfinished() && f.session->busy());
+  EXPECT_EQ(f.session->output(), "");
+  std::string after;
+  EXPECT_EQ(list_in(f.take(), after), StartedBackend::Names{"m7"});
   EXPECT_FALSE(f.session->busy());
 }
 

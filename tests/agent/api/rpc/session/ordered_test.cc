@@ -6,36 +6,22 @@
 namespace starling::agent {
 namespace {
 
-std::string publish_bytes(std::uint64_t sequence, const PublishRequest& request) {
-  std::string bytes;
-  append(bytes, RequestHeader{.command = "publish", .sequence = sequence});
-  append(bytes, request);
-  return bytes;
-}
-
-// Merges each header with the body that follows it.
-std::vector<nlohmann::json> merged_messages(std::string_view bytes) {
-  std::vector<nlohmann::json> messages;
-  while (!bytes.empty()) {
-    const std::size_t size = ValueScanner().scan(as_bytes(bytes)).value();
-    const nlohmann::json value = nlohmann::json::from_msgpack(bytes.substr(0, size));
-    bytes.remove_prefix(size);
-    if (value.contains("Seq")) messages.emplace_back();
-    messages.back().update(value);
-  }
-  return messages;
+std::string publish_bytes(std::uint64_t sequence, PublishRequest request) {
+  request.starling_only = true;
+  return request_bytes("publish", sequence, request);
 }
 
 struct OrderedSessionFixture : RpcSessionFixture {
   OrderedSessionFixture() { greet(); }
-  std::vector<nlohmann::json> settle() {
-    backend.member.settle();
-    return merged_messages(take());
+  std::vector<nlohmann::json> await_messages(std::size_t count) {
+    std::string out;
+    EXPECT_TRUE(run_until([&] { return merged_messages(out += take()).size() >= count; }));
+    return merged_messages(out);
   }
   // Returns another client of the same backend.
   std::shared_ptr<RpcSession> connect() {
     const auto first =
-        std::exchange(session, std::make_shared<RpcSession>(backend, access, "", [] {}));
+        std::exchange(session, std::make_shared<RpcSession>(service, access, "", [] {}));
     greet();
     return std::exchange(session, first);
   }
@@ -46,37 +32,36 @@ struct OrderedSessionFixture : RpcSessionFixture {
     for (int i = 0; i < events; ++i) {
       publisher->receive(
           publish_bytes(1, {.name = std::to_string(i), .payload = payload, .order = "fifo"}));
-      backend.member.settle();
+      ASSERT_TRUE(run_until([&] { return std::ssize(ordered) > i; }));
     }
   }
 };
 
 TEST(RpcSessionOrdered, PendingPublishDelaysNoOtherRequest) {
   OrderedSessionFixture f;
-  f.backend.member.serf_members_missed = 2;
-  const auto immediate = merged_messages(f.ask(publish_bytes(1, {.name = "a", .order = "fifo"}) +
-                                               publish_bytes(2, {.name = "b", .order = "sorted"}) +
-                                               publish_bytes(3, {.name = "c", .order = "causal"})));
+  const auto immediate =
+      merged_messages(f.send(publish_bytes(1, {.name = "a", .order = "fifo"}) +
+                             publish_bytes(2, {.name = "b", .order = "sorted"}) +
+                             publish_bytes(3, {.name = "c", .order = "causal"})));
   ASSERT_EQ(immediate.size(), 1U);
   EXPECT_EQ(immediate[0]["Seq"], 2);
   EXPECT_NE(immediate[0]["Error"], "");
   EXPECT_EQ(immediate[0]["Id"], "") << "an error has a body too";
-  EXPECT_EQ(f.request("stop", StopRequest{}), header("", 9));
-  const auto later = f.settle();
+  EXPECT_EQ(f.send(request_bytes("stop", 9, StopRequest{})), header("", 9));
+  const auto later = f.await_messages(2);
   ASSERT_EQ(later.size(), 2U);
   EXPECT_EQ(later[0]["Seq"], 1);
-  EXPECT_TRUE(later[0].contains("Warning"));
   EXPECT_EQ(later[1]["Seq"], 3);
   EXPECT_EQ(later[1]["Order"], "causal");
 }
 
 TEST(RpcSessionOrdered, ClosesAfterTheLastOutcomeAndMayEndBeforeIt) {
   OrderedSessionFixture f;
-  f.ask(publish_bytes(1, {.name = "a", .order = "fifo"}));
+  f.send(publish_bytes(1, {.name = "a", .order = "fifo"}));
   f.connect()->receive(publish_bytes(1, {.name = "b", .order = "fifo"}));
   f.session->end_input();
   EXPECT_FALSE(f.session->closing());
-  EXPECT_EQ(f.settle().size(), 1U);
+  EXPECT_EQ(f.await_messages(1).size(), 1U);
   EXPECT_TRUE(f.session->closing());
 }
 
@@ -84,18 +69,19 @@ TEST(RpcSessionOrdered, ClosesAfterTheLastOutcomeAndMayEndBeforeIt) {
 TEST(RpcSessionOrdered, StopsReadingWithoutSpaceAndThenTakesTurns) {
   OrderedSessionFixture f;
   const auto other = f.connect();
-  const auto consumer = f.backend.ordering().subscribe(order_now(), {}).value();
+  const auto consumer = f.service.ordering().subscribe(order_now(), {}).value();
   const std::string large(5U << 20, 'x');
   for (const char* name : {"1", "2", "4"}) {
-    f.ask(publish_bytes(1, {.name = name, .payload = large, .order = "fifo"}));
+    f.send(publish_bytes(1, {.name = name, .payload = large, .order = "fifo"}));
   }
   other->receive(publish_bytes(1, {.name = "3", .order = "fifo"}));
   EXPECT_TRUE(f.session->busy() && other->busy());
   std::string names;
-  for (int i = 0; i < 3; ++i) {
-    f.settle();
+  f.run_until([&] {
+    f.take();
     while (const order::Delivery* delivery = consumer->next()) names += delivery->name;
-  }
+    return names.size() >= 4;
+  });
   EXPECT_EQ(names, "1234");
   EXPECT_FALSE(f.session->busy() || other->busy());
 }
@@ -103,28 +89,26 @@ TEST(RpcSessionOrdered, StopsReadingWithoutSpaceAndThenTakesTurns) {
 TEST(RpcSessionOrdered, FollowerThatDoesNotReadSlowsSendersAndLosesNoEvent) {
   OrderedSessionFixture f;
   f.request("follow", FollowRequest{});
-  f.settle();
   f.publish_numbered(120, 100'000);
   EXPECT_LT(f.session->output().size(), Backlog::lag_bytes + 101'000);
-  EXPECT_TRUE(f.backend.consumer_lags);
+  EXPECT_TRUE(f.service.backlogs().lags());
   int next = 0;
-  while (!f.session->output().empty()) {
-    for (const nlohmann::json& record : f.settle()) {
+  while (next < 120 && !HasFailure()) {
+    for (const nlohmann::json& record : f.await_messages(1)) {
       if (record["Event"] == "progress") continue;
       EXPECT_EQ(record["Name"], std::to_string(next++));
     }
   }
   EXPECT_EQ(next, 120);
-  EXPECT_FALSE(f.backend.consumer_lags);
+  EXPECT_FALSE(f.service.backlogs().lags());
 }
 
 TEST(RpcSessionOrdered, ReplayDoesNotSlowSenders) {
   OrderedSessionFixture f;
   f.publish_numbered(20, 100'000);
-  f.request("follow", FollowRequest{.after = "oldest"});
-  f.backend.member.settle();
-  EXPECT_GE(f.session->output().size(), Backlog::lag_bytes);
-  EXPECT_FALSE(f.backend.consumer_lags);
+  f.send(request_bytes("follow", 9, FollowRequest{.after = "oldest"}));
+  EXPECT_TRUE(f.run_until([&] { return f.session->output().size() >= Backlog::lag_bytes; }));
+  EXPECT_FALSE(f.service.backlogs().lags());
 }
 
 TEST(RpcSessionOrdered, InvalidRequestsGetErrorsAndKeepTheConnection) {

@@ -1,26 +1,18 @@
-// A fake Backend that completes every request immediately and records the calls.
-//
-// A test that needs a specific response derives from it or sets one of its fields.
+// A Backend that completes every request at once, with a result that depends only on the request.
+// The fuzzer can then compare two runs, and a fuzzed `join` sends no packet.
 #pragma once
 
 #include <string>
-#include <vector>
 
 #include "agent/api/backend.h"
 #include "tests/agent/lone_member.h"
 
 namespace starling::agent {
 
-struct FakeBackend : Backend {
+struct InstantBackend : Backend {
   MembersMirror mirror;
   Log lines{LogLevel::err, [](std::string_view) {}};
-  std::vector<std::string> asked;
-  bool consumer_lags = false;
-  BacklogPool consumers{lines, 32U << 20, [this](bool lags) { consumer_lags = lags; }};
-
-  void record(std::string_view what, std::string_view about) {
-    asked.push_back(std::string(what) + " " + std::string(about));
-  }
+  BacklogPool consumers{lines, 32U << 20, [](bool) {}};
 
   MembersMirror& members() override { return mirror; }
   bool hosts(std::string_view name) const override { return name.ends_with('7'); }
@@ -28,9 +20,7 @@ struct FakeBackend : Backend {
   void count(std::string_view, std::uint64_t) override {}
   BacklogPool& backlogs() override { return consumers; }
 
-  EventAdmission submit_event(const EventView& event,
-                              const std::shared_ptr<EventSender>&) override {
-    record("event", event.name);
+  EventAdmission submit_event(const EventView&, const std::shared_ptr<EventSender>&) override {
     return {EventAdmission::Status::finished};
   }
   void flush_events() override {}
@@ -45,19 +35,14 @@ struct FakeBackend : Backend {
   }
 
   void join(const JoinRequest& request, JoinDone done) override {
-    record("join", std::to_string(request.existing.size()));
     done({request.existing.size()}, "");
   }
   void leave(const LeaveRequest&, Done done) override { done(""); }
   void update_check(const CheckUpdateRequest&, Done done) override { done(""); }
   void maintenance(const MaintenanceRequest&, MaintenanceDone done) override { done({}, ""); }
   void join_token(const JoinTokenRequest&, TokenDone done) override { done({}, ""); }
-  void force_leave(const ForceLeaveRequest& request, Done done) override {
-    record("force-leave", request.node);
-    done("");
-  }
-  void change_keys(KeyChange change, const std::string& base64_key, KeysDone done) override {
-    record(to_text(change), base64_key);
+  void force_leave(const ForceLeaveRequest&, Done done) override { done(""); }
+  void change_keys(KeyChange, const std::string&, KeysDone done) override {
     done({.messages = {{"a", "no"}}, .num_err = 1, .num_nodes = 2, .num_resp = 2},
          "1/2 nodes reported failure");
   }
@@ -67,34 +52,20 @@ struct FakeBackend : Backend {
   }
 
   // Member "a" acks the query and responds to it.
-  QueryTicket send_query(const QueryRequest& request, QueryCallbacks callbacks,
-                         Done done) override {
-    record("query", request.name);
+  QueryTicket send_query(const QueryRequest&, QueryCallbacks callbacks, Done done) override {
     done("");
     callbacks.on_ack("a");
     callbacks.on_response("a", "b");
     callbacks.on_done();
     return 1;
   }
-  void forget_query(QueryTicket ticket) override { record("forget", std::to_string(ticket)); }
-  void respond_to_query(std::uint64_t query, std::string payload, Done done) override {
-    record("respond", std::to_string(query) + " " + payload);
-    done("");
-  }
+  void forget_query(QueryTicket) override {}
+  void respond_to_query(std::uint64_t, std::string, Done done) override { done(""); }
 
   void change_tags(const TagsRequest&, Done done) override { done(""); }
-  void host_member(const HostMemberRequest& request, Done done) override {
-    record("host-member", request.name + " at " + request.advertise);
-    done("");
-  }
-  void unhost_member(const UnhostMemberRequest& request, Done done) override {
-    record("unhost-member", request.name);
-    done("");
-  }
-  void change_member_tags(const MemberTagsRequest& request, Done done) override {
-    record("member-tags", request.member);
-    done("");
-  }
+  void host_member(const HostMemberRequest&, Done done) override { done(""); }
+  void unhost_member(const UnhostMemberRequest&, Done done) override { done(""); }
+  void change_member_tags(const MemberTagsRequest&, Done done) override { done(""); }
 
   void stats(StatsDone done) override { done({{"agent", {{"name", "x"}}}}); }
   // Only the name "known" exists.
