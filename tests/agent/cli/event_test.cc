@@ -1,4 +1,4 @@
-#include "tests/agent/cli/replay.h"
+#include "tests/agent/cli/agent_shell.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -9,15 +9,11 @@ TEST(EventCommand, MatchesRecordedSerfOutput) {
 }
 
 TEST(EventCommand, CoalescesOnlyOnRequest) {
-  std::string answers;
-  append(answers, ResponseHeader{.error = "", .sequence = 1});
-  append(answers, ResponseHeader{.error = "", .sequence = 2});
-  const auto output = [&](const char* flag) {
-    OneShotServer server(answers, SIZE_MAX);
-    return run_command(event_command(), {"-rpc-addr=" + server.address(), flag, "purge"}).out;
-  };
-  EXPECT_EQ(output("--"), "Event 'purge' dispatched! Coalescing enabled: false\n");
-  EXPECT_EQ(output("-coalesce"), "Event 'purge' dispatched! Coalescing enabled: true\n");
+  const AgentShell agent;
+  EXPECT_EQ(agent.out(event_command(), {"purge"}),
+            "Event 'purge' dispatched! Coalescing enabled: false\n");
+  EXPECT_EQ(agent.out(event_command(), {"-coalesce", "purge"}),
+            "Event 'purge' dispatched! Coalescing enabled: true\n");
 }
 
 TEST(EventCommand, RejectsWrongArgumentCount) {
@@ -30,22 +26,17 @@ TEST(EventCommand, RejectsWrongArgumentCount) {
 }
 
 TEST(EventCommand, PublishesInOrder) {
-  std::string answers;
-  append(answers, ResponseHeader{.error = "", .sequence = 1});
-  append(answers, ResponseHeader{.error = "", .sequence = 2});
-  append(answers, Published{.id = "1766000000123456", .order = "fifo"});
-  const auto outcome = [&](std::vector<std::string> more) {
-    OneShotServer server(answers, SIZE_MAX);
-    more.insert(more.begin(), {"-rpc-addr=" + server.address(), "-order=fifo", "-topic=web"});
-    return run_command(event_command(), more);
-  };
-  EXPECT_EQ(outcome({"deploy", "v42"}).out,
-            "Event 'deploy' dispatched! Order: fifo, topic 'web', id 1766000000123456\n");
-  EXPECT_EQ(outcome({"-format=json", "deploy"}).out,
-            "{\"event\":\"deploy\",\"order\":\"fifo\",\"topic\":\"web\",\"id\":"
-            "\"1766000000123456\",\"duplicate\":false}\n");
-  EXPECT_EQ(run_command(event_command(), {"-topic=web", "deploy"}).err, "-topic requires -order\n");
-  EXPECT_TRUE(outcome({"-id=k", "deploy"}).err.ends_with("require -order=total\n"));
+  const AgentShell agent;
+  EXPECT_TRUE(agent.out(event_command(), {"-order=fifo", "-topic=web", "deploy", "v42"})
+                  .starts_with("Event 'deploy' dispatched! Order: fifo, topic 'web', id "));
+  nlohmann::json result = agent.json(event_command(), {"-order=fifo", "-topic=web", "deploy"});
+  EXPECT_TRUE(
+      agent.shows(topics_command(), "last " + result["id"].get<std::string>() + "  2 events"));
+  result.erase("id");
+  EXPECT_EQ(result.dump(), R"({"duplicate":false,"event":"deploy","order":"fifo","topic":"web"})");
+  EXPECT_EQ(agent.err(event_command(), {"-topic=web", "deploy"}), "-topic requires -order\n");
+  EXPECT_TRUE(agent.err(event_command(), {"-order=fifo", "-id=k", "deploy"})
+                  .ends_with("require -order=total\n"));
 }
 
 // The client validates the rule itself, because a Serf agent would not.

@@ -1,6 +1,6 @@
 #include "agent/status/explain.h"
 #include "agent/api/rpc/explain_messages.h"
-#include "tests/agent/cli/replay.h"
+#include "tests/agent/cli/agent_shell.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -128,6 +128,12 @@ TEST(ExplainCommand, PrintsDegradedMemberAndEachPath) {
       "  path         c -> x: no-response (the observer did not respond; run explain on that "
       "agent)\n"))
       << out;
+}
+
+TEST(ExplainCommand, ExplainsTheAgentItself) {
+  const AgentShell agent;
+  EXPECT_TRUE(agent.out(explain_command(), {"a"}).contains(agent.bind));
+  EXPECT_TRUE(agent.err(explain_command(), {"x"}).contains("unknown member"));
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-#include "tests/agent/cli/replay.h"
+#include "tests/agent/cli/agent_shell.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -13,29 +13,12 @@ TEST(ForceLeaveCommand, RequiresExactlyOneName) {
   EXPECT_TRUE(outcome.err.starts_with("A node name must be specified to force leave.\nUsage: "));
 }
 
-// Runs force-leave against a server that responds to the handshake, the member list request
-// and the force-leave request.
-Outcome force_leave_strict(const std::string& name, const std::vector<std::string>& members) {
-  std::string bytes;
-  append(bytes, ResponseHeader{.error = "", .sequence = 1});
-  append(bytes, ResponseHeader{.error = "", .sequence = 2});
-  append_members_header(bytes, members.size());
-  const std::string no_tags(1, '\x80');
-  for (const std::string& member : members)
-    append(bytes, MemberView{.name = member, .tags = no_tags});
-  append(bytes, ResponseHeader{.error = "", .sequence = 3});
-  OneShotServer server(bytes, SIZE_MAX);
-  return run_command(force_leave_command(), {"-rpc-addr=" + server.address(), name});
-}
-
-TEST(ForceLeaveCommand, StrictRejectsUnknownMember) {
-  const Outcome unknown = force_leave_strict("x", {});
-  EXPECT_EQ(unknown.status, 1);
-  EXPECT_EQ(unknown.out, "");
-  EXPECT_EQ(unknown.err, "Error force leaving: unknown member \"x\"\n");
-  const Outcome known = force_leave_strict("x", {"x"});
-  EXPECT_EQ(known.status, 0);
-  EXPECT_EQ(known.err, "");
+TEST(ForceLeaveCommand, RejectsUnknownMember) {
+  const AgentShell agent;
+  EXPECT_EQ(agent.err(force_leave_command(), {"x"}), "Error force leaving: unknown member \"x\"\n");
+  agent.out(host_command(), {"x"});
+  agent.out(unhost_command(), {"x"});
+  agent.out(force_leave_command(), {"x"});
 }
 
 TEST(ForceLeaveCommand, StrictErrorsGoToStderr) {

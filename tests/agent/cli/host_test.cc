@@ -1,61 +1,28 @@
-#include "tests/agent/cli/replay.h"
+#include "tests/agent/cli/agent_shell.h"
 
 namespace starling::agent::cli {
 namespace {
 
-std::string handshake_response() {
-  std::string responses;
-  append(responses, ResponseHeader{.error = "", .sequence = 1});
-  return responses;
-}
-
-TEST(HostCommand, SendsNameTagsAndAddress) {
+TEST(HostCommand, HostsANameWithTagsAndAddress) {
+  const AgentShell agent;
   for (const std::ptrdiff_t position : {0, 2, 5}) {
-    std::string responses = handshake_response();
-    append(responses, ResponseHeader{.error = "", .sequence = 2});
-    std::string expected;
-    append(expected, RequestHeader{.command = "handshake", .sequence = 1});
-    append(expected, HandshakeRequest{.version = 1});
-    append(expected, RequestHeader{.command = "host-member", .sequence = 2});
-    append(expected,
-           HostMemberRequest{
-               .name = "gw", .tags = {{"a", "1"}, {"b", "2=3"}}, .advertise = "10.0.0.1:5"});
-    OneShotServer server(responses, expected.size());
-    std::vector<std::string> arguments{"-tag",       "a=1",        "-tag=b=2=3",
-                                       "-advertise", "10.0.0.1:5", "-rpc-addr=" + server.address()};
-    arguments.insert(arguments.begin() + position, "gw");
-    const Outcome outcome = run_command(host_command(), arguments);
-    EXPECT_EQ(outcome.out, "Hosting gw\n");
-    EXPECT_EQ(outcome.status, 0);
-    EXPECT_EQ(server.received(), expected);
+    const std::string name = "gw" + std::to_string(position);
+    std::vector<std::string> arguments{"-tag", "a=1", "-tag=b=2=3", "-advertise", "127.0.0.9:5"};
+    arguments.insert(arguments.begin() + position, name);
+    EXPECT_EQ(agent.out(host_command(), arguments), "Hosting " + name + "\n");
+    EXPECT_TRUE(agent.shows(hosted_command(), name + "  127.0.0.9:5  alive  a=1,b=2=3\n"));
   }
+  EXPECT_TRUE(agent.err(host_command(), {"gw0"}).starts_with("Error hosting gw0: "));
 }
 
-TEST(HostCommand, SendsProcessId) {
-  std::string responses = handshake_response(), expected;
-  append(responses, ResponseHeader{.error = "", .sequence = 2});
-  append(expected, RequestHeader{.command = "handshake", .sequence = 1});
-  append(expected, HandshakeRequest{.version = 1});
-  append(expected, RequestHeader{.command = "host-member", .sequence = 2});
-  append(expected, HostMemberRequest{.name = "web", .tags = {}, .advertise = "", .pid = 4711});
-  OneShotServer server(responses, expected.size());
-  const Outcome outcome =
-      run_command(host_command(), {"web", "-pid", "4711", "-rpc-addr=" + server.address()});
-  EXPECT_EQ(outcome.out, "Hosting web\n");
-  EXPECT_EQ(server.received(), expected);
+TEST(HostCommand, NeedsARunningProcess) {
+  const AgentShell agent;
+  EXPECT_TRUE(agent.err(host_command(), {"web", "-pid=99999999"}).contains("99999999"));
+  EXPECT_EQ(agent.out(host_command(), {"web", "-pid", std::to_string(getpid())}), "Hosting web\n");
   for (const char* const pid : {"0", "-5"}) {
-    EXPECT_EQ(run_command(host_command(), {"web", "-pid", pid}).err,
+    EXPECT_EQ(agent.err(host_command(), {"web", "-pid", pid}),
               "Error: -pid must be a positive process ID\n");
   }
-}
-
-TEST(HostCommand, PrintsAgentError) {
-  std::string responses = handshake_response();
-  append(responses, ResponseHeader{.error = "member is already hosted", .sequence = 2});
-  OneShotServer server(responses, 1);
-  const Outcome outcome = run_command(host_command(), {"gw", "-rpc-addr=" + server.address()});
-  EXPECT_EQ(outcome.err, "Error hosting gw: member is already hosted\n");
-  EXPECT_EQ(outcome.status, 1);
 }
 
 TEST(HostCommand, RejectsInvalidArguments) {

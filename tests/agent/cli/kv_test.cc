@@ -1,62 +1,34 @@
-#include "tests/agent/cli/replay.h"
+#include "tests/agent/cli/agent_shell.h"
 
 namespace starling::agent::cli {
 namespace {
 
-const KvResponse two{.entries = {{.key = "web/limit", .value = "20", .writer = "a", .id = 5},
-                                 {.key = "web/name", .value = "x\x1b", .writer = "b", .id = 6}},
-                     .total = 20,
-                     .numbers = 1,
-                     .others = 1};
-
-// Runs the command against an agent that sends this response.
-Outcome kv(const KvResponse& answer, const std::string& error, std::vector<std::string> arguments) {
-  std::string bytes;
-  append(bytes, ResponseHeader{.error = "", .sequence = 1});
-  append(bytes, ResponseHeader{.error = error, .sequence = 2});
-  append(bytes, answer);
-  OneShotServer server(bytes, SIZE_MAX);
-  arguments.insert(arguments.begin(), "-rpc-addr=" + server.address());
-  return run_command(kv_command(), arguments);
-}
-
-TEST(KvCommand, PrintsValues) {
-  EXPECT_EQ(kv({.entries = {two.entries[0]}}, "", {"get", "web/limit"}).out, "20\n");
-  EXPECT_EQ(kv(two, "", {"list"}).out, "web/limit  20     a\nweb/name   x\\x1b  b\n");
-  EXPECT_EQ(kv({}, "", {"list", "none"}).out, "");
-  EXPECT_EQ(kv(two, "", {"sum", "web/"}).out, "20\n");
-}
-
-TEST(KvCommand, ConfirmsWrites) {
-  EXPECT_EQ(kv(two, "", {"set", "a", "1"}).out, "Key 'a' set\n");
-  EXPECT_EQ(kv(two, "", {"delete", "a"}).out, "Key 'a' deleted\n");
-}
-
-TEST(KvCommand, PrintsJson) {
-  EXPECT_EQ(kv({.entries = {two.entries[0]}}, "", {"-format=json", "get", "web/limit"}).out,
-            "{\"key\":\"web/limit\",\"value\":\"20\",\"writer\":\"a\",\"id\":5}\n");
-  const auto list = nlohmann::json::parse(kv(two, "", {"-format=json", "list"}).out);
-  EXPECT_EQ(list["entries"][1]["value"], "x\x1b");
-  EXPECT_EQ(kv(two, "", {"-format=json", "sum"}).out,
-            "{\"total\":20,\"numbers\":1,\"others\":1}\n");
+TEST(KvCommand, WritesAndPrintsValues) {
+  const AgentShell agent;
+  const Command kv = kv_command();
+  EXPECT_EQ(agent.out(kv, {"set", "web/limit", "20"}), "Key 'web/limit' set\n");
+  agent.out(kv, {"set", "web/name", "x\x1b"});
+  EXPECT_EQ(agent.out(kv, {"get", "web/limit"}), "20\n");
+  EXPECT_EQ(agent.out(kv, {"list"}), "web/limit  20     a\nweb/name   x\\x1b  a\n");
+  EXPECT_EQ(agent.out(kv, {"list", "none"}), "");
+  EXPECT_EQ(agent.out(kv, {"sum", "web/"}), "20\n");
+  EXPECT_TRUE(agent.out(kv, {"-format=json", "get", "web/limit"})
+                  .starts_with(R"({"key":"web/limit","value":"20","writer":"a","id":)"));
+  EXPECT_EQ(agent.json(kv, {"list"})["entries"][1]["value"], "x\x1b");
+  EXPECT_EQ(agent.out(kv, {"-format=json", "sum"}), "{\"total\":20,\"numbers\":1,\"others\":1}\n");
+  EXPECT_EQ(agent.out(kv, {"delete", "web/name"}), "Key 'web/name' deleted\n");
+  EXPECT_EQ(agent.err(kv, {"get", "web/name"}), "Error in get: key not found: 'web/name'\n");
+  EXPECT_EQ(agent.err(kv, {"delete", "x"}), "Error in delete: key not found: 'x'\n");
 }
 
 TEST(KvCommand, PrintsBinaryValueAsBase64InJson) {
-  const KvEntry binary{.key = "k", .value = "\xff", .writer = "a", .id = 5, .ttl_ns = 1'500'000};
-  EXPECT_EQ(kv({.entries = {binary}}, "", {"-format=json", "get", "k"}).out,
-            R"({"key":"k","value_base64":"/w==","writer":"a","id":5,"ttl_ms":2})"
-            "\n");
-  EXPECT_TRUE(kv({.entries = {{.key = "\xff"}}}, "", {"-format=json", "list"})
-                  .out.contains(R"("key_base64":"/w==")"));
-}
-
-TEST(KvCommand, ReportsAgentErrors) {
-  const Outcome outcome = kv({}, "key not found: 'a'", {"get", "a"});
-  EXPECT_EQ(outcome.status, 1);
-  EXPECT_EQ(outcome.out, "") << "a script would mistake the error for the value";
-  EXPECT_EQ(outcome.err, "Error in get: key not found: 'a'\n");
-  EXPECT_EQ(kv({}, "key not found: 'a'", {"delete", "a"}).err,
-            "Error in delete: key not found: 'a'\n");
+  const AgentShell agent;
+  agent.out(kv_command(), {"set", "-ttl=1h", "k", "\xff"});
+  const nlohmann::json entry = agent.json(kv_command(), {"get", "k"});
+  EXPECT_EQ(entry.at("value_base64"), "/w==");
+  EXPECT_NEAR(entry.at("ttl_ms").get<double>(), 3'600'000, 600'000);
+  agent.out(kv_command(), {"set", "\xff", "v"});
+  EXPECT_EQ(agent.json(kv_command(), {"list"})["entries"][1]["key_base64"], "/w==");
 }
 
 TEST(KvCommand, RejectsInvalidArguments) {

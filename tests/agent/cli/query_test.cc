@@ -1,4 +1,4 @@
-#include "tests/agent/cli/replay.h"
+#include "tests/agent/cli/agent_shell.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -112,6 +112,13 @@ TEST(QueryCommand, AddsCountedAcksToTheTotal) {
   EXPECT_EQ(
       nlohmann::json::parse(run_with_records(records, {"-format=json", "load"}).out)["CountedAcks"],
       999999);
+}
+
+TEST(QueryCommand, PrintsTheOutputOfAHandler) {
+  const AgentShell agent({"-event-handler=query=cat"});
+  EXPECT_EQ(agent.out(query_command(), {"echo", "text", "-timeout=1m"}),
+            "Query 'echo' dispatched\nAck from 'a'\nResponse from 'a': text\nTotal Acks: 1\nTotal "
+            "Responses: 1\n");
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-#include "tests/agent/cli/replay.h"
+#include "tests/agent/cli/agent_shell.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -16,19 +16,11 @@ TEST(TagsCommand, MatchesSerfRecording) {
 }
 
 TEST(TagsCommand, MemberFlagUpdatesHostedMember) {
-  std::string responses;
-  append(responses, ResponseHeader{.error = "", .sequence = 1});
-  append(responses, ResponseHeader{.error = "", .sequence = 2});
-  std::string expected;
-  append(expected, RequestHeader{.command = "handshake", .sequence = 1});
-  append(expected, HandshakeRequest{.version = 1});
-  append(expected, RequestHeader{.command = "member-tags", .sequence = 2});
-  append(expected, MemberTagsRequest{.member = "gw", .tags = {{"a", "1"}}, .delete_tags = {"b"}});
-  OneShotServer server(responses, expected.size());
-  const Outcome outcome = run_command(tags_command(), {"-member", "gw", "-set", "a=1", "-delete",
-                                                       "b", "-rpc-addr=" + server.address()});
-  EXPECT_EQ(outcome.out, "Successfully updated gw tags\n");
-  EXPECT_EQ(server.received(), expected);
+  const AgentShell agent;
+  agent.out(host_command(), {"gw", "-tag=b=2"});
+  EXPECT_EQ(agent.out(tags_command(), {"-member", "gw", "-set", "a=1", "-delete", "b"}),
+            "Successfully updated gw tags\n");
+  EXPECT_TRUE(agent.shows(hosted_command(), "alive  a=1\n"));
 }
 
 TEST(TagsCommand, RejectsMissingOrInvalidTags) {

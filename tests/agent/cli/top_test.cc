@@ -1,44 +1,22 @@
-#include "tests/agent/cli/replay.h"
+#include "tests/agent/cli/agent_shell.h"
 
 namespace starling::agent::cli {
 namespace {
 
-// Encodes a handshake response followed by `samples` stats responses.
-std::string stats_responses(int samples) {
-  std::string bytes;
-  append(bytes, ResponseHeader{.error = "", .sequence = 1});
-  for (int i = 0; i < samples; ++i) {
-    append(bytes, ResponseHeader{.error = "", .sequence = static_cast<std::uint64_t>(2 + i)});
-    append_stats(bytes, Stats{{"agent", {{"name", "a"}}},
-                              {"serf", {{"members", "3"}, {"failed", "1"}, {"left", "0"}}},
-                              {"starling", {{"probes_sent", std::to_string(100 * i)}}}});
-  }
-  return bytes;
-}
-
 TEST(TopCommand, PrintsOneLinePerSample) {
-  OneShotServer server(stats_responses(3), SIZE_MAX);
-  const Outcome outcome =
-      run_command(top_command(), {"-rpc-addr=" + server.address(), "-interval=50ms", "-count=2"});
-  EXPECT_EQ(outcome.status, 0);
-  EXPECT_EQ(std::ranges::count(outcome.out, '\n'), 2);
-  EXPECT_TRUE(outcome.out.starts_with("a: 2 alive, 0 leaving, 1 failed, 0 left"));
+  const AgentShell agent;
+  const std::string text = agent.out(top_command(), {"-interval=50ms", "-count=2"});
+  EXPECT_EQ(std::ranges::count(text, '\n'), 2);
+  EXPECT_TRUE(text.starts_with("a: 1 alive, 0 leaving, 0 failed, 0 left")) << text;
 }
 
-TEST(TopCommand, PrintsOneJsonObjectPerSample) {
-  OneShotServer server(stats_responses(3), SIZE_MAX);
-  const Outcome outcome =
-      run_command(top_command(),
-                  {"-rpc-addr=" + server.address(), "-interval=50ms", "-count=2", "-format=json"});
-  EXPECT_EQ(outcome.status, 0);
-  std::istringstream lines(outcome.out);
-  std::string line;
-  std::vector<nlohmann::json> samples;
-  while (std::getline(lines, line)) samples.push_back(nlohmann::json::parse(line));
-  ASSERT_EQ(samples.size(), 2u);
-  EXPECT_GT(samples[0]["per_second"]["probes"], 0.0);
-  EXPECT_GT(samples[1]["per_second"]["probes"], 0.0);
-  EXPECT_EQ(samples[1]["members"]["alive"], 2);
+TEST(TopCommand, FirstJsonSampleHasRates) {
+  const AgentShell agent;
+  const RunningAgent peer("b", {"-join", agent.bind});
+  EXPECT_TRUE(eventually([&] {
+    nlohmann::json sample = agent.json(top_command(), {"-interval=500ms", "-count=1"});
+    return sample["per_second"]["probes"] > 0.0 && sample["members"]["alive"] == 2;
+  }));
 }
 
 TEST(TopCommand, RejectsInvalidArguments) {

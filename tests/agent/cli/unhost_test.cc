@@ -1,36 +1,16 @@
-#include "tests/agent/cli/replay.h"
+#include "tests/agent/cli/agent_shell.h"
 
 namespace starling::agent::cli {
 namespace {
 
-Outcome unhost(const std::string& error) {
-  std::string responses;
-  append(responses, ResponseHeader{.error = "", .sequence = 1});
-  append(responses, ResponseHeader{.error = error, .sequence = 2});
-  std::string expected;
-  append(expected, RequestHeader{.command = "handshake", .sequence = 1});
-  append(expected, HandshakeRequest{.version = 1});
-  append(expected, RequestHeader{.command = "unhost-member", .sequence = 2});
-  append(expected, UnhostMemberRequest{.name = "gw"});
-  OneShotServer server(responses, expected.size());
-  Outcome outcome = run_command(unhost_command(), {"gw", "-rpc-addr=" + server.address()});
-  EXPECT_EQ(server.received(), expected);
-  return outcome;
-}
-
-TEST(UnhostCommand, ReportsThatMemberHasLeft) {
-  const Outcome outcome = unhost("");
-  EXPECT_EQ(outcome.out, "gw has left\n");
-  EXPECT_EQ(outcome.status, 0);
-}
-
-TEST(UnhostCommand, ReportsAgentErrorAndMissingName) {
-  const Outcome outcome = unhost("no member \"gw\" is hosted here");
-  EXPECT_EQ(outcome.err, "Error unhosting gw: no member \"gw\" is hosted here\n");
-  EXPECT_EQ(outcome.status, 1);
-  EXPECT_TRUE(
-      run_command(unhost_command(), {})
-          .err.starts_with("A name must be specified to unhost.\nUsage: starling unhost name"));
+TEST(UnhostCommand, MakesAHostedMemberLeave) {
+  const AgentShell agent;
+  agent.out(host_command(), {"gw"});
+  EXPECT_EQ(agent.out(unhost_command(), {"gw"}), "gw has left\n");
+  EXPECT_TRUE(agent.shows(members_command(), "left"));
+  EXPECT_TRUE(agent.err(unhost_command(), {"gw"}).starts_with("Error unhosting gw: "));
+  EXPECT_TRUE(agent.err(unhost_command())
+                  .starts_with("A name must be specified to unhost.\nUsage: starling unhost name"));
 }
 
 }  // namespace
