@@ -271,6 +271,8 @@ def sender_is_told_when_serf_members_miss_an_event(stage):
         sorted(at_serf.record()["Payload"] for _ in range(2)), ["after", "before"], "the events at the Serf member"
     )
     one.expect_logged("Serf members will not receive")
+    ordered = one.cli("event", "-starling-only", "-order=fifo", "large", "x" * 2000)
+    expect("Warning: Serf members will not receive" in ordered.stderr, str(ordered))
 
 
 @check(60)

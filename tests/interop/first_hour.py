@@ -144,6 +144,49 @@ def switchover_removes_the_old_role_at_once(stage):
         expect("down" in json.loads(host.do("info", "-format=json"))["tags"][f"svc.{old}"], "the old role is up")
 
 
+@check(60)
+def switchover_with_role_scripts_leaves_one_primary(stage):
+    """A demotion is published with its check's result, although the host has just taken its new role."""
+    roles = ("primary", "replica")
+    hosts = []
+    for name, role in zip("ab", roles):
+        (stage.directory / f"{name}.{role}").touch()
+        services = [{"name": each, "port": 5432, "check": file_check(stage.directory / f"{name}.{each}")} for each in roles]
+        hosts.append(serving(stage, name, join=hosts[:1], config={"services": services}))
+
+    def expect_instances(count):
+        stage.wait("DNS", lambda: ((seen := {resolve(host, f"{role}.service")[1] for host in hosts for role in roles}) == {count}, seen), 20)
+
+    expect_instances(1)
+    for file in ("a.replica", "b.primary"):
+        (stage.directory / file).touch()
+    expect_instances(2)
+    for host, file in zip(hosts, ("a.primary", "b.replica")):
+        (stage.directory / file).unlink()
+        host.expect_logged(f"check is critical: service={file[2:]}")
+        expect("down" in json.loads(host.do("info", "-format=json"))["tags"][f"svc.{file[2:]}"], "the old role is up")
+    expect_instances(1)
+
+
+@check(90)
+def tokens_and_maintenance_work_across_cells(stage):
+    first, provider, client = connected_hosts(stage, 3)
+    first.start("starling agent -bootstrap -cell auto -zone x -view all")
+    join = f"STARLING_JOIN_TOKEN={first.run('starling token').stdout.strip()} starling agent"
+    provider.start(f"{join} -zone y -service web:80")
+    client.start(f"{join} -zone z")
+    client.expect_output("starling cells", "3 cells")
+    lookup = "dig @127.0.0.1 -p 8600 web.service.starling"
+    client.expect_output(lookup, "10.0.0.2")
+    provider.run("starling maintenance start")
+    client.expect_output(lookup, "ANSWER: 0")
+    provider.stop()
+    provider.start(f"{join} -zone y -service web:80")
+    client.expect_output("starling services", "maintenance")
+    provider.run("starling maintenance end")
+    client.expect_output(lookup, "10.0.0.2")
+
+
 @check(60, {"command": ("maintenance", "start", "web"), "tag": ("tags", "-set", "svc.web=80 maintenance")})
 def maintenance_survives_a_deploy_a_reload_and_a_restart(stage, *drain):
     (healthy := stage.directory / "healthy").touch()
