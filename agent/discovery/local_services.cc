@@ -87,7 +87,6 @@ void LocalServices::on_process(bool running, const std::string& id) {
   }
   record(instance, 0, {.text = "the process has exited", .reason = "process"});
   instance.health.fail_all("process");
-  if (!instance.reported.empty()) save_reports();
   stop_probes(instance);
 }
 
@@ -122,6 +121,11 @@ Error LocalServices::update(const CheckUpdateRequest& request) {
                       go_quote(id.substr(0, logged_output_bytes_max)))};
 }
 
+std::string LocalServices::target_of(const ServiceSpec& service) {
+  return fmt::format("{} {} {}", as_text(service.address.bytes()), service.port,
+                     processes_.identity(service.instance_id()));
+}
+
 void LocalServices::save_reports() {
   const std::uint64_t now_us = io::system_environment().wall_us(nullptr, {});
   std::string content;
@@ -131,9 +135,9 @@ void LocalServices::save_reports() {
       const auto report = instance.reported.find(service.checks[i].id);
       if (report == instance.reported.end()) continue;
       const auto age_us = (EventLoop::now() - report->second) / std::chrono::microseconds(1);
-      content +=
-          encode_fields(SavedReport{id, report->first, service.port, instance.health.status(i),
-                                    now_us - static_cast<std::uint64_t>(age_us)});
+      content += encode_fields(SavedReport{id, report->first, target_of(service),
+                                           instance.health.status(i),
+                                           now_us - static_cast<std::uint64_t>(age_us)});
     }
   }
   save_(std::move(content));
@@ -149,7 +153,8 @@ void LocalServices::restore(std::string_view saved) {
     const ServiceSpec& service = at->second.health.service();
     const auto check = std::ranges::find(service.checks, report.check, &CheckSpec::id);
     const Duration age = std::chrono::microseconds(now_us - report.at_us);
-    if (check == service.checks.end() || service.port != report.port || age >= check->ttl) continue;
+    if (check == service.checks.end() || target_of(service) != report.target || age >= check->ttl)
+      continue;
     at->second.reported[check->id] = EventLoop::now() - age;
     if (report.status == check->initial) continue;
     record(at->second, static_cast<std::size_t>(check - service.checks.begin()),

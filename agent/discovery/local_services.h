@@ -47,6 +47,7 @@ class LocalServices {
   void stop_probes(Instance& instance);
   void on_process(bool running, const std::string& id);
   void record(Instance& instance, std::size_t check, const CheckProbe::Answer& answer);
+  std::string target_of(const ServiceSpec& service);  // see SavedReport
   void save_reports();
   // Returns the next expiry.
   Instant expire_reports(Instance& instance, Instant now);

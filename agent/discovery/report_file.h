@@ -13,7 +13,7 @@ namespace starling::agent {
 
 struct SavedReport {
   std::string_view instance, check;  // ids
-  std::uint16_t port = 0;
+  std::string_view target;           // the instance's endpoint and process
   CheckStatus status{};
   std::uint64_t at_us = 0;  // wall-clock time of the report
 
@@ -21,7 +21,7 @@ struct SavedReport {
   static void fields(auto& self, auto&& field) {
     field("instance", self.instance, field::Sized{});
     field("check", self.check, field::Sized{});
-    field("port", self.port);
+    field("target", self.target, field::Sized{});
     field("status", self.status, field::Number{.max = std::to_underlying(CheckStatus::critical)});
     field("at_us", self.at_us);
   }

@@ -74,6 +74,13 @@ void ProcessWatch::follow(const std::string& member, std::string pid_file) {
   schedule_poll(Duration::zero());
 }
 
+std::string ProcessWatch::identity(const std::string& member) {
+  const auto at = watched_.find(member);
+  const auto file = at == watched_.end() ? std::nullopt : read(at->second);
+  if (!file || !find(file->pid)) return "";
+  return fmt::format("{} {}.{}", file->pid, file->seconds, file->nanoseconds);
+}
+
 void ProcessWatch::start_again(const std::string& member) {
   const auto at = watched_.find(member);
   if (at == watched_.end()) return;

@@ -46,6 +46,9 @@ class ProcessWatch {
   void watch(const std::string& member, io::File process);
   // Watches each successive process that `pid_file` names.
   void follow(const std::string& member, std::string pid_file);
+  // Identifies the running process that the pid file of a followed member names, also across
+  // restarts of the agent. Returns "" if there is none.
+  std::string identity(const std::string& member);
   // Call if the work started by on_start failed. on_start is then called again after the poll
   // interval.
   void start_again(const std::string& member);

@@ -367,16 +367,26 @@ def replaced_credentials_apply_without_a_signal(stage):
 
 @check(40)
 def ttl_report_survives_a_crash(stage):
-    services = [{"name": name, "port": 80, "check": {"ttl": "1h"}} for name in ("web", "silent")]
-    viewer = serving(stage, "viewer")
-    options = f"-data-dir={stage.directory}/data", f"-join={viewer.address}"
-    host = serving(stage, "a", *options, config={"services": services})
-    host.do("check", "web")
-    stage.wait("the report is saved", lambda: ((stage.directory / "data/checks").exists(), None), 20)
+    """It does not vouch for a process that has started since."""
+    processes = {}
+
+    def start_process(name):
+        processes[name] = stage.spawn(["sleep", "600"], "sleep")
+        (stage.directory / name).write_text(str(processes[name].pid))
+        return {"name": name, "port": 80, "pid_file": str(stage.directory / name), "check": {"ttl": "1h"}}
+
+    services = [start_process("same"), start_process("replaced"), {"name": "web", "port": 80, "check": {"ttl": "1h"}}]
+    host = serving(stage, "a", f"-data-dir={stage.directory}/data", config={"services": services})
+    file, saved = stage.directory / "data/checks", b""
+    for service in services:
+        host.do("check", service["name"])
+        stage.wait("the report is saved", lambda old=saved: (file.exists() and file.read_bytes() != old, None), 20)
+        saved = file.read_bytes()
     host.kill()
+    processes["replaced"].kill()
+    start_process("replaced")
     host.start()
-    for agent in (host, viewer):
-        expect_states(stage, agent, {"web": "up", "silent": "down"})
+    expect_states(stage, host, {"web": "up", "same": "up", "replaced": "down"})
 
 
 @check(60)

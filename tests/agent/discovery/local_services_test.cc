@@ -68,10 +68,10 @@ TEST_F(LocalServicesTest, RestartNeitherResetsNorExtendsATtl) {
   define(R"({"ttl": "1h"})");
   services.update({.id = "web", .status = "passing"});
   const SavedReport report = read_message<SavedReports>(as_bytes(saved)).value().reports.to_vector().at(0);
-  const auto state_after_restart = [&](int minutes, std::uint16_t port = 80) {
+  const auto state_after_restart = [&](int minutes, std::string_view target = {}) {
     SavedReport earlier = report;
     earlier.at_us -= static_cast<std::uint64_t>(minutes * 60'000'000LL);
-    earlier.port = port;
+    if (!target.empty()) earlier.target = target;
     services.set({});
     define(R"({"ttl": "1h"})");
     services.restore(encode_fields(earlier));
@@ -80,7 +80,7 @@ TEST_F(LocalServicesTest, RestartNeitherResetsNorExtendsATtl) {
   };
   EXPECT_EQ(state_after_restart(61), "down");
   EXPECT_EQ(state_after_restart(-30), "down") << "the clock was set back";
-  EXPECT_EQ(state_after_restart(0, 81), "down");
+  EXPECT_EQ(state_after_restart(0, "another"), "down");
   EXPECT_EQ(state_after_restart(40), "");
   define(R"({"ttl": "30m"})");
   EXPECT_TRUE(publishes("down ttl"));
