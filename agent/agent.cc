@@ -560,8 +560,10 @@ struct Agent::Reload {
     if (what == Reloads::everything) loaded = load_config(arguments, LoadFor::reload);
     if (!loaded && policy && *policy == "")
       policy = std::unexpected("the file is empty; send SIGHUP to apply it");
-    if (loaded && !io::read_text_file(running.tags_file).value_or("").empty())
-      tags = io::read_tags_file(running.tags_file);
+    if (loaded && io::file_exists(running.tags_file)) {
+      tags = io::read_text_file(running.tags_file);
+      read_only_tags = access(running.tags_file.c_str(), W_OK) != 0;
+    }
     const std::string& path = running.keyring_file;
     if (path.empty() || (!loaded && *running.key_queries)) return;
     keyring = io::read_keyring_file(path);
@@ -573,7 +575,8 @@ struct Agent::Reload {
   std::expected<std::optional<std::string>, std::string> policy;
   std::optional<std::expected<LoadedConfig, ConfigError>> loaded;
   std::optional<std::expected<Keyring, std::string>> keyring;
-  std::optional<std::expected<Tags, std::string>> tags;
+  std::expected<std::string, std::string> tags;  // the text of tags_file
+  bool read_only_tags = false;
   std::string read_only_keyring;  // the file's text, if the agent cannot write it
   std::uint64_t keyring_version = 0, tags_version = 0;  // of the files when the reading began
 };
@@ -607,7 +610,7 @@ void Agent::begin_reload(Reloads what) {
     return [this, read] {
       loop_.cancel(slow_reload_);
       if (stopping_) return;
-      if (read->tags) apply_tags_file(*read);
+      apply_tags_file(*read);
       if (read->loaded) finish_reload(*read->loaded);
       apply_credentials(*read);
       service_manager_.reloaded();
@@ -639,10 +642,12 @@ void Agent::apply_tags_file(const Reload& read) {
   const auto done = [this](const std::string& error) {
     if (!error.empty()) out_.err("Failed to reload the tags file: " + error);
   };
-  if (!*read.tags) return done(read.tags->error());
-  if (node_->tags_file.pending() || node_->tags_file.saved_version() != read.tags_version)
+  if (!read.tags) return done(read.tags.error());
+  if (read.tags->empty()) return;
+  const node::SavedFile& file = node_->tags_file;
+  if (!read.read_only_tags && (file.pending() || file.saved_version() != read.tags_version))
     return done("a client's change is replacing it; repeat the edit");
-  backend_->apply_tags_file(**read.tags, done);
+  backend_->apply_tags_file(*read.tags, done);
 }
 
 // An invalid configuration does not delay the revocation of a credential.

@@ -293,8 +293,12 @@ std::expected<node::FittedTags, std::string> AgentBackend::fit(const Tags& wante
 // A check result leaves the file as it is.
 std::string AgentBackend::tags_file_content() const {
   const Config& config = parts_.config;
-  if (!config.tags_file.empty()) return node::tags_text(tags_for_file(own(), config));
-  return runtime_tags(own(), tags_before_rejection_.value_or(own_tags(config)), config).text();
+  if (config.tags_file.empty())
+    return runtime_tags(own(), tags_before_rejection_.value_or(own_tags(config)), config).text();
+  // Saving the operator's own text succeeds even if the file is read-only.
+  const Tags tags = tags_for_file(own(), config);
+  const auto edited = node::decode_tags_file(edited_tags_, config.tags_file);
+  return edited && tags_for_file(*edited, config) == tags ? edited_tags_ : node::tags_text(tags);
 }
 
 std::optional<std::string> AgentBackend::validate_reload(const Config& fresh) const {
@@ -327,16 +331,20 @@ void AgentBackend::reload_tags(Tags before, const Tags& now, Done done) {
   if (reloaded_set != own()) tags_before_rejection_ = std::move(before);
 }
 
-void AgentBackend::apply_tags_file(Tags edited, Done done) {
+void AgentBackend::apply_tags_file(const std::string& text, Done done) {
   const Config& config = parts_.config;
+  auto edited = node::decode_tags_file(text, config.tags_file);
+  if (!edited) return done({ErrorCode::invalid, edited.error()});
   const Tags saved = tags_for_file(own(), config);
-  if (edited == saved) return done({});
+  if (*edited == saved) return done({});
+  edited_tags_ = text;
   for (const auto& tag : saved) {
-    if (tag.first.starts_with(maintenance_key(""))) edited.insert(tag);
+    if (tag.first.starts_with(maintenance_key(""))) edited->insert(tag);
   }
-  Tags next = reloaded_tags(own(), saved, tags_for_file(std::move(edited), config));
+  Tags next = reloaded_tags(own(), saved, tags_for_file(*edited, config));
   next.merge(own_tags(config));
-  parts_.node.tags.set(without_configured_instances(std::move(next), config), std::move(done));
+  if (next != own()) return parts_.node.tags.set(std::move(next), std::move(done));
+  parts_.node.tags_file.save(tags_file_content(), std::move(done));
 }
 
 void AgentBackend::host_member(const HostMemberRequest& request, Done done) {

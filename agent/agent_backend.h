@@ -67,8 +67,8 @@ class AgentBackend : public Backend {
   // Applies the configured services, and a change of the configured tags from `before` to `now`,
   // keeping tags set by clients. A rejected change is retried on the next reload.
   void reload_tags(Tags before, const Tags& now, Done done);
-  // Applies the content of an edited `tags_file`. It does not end a maintenance.
-  void apply_tags_file(Tags edited, Done done);
+  // Applies the text of an edited `tags_file`. It does not end a maintenance.
+  void apply_tags_file(const std::string& text, Done done);
   // Adds the metrics that both stats() and GET /metrics have.
   void collect(MetricSink& sink, const starling::Stats& engine) const;
   const Tags& tags() const { return published_tags_; }    // as peers list them
@@ -172,6 +172,7 @@ class AgentBackend : public Backend {
                           [this](Done done) { parts_.node.tags.set(own(), std::move(done)); },
                           std::bind_front(&ReportFile::save, &report_file_)};
   Tags published_tags_;
+  std::string edited_tags_;  // the text of `tags_file` at the last reload
   PathQuery path_query_;
   std::optional<ExplainLookup> explain_lookup_;  // in a fleet
   BacklogPool backlogs_;

@@ -417,6 +417,10 @@ def reload_applies_an_edited_tags_file(stage):
     host.process.send_signal(signal.SIGHUP)
     expected = {"new": "2", "zone": "z", "svc.web": "80 maintenance"}
     stage.wait("the tags", lambda: ((seen := json.loads(host.do("info", "-format=json"))["tags"]) == expected, seen), 20)
+    host.do("maintenance", "start")  # waits for the disk
+    file.write_text('{"new": "2"}')
+    host.process.send_signal(signal.SIGHUP)
+    stage.wait("the maintenance is saved", lambda: ("maintenance" in (seen := file.read_text()), seen), 20)
     host.do("tags", "-set=more=3")
     expect_equal(json.loads(file.read_text())["new"], "2", "the edit")
 
@@ -432,3 +436,21 @@ def token_that_leads_only_to_its_own_host_needs_bootstrap(stage):
     first.start(line + " -bootstrap")
     second.start(line)
     first.expect_output("starling members", "alive", 2)
+
+
+@check(40)
+def read_only_files_reload_after_changes_that_they_could_not_save(stage):
+    [host], key = connected_hosts(stage, 1), new_key()
+    (files := stage.directory / "files").mkdir()
+    (files / "tags").write_text("{}")
+    (files / "keys").write_text(json.dumps([key]))
+    line = f"mount --bind -o ro {files} {files} && exec starling agent -tags-file {files}/tags -keyring-file {files}/keys"
+    host.start(f"unshare --mount sh -c {shlex.quote(line)}")
+    for line in ("tags -set client=1", f"keys install {new_key()}"):
+        expect_equal((done := host.run(f"starling {line}")).returncode, 1, str(done))
+    for version in "12":
+        (files / "tags").write_text(json.dumps({"version": version}))
+        (files / "keys").write_text(json.dumps([key, added := new_key()]))
+        host.agent.send_signal(signal.SIGHUP)
+        host.expect_output("starling members", f"alive  version={version}\n")
+        host.expect_output("starling keys list", added)

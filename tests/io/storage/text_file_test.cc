@@ -119,6 +119,10 @@ TEST(TextFile, KeepsTheGroupsAccessAndFollowsNoLinkAtTheTemporaryName) {
   EXPECT_EQ(directory.read("victim"), "precious");
   EXPECT_EQ(std::filesystem::status(directory.path("keys")).permissions(),
             std::filesystem::perms{0640});
+  ASSERT_EQ(chmod(directory.path("keys").c_str(), 0644), 0);
+  ASSERT_TRUE(write_text_file(directory.path("keys"), "newer"));
+  EXPECT_EQ(std::filesystem::status(directory.path("keys")).permissions(),
+            std::filesystem::perms{0600});
 }
 
 }  // namespace
