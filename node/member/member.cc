@@ -215,6 +215,7 @@ void Member::keep_offering() {
     if (logs.event > 0 && result != Handover::unacked && course_ == Course::leaves &&
         context_.fleet != nullptr && context_.fleet->bypass_bridges())
       result = Handover::unacked;
+    if (course_ == Course::stops) result = Handover::acked;  // it has awaited the acks instead
     for (Service* service : services_) result = std::max(result, service->offer());
     if (course_ == Course::ended) return;
     if (!on_custody_ || (result == Handover::unacked && context_.host.now() < custody_until_))
@@ -232,11 +233,20 @@ void Member::finish_events(std::function<void(Handover)> done) {
       on_custody_ = done;
       return next_offer_.after({});
     }
-    course_ = Course::ended;
-    if (answer.result != CommandResult::ok) return done(Handover::unacked);
-    Handover result = answer.number > 0 ? without_ack() : Handover::acked;
-    for (const Service* service : services_) result = std::max(result, service->handover());
-    done(result);
+    const Handover logs = answer.result != CommandResult::ok ? Handover::unacked
+                          : answer.number > 0                ? without_ack()
+                                                             : Handover::acked;
+    Handover data = Handover::acked;
+    for (const Service* service : services_) data = std::max(data, service->handover());
+    if (data == Handover::acked || std::max(logs, data) == Handover::unacked) {
+      course_ = Course::ended;
+      return done(std::max(logs, data));
+    }
+    // Only logs are known to have the data, and a restarted member would not load it from them.
+    on_custody_ = [=](Handover custody) {
+      done(custody == Handover::acked ? logs : std::max(logs, data));
+    };
+    next_offer_.after({});
   });
 }
 

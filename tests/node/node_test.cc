@@ -264,6 +264,19 @@ TEST(NodeLifecycle, StopDuringAnOutageSucceedsIfPeersHaveAllData) {
   EXPECT_EQ(cluster.exit(2, Exit::stop).text, "");
 }
 
+TEST(NodeLifecycle, StopWaitsUntilTheStoreOfAPausedPeerHasItsWrites) {
+  NodeCluster cluster;
+  NodeHost &writer = cluster.start(0), &peer = cluster.start(1);
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.run_for(5s);
+  cluster.world.pause_logs(sim::node_id(1), true);
+  ASSERT_TRUE(writer.store->write({.key = "k"}));
+  cluster.run_for(200ms);
+  ASSERT_FALSE(peer.store->replica().map().find("k"));
+  EXPECT_EQ(cluster.exit(0, Exit::stop).text, "");
+  EXPECT_TRUE(peer.store->replica().map().find("k"));
+}
+
 TEST(NodeLifecycle, LeaveThatOutlastsAnOutageDeliversTheWrites) {
   for (std::uint64_t seed = 0; seed < 20; ++seed) {
     NodeCluster cluster(seed);

@@ -149,7 +149,8 @@ void KvService::on_search(ClusterSearch) {
   after_input();
 }
 
-// A member without a replica acks the log too, but a replica that starts later skips it.
+// A member without a replica acks the log too, but a replica that starts later skips it. While a
+// peer's consumer is paused, its replica lacks the acked writes.
 Handover KvService::handover() const {
   const bool unshared = replica_.has_unshared_writes();
   if (!unshared && !replica_.has_unconfirmed_writes()) return Handover::acked;
@@ -157,7 +158,7 @@ Handover KvService::handover() const {
       context_.fleet->without_remote_ack() == Handover::unacked)
     return Handover::unacked;
   const Handover result = member_.without_ack(ability_lacks_kv);
-  return result == Handover::unacked && !unshared ? Handover::acked : result;
+  return result == Handover::unacked && !unshared ? Handover::no_peer : result;
 }
 
 Handover KvService::offer() {
