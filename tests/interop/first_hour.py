@@ -151,11 +151,20 @@ def switchover_with_role_scripts_leaves_one_primary(stage):
     hosts = []
     for name, role in zip("ab", roles):
         (stage.directory / f"{name}.{role}").touch()
-        services = [{"name": each, "port": 5432, "check": file_check(stage.directory / f"{name}.{each}")} for each in roles]
+        services = [
+            {"name": each, "port": 5432, "check": file_check(stage.directory / f"{name}.{each}")} for each in roles
+        ]
         hosts.append(serving(stage, name, join=hosts[:1], config={"services": services}))
 
     def expect_instances(count):
-        stage.wait("DNS", lambda: ((seen := {resolve(host, f"{role}.service")[1] for host in hosts for role in roles}) == {count}, seen), 20)
+        stage.wait(
+            "DNS",
+            lambda: (
+                (seen := {resolve(host, f"{role}.service")[1] for host in hosts for role in roles}) == {count},
+                seen,
+            ),
+            20,
+        )
 
     expect_instances(1)
     for file in ("a.replica", "b.primary"):
@@ -400,7 +409,7 @@ def removed_socket_returns_and_removed_lock_admits_no_second_agent(stage):
         host.expect_output("starling members", "alive")
     expect_equal(os.stat(socket).st_mode, mode, "the mode of the new socket")
     os.remove(f"{host.data}/lock")
-    expect("in use by another node" in (done := host.run("starling agent -bootstrap")).stderr, str(done))
+    expect("in use by another node" in (done := host.run("starling agent -bootstrap")).stdout, str(done))
     host.stop()
     expect(not os.path.exists(socket), "the new socket outlives the agent")
 
@@ -416,7 +425,9 @@ def reload_applies_an_edited_tags_file(stage):
     file.write_text('{"new": "2"}')
     host.process.send_signal(signal.SIGHUP)
     expected = {"new": "2", "zone": "z", "svc.web": "80 maintenance"}
-    stage.wait("the tags", lambda: ((seen := json.loads(host.do("info", "-format=json"))["tags"]) == expected, seen), 20)
+    stage.wait(
+        "the tags", lambda: ((seen := json.loads(host.do("info", "-format=json"))["tags"]) == expected, seen), 20
+    )
     host.do("maintenance", "start")  # waits for the disk
     file.write_text('{"new": "2"}')
     host.process.send_signal(signal.SIGHUP)
@@ -430,7 +441,7 @@ def token_that_leads_only_to_its_own_host_needs_bootstrap(stage):
     first, second = connected_hosts(stage, 2)
     first.start("starling agent -bootstrap")
     line = f"STARLING_JOIN_TOKEN={first.run('starling token').stdout.strip()} starling agent"
-    expect("own address" in (done := second.run(line + " -advertise 10.0.0.1")).stderr, str(done))
+    expect("own address" in (done := second.run(line + " -advertise 10.0.0.1")).stdout, str(done))
     first.stop()
     shutil.rmtree(first.data)
     first.start(line + " -bootstrap")
@@ -444,7 +455,9 @@ def read_only_files_reload_after_changes_that_they_could_not_save(stage):
     (files := stage.directory / "files").mkdir()
     (files / "tags").write_text("{}")
     (files / "keys").write_text(json.dumps([key]))
-    line = f"mount --bind -o ro {files} {files} && exec starling agent -tags-file {files}/tags -keyring-file {files}/keys"
+    line = (
+        f"mount --bind -o ro {files} {files} && exec starling agent -tags-file {files}/tags -keyring-file {files}/keys"
+    )
     host.start(f"unshare --mount sh -c {shlex.quote(line)}")
     for line in ("tags -set client=1", f"keys install {new_key()}"):
         expect_equal((done := host.run(f"starling {line}")).returncode, 1, str(done))

@@ -67,7 +67,8 @@ TEST_F(LocalServicesTest, SeveralTtlChecksNeedTheirOwnIds) {
 TEST_F(LocalServicesTest, RestartNeitherResetsNorExtendsATtl) {
   define(R"({"ttl": "1h"})");
   services.update({.id = "web", .status = "passing"});
-  const SavedReport report = read_message<SavedReports>(as_bytes(saved)).value().reports.to_vector().at(0);
+  const SavedReport report =
+      read_message<SavedReports>(as_bytes(saved)).value().reports.to_vector().at(0);
   const auto state_after_restart = [&](int minutes, std::string_view target = {}) {
     SavedReport earlier = report;
     earlier.at_us -= static_cast<std::uint64_t>(minutes * 60'000'000LL);
