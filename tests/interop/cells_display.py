@@ -73,6 +73,7 @@ def cells_display_in_commands(stage):
     metrics = client.get("/metrics").splitlines()
     for line in ('starling_cell_info{cell="eu-1"} 1', "starling_directories 1", "starling_members_stored 2"):
         expect(line in metrics, f"/metrics lacks {line}")
+    expect(any(line.startswith("starling_members_max ") for line in metrics), "/metrics lacks the capacity")
     expect_output(web, "rtt db-1 web-1", 'only for cell "eu-1"', 1)
     expect_output(web, "explain db-1", "incarnation")
     expect_output(web, "reachability", "live members: 6")
