@@ -102,26 +102,32 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
       update_role_(cell.context(), [this] { update_role(); }) {
   cell_.attach(*this);
   // An empty response gives an unproven requester the cookie for one repeated request.
-  cell_.direct().read({DirectMessageKind::contacts_request}, [this](const ReplyTo& from,
-                                                                    Bytes request) {
-    const std::vector<Contact> contacts = from.proven ? current_contacts() : std::vector<Contact>();
-    if (from.proven && is_joining() && std::ranges::count(requesters_, from.at) == 0) {
-      if (requesters_.size() == random_contacts_max) requesters_.erase(requesters_.begin());
-      requesters_.push_back(from.at);
-    }
-    if (contacts.empty() && request.size() > 1) return;
-    cell_.direct().reply(from,
-                         as_bytes(encode_fitting(Contacts{}, contacts, direct_message_bytes_max)));
-  });
+  cell_.direct().read(
+      {DirectMessageKind::contacts_request}, [this](const ReplyTo& from, Bytes request) {
+        std::vector<Contact> contacts = from.proven ? current_contacts() : std::vector<Contact>();
+        // A contact without a name reports the departure. No member event may follow this response.
+        if (!cell_.stays() && !contacts.empty())
+          contacts.insert(contacts.begin(), {"", "", options_.advertise, options_.advertise});
+        if (from.proven && is_joining() && std::ranges::count(requesters_, from.at) == 0) {
+          if (requesters_.size() == random_contacts_max) requesters_.erase(requesters_.begin());
+          requesters_.push_back(from.at);
+        }
+        if (contacts.empty() && request.size() > 1) return;
+        cell_.direct().reply(
+            from, as_bytes(encode_fitting(Contacts{}, contacts, direct_message_bytes_max)));
+      });
   cell_.direct().read({DirectMessageKind::contacts}, [this](const ReplyTo& from, Bytes message) {
     const auto response = read_message<Contacts>(message);
     if (!response || !from.proven) return;
     if (response->contacts.raw.empty())
       return cell_.direct().reply(from, repeated_contacts_request);
-    const std::vector<Contact> contacts = response->contacts.to_vector();
+    std::vector<Contact> contacts = response->contacts.to_vector();
+    const bool departs =
+        std::erase_if(contacts, [](const Contact& each) { return each.name.empty(); }) > 0;
+    if (contacts.empty()) return;
     // A seed that is on a backbone stays lost until this agent lists it there.
-    if (contacts.front().gossip != from.at ||
-        (backbone_ != nullptr && lists_alive(*backbone_, contacts.front().name)))
+    if (!departs && (contacts.front().gossip != from.at ||
+                     (backbone_ != nullptr && lists_alive(*backbone_, contacts.front().name))))
       seeds_.set_state(from.at, Seeds::State::present);
     on_contacts(contacts);
   });
@@ -779,12 +785,16 @@ void Topology::dial_seed() {
   const Endpoint at = options_.backbone_of
                           ? options_.backbone_of(seed)
                           : Endpoint{seed.address, static_cast<std::uint16_t>(seed.port + offset)};
+  const auto dialed = [this, seed](const events::Done& done) {
+    dialed_seeds_.erase(seed);
+    // A seed that has just left still accepts a join, so a lost one must return with its row.
+    const auto known = std::ranges::find(seeds_.all(), seed, &Seeds::Seed::gossip);
+    if (done.result == CommandResult::ok && known != seeds_.all().end() &&
+        known->state == Seeds::State::unheard)
+      seeds_.set_state(seed, Seeds::State::present);
+  };
   backbone_->commands().send(commands::Join{.at = at, .announce = true, .ignore_old = true},
-                             [this, seed](const events::Done& done) {
-                               dialed_seeds_.erase(seed);
-                               if (done.result == CommandResult::ok)
-                                 seeds_.set_state(seed, Seeds::State::present);
-                             });
+                             dialed);
 }
 
 void Topology::request_contacts(const Endpoint& to) {

@@ -355,6 +355,23 @@ TEST(Cell, OnlySeedThatReturnsAtANewAddressIsNotReadyAlone) {
   }
 }
 
+// It still responds for a second after its leave.
+TEST(Cell, SeedThatHasLeftIsSoughtAtItsNewAddress) {
+  for (int phase = 0; phase < 6; ++phase) {
+    NodeCluster cluster;
+    for (std::size_t machine = 0; machine < 3; ++machine)
+      cluster.start(machine, in_zone("east", {"n000"}, machine == 0));
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.run_for(2min + phase * 170ms);
+    cluster.exit(0);
+    cluster.run_for(5s);
+    cluster.world.move(sim::node_id(0));
+    const NodeHost& moved = cluster.start(0, in_zone("east", {"n000"}, true));
+    ASSERT_TRUE(cluster.all_ready());
+    EXPECT_EQ(moved.members().living(), 3U) << phase;
+  }
+}
+
 TEST(Cell, OrdinaryMemberOfALeavingCellDeliversOrReportsItsEvent) {
   for (const Duration outage : {0s, 3s, 60s}) {
     NodeCluster cluster;
