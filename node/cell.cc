@@ -318,8 +318,12 @@ ViewStatus Cell::view() {
 }
 
 bool Cell::is_joined() {
-  joined_fleet_ |= fleet.topology.connected() && fleet.topology.has_cell_table() &&
-                   fleet.channels.context().fleet->has_remote_peers();
+  if (joined_fleet_) return true;
+  // A directory that was alone takes the first other cell for a new one, and stays complete.
+  const bool loads_rows = fleet.topology.options().directory && fleet.view.complete() &&
+                          fleet.view.stale() && fleet.view.unreachable_cells().empty();
+  joined_fleet_ = fleet.topology.connected() && fleet.topology.has_cell_table() &&
+                  fleet.channels.context().fleet->has_remote_peers() && !loads_rows;
   return joined_fleet_;
 }
 

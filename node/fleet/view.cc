@@ -302,6 +302,7 @@ void View::on_backbone_member(const events::Member& event) {
   if (!contact || cell.empty() || cell == topology_.options().cell) return;
   bridge_cells_[name] = cell;
   if (feeds_[cell].state == CellState::removed) feeds_.erase(cell);
+  stale_ |= feeds_[cell].attempts == 0;
   feeds_[cell].bridges[name] = {contact->gossip, member::is_live_status(row->status),
                                 summary_of(*row).alive};
 }

@@ -355,6 +355,26 @@ TEST(Cell, OnlySeedThatReturnsAtANewAddressIsNotReadyAlone) {
   }
 }
 
+TEST(Cell, DirectoryThatHasWaitedAloneIsReadyOnlyWithTheRowsOfItsFleet) {
+  for (const Duration delay : {10ms, 40ms, 80ms}) {
+    NodeCluster cluster;
+    cluster.world.links().add_rule(1, {.delay = [=](auto, auto) { return delay; }});
+    cluster.start(0, in_zone("east", {"n000"}, true));
+    cluster.start(1, in_zone("west", {"n000"}));
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.run_for(1min);
+    cluster.isolate(0);
+    cluster.world.restore(sim::node_id(0), {});
+    NodeSetup setup = in_zone("east", {"n000"}, true);
+    setup.kv = false;  // loading a store would take as long as the rows
+    const NodeHost& directory = cluster.start(0, setup);
+    cluster.run_for(7s);
+    cluster.world.links().heal(0);
+    ASSERT_TRUE(cluster.all_ready());
+    EXPECT_EQ(directory.members().living(), 2U) << delay / 1ms;
+  }
+}
+
 // It still responds for a second after its leave.
 TEST(Cell, SeedThatHasLeftIsSoughtAtItsNewAddress) {
   for (int phase = 0; phase < 6; ++phase) {
