@@ -8,6 +8,7 @@
 #include "core/detector/path.h"
 #include "core/detector/quorum_probe.h"
 #include "core/detector/successors.h"
+#include "core/detector/suspicion_timeout.h"
 #include "core/membership/membership.h"
 #include "core/state/overload.h"
 #include "core/state/route.h"
@@ -196,6 +197,9 @@ void on_direct_ack(DetectorState& detector, Instant now, HeartbeatTarget& row, b
         now, would_have_failed ? TraceKind::dry_run_failure : TraceKind::heartbeat_resumed,
         {.name = shard.members.name(row.slot), .number = static_cast<std::uint64_t>(gap.count())},
         shard.counters);
+    // The outage may have swallowed all gossip of the suspicion.
+    if (!row.time.dry_run && shard.members.state(row.slot) == MemberState::suspect)
+      notify_suspect(detector, now, row.slot);
   }
   if (row.sent > 1 && row.acks > 1) row.longest = std::max(row.longest, gap);
   cancel_probe(detector, now, row);

@@ -66,21 +66,6 @@ void declare_suspect_dead(DetectorState& detector, Instant now, Slot slot, bool 
             : apply_unconfirmed_death(detector.membership, now, dead);
 }
 
-// Sends a ping and the suspect message, so that the ack can carry the refutation.
-void notify_suspect(DetectorState& detector, Instant now, Slot slot) {
-  ShardState& shard = detector.shard;
-  const Hosted* const representative = shard.hosted.representative();
-  if (representative == nullptr) return;
-  const Ping ping{.sequence = shard.next_sequence(),
-                  .node = shard.members.name(slot),
-                  .source = own_source(shard, *representative)};
-  send_together(shard, shard.members.endpoint(slot), ping,
-                Suspect{.incarnation = shard.members.incarnation(slot),
-                        .node = ping.node,
-                        .from = shard.representative_name()});
-  await_late_ack(detector, {ping.sequence, shard.members.hash(slot), now});
-}
-
 void trace_suspicion_result(ShardState& shard, Instant now, Slot slot, QuorumResult result,
                             std::uint32_t replied) {
   shard.report.trace(now, TraceKind::quorum_result,
@@ -134,6 +119,20 @@ void cancel_suspicion(DetectorState& detector, Instant now, Slot slot) {
   if (requested == Instant{}) return;
   send_to_shard(detector, now, shard_zero,
                 detector_messages::QuorumCancel{suspicion_key(shard, slot, requested)});
+}
+
+void notify_suspect(DetectorState& detector, Instant now, Slot slot) {
+  ShardState& shard = detector.shard;
+  const Hosted* const representative = shard.hosted.representative();
+  if (representative == nullptr) return;
+  const Ping ping{.sequence = shard.next_sequence(),
+                  .node = shard.members.name(slot),
+                  .source = own_source(shard, *representative)};
+  send_together(shard, shard.members.endpoint(slot), ping,
+                Suspect{.incarnation = shard.members.incarnation(slot),
+                        .node = ping.node,
+                        .from = shard.representative_name()});
+  await_late_ack(detector, {ping.sequence, shard.members.hash(slot), now});
 }
 
 void suspicion_due(DetectorState& detector, Instant now, Slot slot) {

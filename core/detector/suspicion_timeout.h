@@ -20,6 +20,8 @@ namespace starling {
 void schedule_suspicion(DetectorState& detector, Instant now, Slot slot, Instant ends);
 // Cancels the timer and the quorum probe of a suspicion that is about to be forgotten.
 void cancel_suspicion(DetectorState& detector, Instant now, Slot slot);
+// Sends a ping and the suspect message, so that the ack can carry the refutation.
+void notify_suspect(DetectorState& detector, Instant now, Slot slot);
 // Timer handler of a suspicion.
 void suspicion_due(DetectorState& detector, Instant now, Slot slot);
 void apply_suspicion_outcome(DetectorState& detector, Instant now,

@@ -264,6 +264,23 @@ TEST(NodeLifecycle, StopDuringAnOutageSucceedsIfPeersHaveAllData) {
   EXPECT_EQ(cluster.exit(2, Exit::stop).text, "");
 }
 
+// The gossip of these suspicions was lost in the outage.
+TEST(NodeLifecycle, SuspicionsOfOneOutageFailNoPeerEarlyInTheNext) {
+  for (std::uint64_t seed = 1; seed < 5; ++seed) {
+    NodeCluster cluster(seed);
+    cluster.start(3);
+    ASSERT_TRUE(cluster.start_all());
+    cluster.run_for(30s);
+    cluster.isolate(3);
+    cluster.run_for(27s);
+    cluster.world.links().heal_all();
+    cluster.run_for(4s);
+    cluster.isolate(3);
+    cluster.run_for(12s);
+    EXPECT_EQ(cluster.host(3)->mirror.living(), 4U) << seed;
+  }
+}
+
 TEST(NodeLifecycle, StopWaitsUntilTheStoreOfAPausedPeerHasItsWrites) {
   NodeCluster cluster;
   NodeHost &writer = cluster.start(0), &peer = cluster.start(1);
