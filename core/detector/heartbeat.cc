@@ -197,8 +197,8 @@ void on_direct_ack(DetectorState& detector, Instant now, HeartbeatTarget& row, b
         now, would_have_failed ? TraceKind::dry_run_failure : TraceKind::heartbeat_resumed,
         {.name = shard.members.name(row.slot), .number = static_cast<std::uint64_t>(gap.count())},
         shard.counters);
-    // The outage may have swallowed all gossip of the suspicion.
-    if (!row.time.dry_run && shard.members.state(row.slot) == MemberState::suspect)
+    // The outage that lost the first ping may also have lost all gossip of the suspicion.
+    if (!first_ping && !row.time.dry_run && shard.members.state(row.slot) == MemberState::suspect)
       notify_suspect(detector, now, row.slot);
   }
   if (row.sent > 1 && row.acks > 1) row.longest = std::max(row.longest, gap);
