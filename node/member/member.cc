@@ -216,7 +216,12 @@ void Member::keep_offering() {
         context_.fleet != nullptr && context_.fleet->bypass_bridges())
       result = Handover::unacked;
     if (course_ == Course::stops) result = Handover::acked;  // it has awaited the acks instead
-    for (Service* service : services_) result = std::max(result, service->offer());
+    for (Service* service : services_) {
+      const Handover custody = service->offer();
+      // Peers that stop too take no custody, but can still confirm the data.
+      if (course_ != Course::stops || service->handover() != Handover::acked)
+        result = std::max(result, custody);
+    }
     if (course_ == Course::ended) return;
     if (!on_custody_ || (result == Handover::unacked && context_.host.now() < custody_until_))
       return next_offer_.after(offer_interval);
