@@ -17,6 +17,7 @@
 #include "agent/status/explain.h"
 #include "core/serf/event_limits.h"
 #include "core/swim/scaling.h"
+#include "io/storage/text_file.h"
 #include "node/member/base/go_text.h"
 #include "node/member/commands/command_error.h"
 #include "node/member/mirror/tag_text.h"
@@ -58,6 +59,7 @@ AgentBackend::AgentBackend(Parts parts, const EngineOptions& options, NamedFiles
                 .own_advertise = options.advertise,
                 .protocol = options.versions.delegate_current},
                std::move(files.hosted)),
+      edited_tags_(io::read_text_file(parts_.config.tags_file).value_or("")),
       path_query_(parts_.engine, member_.direct()),
       backlogs_(parts_.log, static_cast<std::size_t>(parts_.config.consumer_memory),
                 [this](bool lags) { parts_.engine.set_consumer_lag(lags); }),
@@ -336,8 +338,13 @@ void AgentBackend::apply_tags_file(const std::string& text, Done done) {
   auto edited = node::decode_tags_file(text, config.tags_file);
   if (!edited) return done({ErrorCode::invalid, edited.error()});
   const Tags saved = tags_for_file(own(), config);
-  if (*edited == saved) return done({});
-  edited_tags_ = text;
+  const bool is_old = std::exchange(edited_tags_, text) == text || text == node::tags_text(*edited);
+  const bool unsaved = parts_.node.tags_file.pending();
+  if (*edited == saved && !unsaved) return done({});
+  if (*edited != saved && unsaved && is_old)
+    return done(
+        {ErrorCode::not_saved,
+         "it lacks a client's change, which stays in effect; edit it, or make it writable"});
   for (const auto& tag : saved) {
     if (tag.first.starts_with(maintenance_key(""))) edited->insert(tag);
   }

@@ -461,6 +461,9 @@ def read_only_files_reload_after_changes_that_they_could_not_save(stage):
     host.start(f"unshare --mount sh -c {shlex.quote(line)}")
     for line in ("tags -set client=1", f"keys install {new_key()}"):
         expect_equal((done := host.run(f"starling {line}")).returncode, 1, str(done))
+    host.agent.send_signal(signal.SIGHUP)
+    host.expect_output(f"cat {stage.directory}/h1.log", "stays in effect; edit it")
+    host.expect_output("starling members", "client=1")
     for version in "12":
         (files / "tags").write_text(json.dumps({"version": version}))
         (files / "keys").write_text(json.dumps([key, added := new_key()]))
