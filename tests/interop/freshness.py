@@ -14,10 +14,11 @@ def counter(agent, name):
     return next(int(section[name]) for section in sections if name in section)
 
 
-def record_at(address):
+def record_at(address, on_bound):
     """Takes over the address of a failed member. Returns a datagram and a state that peers send to it."""
     with socket.socket(type=socket.SOCK_DGRAM) as udp, socket.create_server((address, PORT)) as tcp:
         udp.bind((address, PORT))
+        on_bound()
         udp.settimeout(30)
         tcp.settimeout(30)
         datagram = udp.recv(65536)
@@ -39,8 +40,9 @@ def replay_after_the_window_has_no_effect(stage):
         "config": {"replay_window": f"{window}s", "reconnect_interval": "1s"},
     }
     one, two = stage.pair("starling", "starling", **options)
+    one.pause()  # it would soon stop sending datagrams to the failed member
     two.kill()
-    datagram, frame = record_at(two.address)
+    datagram, frame = record_at(two.address, one.resume)
     expect_equal(counter(one, "serf_envelopes_out"), 0, "messages in Serf's envelope")
     one.kill()
     later = stage.started("starling", "later", **options)
