@@ -70,9 +70,11 @@ TEST(Actions, QueryCountsTheResponsesThatASlowClientLoses) {
   RecordedResponse response = f.post("/v1/query", R"({"name": "load", "timeout": "1m"})");
   const std::uint64_t query = f.await_query();
   const std::string payload(900, '\x01');  // six times as long in JSON
+  // The local member responds last, because that ends the query.
   for (std::size_t i = 0, sent = 0; i < responses; ++i) {
     f.engine->member().queries().respond(
-        query, payload, [&](const Error&) { ++sent; }, i == 0 ? "" : std::to_string(i));
+        query, payload, [&](const Error&) { ++sent; },
+        i + 1 == responses ? "" : std::to_string(i + 1));
     ASSERT_TRUE(f.run_until([&] { return sent > i; }));
   }
   ASSERT_TRUE(f.run_until([&] { return f.open_queries() == 0; }));
