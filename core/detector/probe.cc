@@ -263,6 +263,17 @@ std::size_t piggyback_limit(const PingOrigin& origin) {
   return 20 * origin.bytes;
 }
 
+// Only a new run announces itself, so heartbeats usually cost nothing more. For its observers, a
+// run begins with its first heartbeat ack, which can come long after the node was created.
+bool announces_run(SharedLogView& logs, Instant now) {
+  constexpr Duration new_run_time = std::chrono::seconds(10);
+  // Pairs with the store below and with that in replace_reverted_run().
+  const Instant began = logs.run_began.load(std::memory_order_relaxed);
+  if (began != Instant{}) return now < began + new_run_time;
+  logs.run_began.store(now, std::memory_order_relaxed);  // pairs with the load above
+  return true;
+}
+
 Endpoint reply_endpoint(const Source& source, const Endpoint& from) {
   if (source.address.empty() || source.port == 0) return from;
   return {IpAddress(source.address), source.port};
@@ -345,12 +356,7 @@ void apply_ping(DetectorState& detector, Instant now, const Ping& ping, const Pi
     std::array<std::byte, sizeof(std::uint32_t)> run;
     // Pairs with the stores in core/events.
     Writer(run).u32(shard.view->logs.run.load(std::memory_order_relaxed));
-    // Only a new run needs to announce itself, so heartbeats usually cost nothing more.
-    constexpr Duration new_run_time = std::chrono::seconds(10);
-    // Pairs with the store in replace_reverted_run().
-    const Instant began = shard.view->logs.run_began.load(std::memory_order_relaxed);
-    const Bytes payload =
-        now < std::max(shard.created, began) + new_run_time ? Bytes(run) : Bytes();
+    const Bytes payload = announces_run(shard.view->logs, now) ? Bytes(run) : Bytes();
     return send_message(shard, to, Ack{.sequence = ping.sequence, .payload = payload}, 0);
   }
   // The ack carries a digest summary only if the ping did. A ping without a source address is not a

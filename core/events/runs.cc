@@ -282,9 +282,9 @@ Instant replace_reverted_run(LogState& state, Instant now) {
   // Two reverts to one snapshot have the same random numbers, but not the same nanosecond.
   state.set_run(state.own_id.run + 1 +
                 packet_nonce(now, state.own_id.run) % (LogId::fleet_bit - 1));
-  // These pair with the loads in apply_ping().
+  // These pair with the loads in apply_ping() and announces_run().
   state.shared().run.store(state.own_id.run, std::memory_order_relaxed);
-  state.shared().run_began.store(now, std::memory_order_relaxed);
+  state.shared().run_began.store(Instant{}, std::memory_order_relaxed);
   ++state.shard.counters.runs_reverted;
   std::uint64_t resent = 0;
   for (OwnLog& own : state.own) {
