@@ -768,6 +768,14 @@ void Topology::seek_lost_seeds(std::uint32_t draw) {
     if ((in_cell || draw <= seed_lookups_per_tick) && seeds_.is_missing(target))
       cell_.join_loop().report_missing(target);
   }
+  // A minority of the backbone needs longer than founding_time to declare a seed failed.
+  if (draw > repairs_per_tick || seeds_.all().empty()) return;
+  backbone_->commands().request_stats([this](const Stats* stats) {
+    if (stats == nullptr || stats->paths_degraded == 0) return;
+    for (const auto& [gossip, target, state] : seeds_.all()) {
+      if (state == Seeds::State::present && !target.empty()) request_contacts(gossip);
+    }
+  });
 }
 
 // Contacts need UDP. A cell without it must still appear on the backbone, so that a cold start

@@ -392,6 +392,32 @@ TEST(Cell, SeedThatHasLeftIsSoughtAtItsNewAddress) {
   }
 }
 
+// On slow links, half of the backbone needs many seconds to declare the other half failed.
+TEST(Cell, OnlySeedThatRestartsBehindABlockedBackboneIsNotReadyAlone) {
+  NodeCluster cluster;
+  cluster.world.links().add_rule(2, {.delay = [](auto, auto) { return Duration(80ms); }});
+  for (std::size_t machine = 0; machine < 4; ++machine)
+    cluster.start(machine, in_zone(machine < 2 ? "east" : "west", {"n000"}, machine == 0));
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.run_for(2min);
+  const auto block = [&](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
+    const auto is_east = [&](auto node) { return index_of(cluster.world.machine_of(node)) < 2; };
+    const bool crosses = to != cluster.world.machine_of(to) && is_east(from) != is_east(to);
+    return crosses ? sim::LinkAction::drop : sim::LinkAction::pass;
+  };
+  cluster.world.links().add_rule(1, {.action = block});
+  for (const std::size_t machine : {1, 0}) {
+    cluster.crash(machine);
+    cluster.world.restore(sim::node_id(machine), {});
+  }
+  const NodeHost& seed = cluster.start(0, in_zone("east", {"n000"}, true));
+  cluster.start(1, in_zone("east", {"n000"}));
+  EXPECT_FALSE(cluster.within(20s, [&] { return seed.ready() && seed.members().living() < 4; }));
+  cluster.world.links().heal_all();
+  ASSERT_TRUE(cluster.all_ready());
+  EXPECT_EQ(seed.members().living(), 4U);
+}
+
 TEST(Cell, OrdinaryMemberOfALeavingCellDeliversOrReportsItsEvent) {
   for (const Duration outage : {0s, 3s, 60s}) {
     NodeCluster cluster;
