@@ -76,6 +76,7 @@ void Snapshot::set_contacts(const std::string& addresses) {
   if (left_ || addresses == recovered_.contacts) return;
   recovered_.contacts = addresses;
   pending_.append(contacts_prefix).append(addresses) += '\n';
+  needs_sync_ = true;  // see on_member()
 }
 
 void Snapshot::start(Ask ask) {
@@ -118,7 +119,6 @@ void Snapshot::on_member(const events::Member& event) {
   switch (*event.change) {
     case MemberEventKind::join:
       add_alive(pending_, event.name, member::format_endpoint(event.endpoint));
-      needs_sync_ = true;  // the next run is ready once it has found the saved members
       break;
     case MemberEventKind::leave:
     case MemberEventKind::failed:
@@ -130,6 +130,7 @@ void Snapshot::on_member(const events::Member& event) {
     case MemberEventKind::reap:
       return;
   }
+  needs_sync_ = true;  // the next run is not ready until it has found a saved member
   if (pending_.size() > pending_bytes_max) write_pending();
 }
 

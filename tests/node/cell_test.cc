@@ -194,6 +194,21 @@ TEST(Cell, LastMemberOfAFleetIsReadyAfterARestart) {
   }
 }
 
+TEST(Cell, LastMemberIsReadyAfterAPowerCut) {
+  for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+    NodeCluster cluster(seed);
+    cluster.start(0, in_zone("east", {"n000"}));
+    cluster.start(1, in_zone(seed % 2 == 0 ? "east" : "west", {"n000"}));
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.run_for(10s);
+    cluster.exit(1);
+    cluster.run_for(10s);
+    cluster.cut_power(0);
+    cluster.start(0, in_zone("east", {"n000"}));
+    EXPECT_TRUE(cluster.all_ready()) << seed;
+  }
+}
+
 TEST(Cell, CutOffCellThatLeavesInTurnDeliversOrReportsItsWrites) {
   for (std::uint64_t seed = 0; seed < 24; ++seed) {
     NodeCluster cluster(seed);
