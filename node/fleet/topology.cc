@@ -179,6 +179,10 @@ void Topology::on_search(member::ClusterSearch search) {
 
 std::vector<Endpoint> Topology::known_agents() {
   std::vector<Endpoint> all, others = bridges();
+  if (options_.directory && !has_listed_other_cells()) {  // see confirm_table()
+    std::ranges::copy_if(requesters_, std::back_inserter(all),
+                         [this](const Endpoint& at) { return !cell_.join_loop().has_peer_at(at); });
+  }
   for (const Contact& contact : current_contacts()) all.push_back(contact.gossip);
   for (const Contact& contact : contacts_) others.push_back(contact.gossip);
   for (const Seeds::Seed& seed : seeds_.all()) others.push_back(seed.gossip);
@@ -196,6 +200,10 @@ void Topology::defer_founding() {
 }
 
 void Topology::confirm_table() {
+  // The peer may have reaped the other cells during a long outage of the backbone. Their bridges
+  // still seek this directory, and known_agents() then names them first.
+  if (options_.directory && !has_listed_other_cells() && now() < backbone_started_ + founding_time)
+    return;
   founds_at_ = {};
   update_link();
   if (!is_joining()) update_role_.after({});

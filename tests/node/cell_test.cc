@@ -15,6 +15,16 @@ const std::string& cell_of(const NodeHost& process) {
   return process.node.tags.get().at(fleet::cell_tag);
 }
 
+// Blocks the backbone ports between the first two machines and the others.
+void block_backbone(NodeCluster& cluster) {
+  const auto block = [&cluster](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
+    const auto is_east = [&](auto node) { return index_of(cluster.world.machine_of(node)) < 2; };
+    const bool crosses = to != cluster.world.machine_of(to) && is_east(from) != is_east(to);
+    return crosses ? sim::LinkAction::drop : sim::LinkAction::pass;
+  };
+  cluster.world.links().add_rule(1, {.action = block});
+}
+
 TEST(Cell, JoinLoopRetriesUntilASeedAssignsTheCell) {
   for (const std::uint32_t shards : {1u, 4u}) {
     NodeCluster cluster(1, shards);
@@ -415,18 +425,34 @@ TEST(Cell, OnlySeedThatRestartsBehindABlockedBackboneIsNotReadyAlone) {
     cluster.start(machine, in_zone(machine < 2 ? "east" : "west", {"n000"}, machine == 0));
   ASSERT_TRUE(cluster.all_ready());
   cluster.run_for(2min);
-  const auto block = [&](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
-    const auto is_east = [&](auto node) { return index_of(cluster.world.machine_of(node)) < 2; };
-    const bool crosses = to != cluster.world.machine_of(to) && is_east(from) != is_east(to);
-    return crosses ? sim::LinkAction::drop : sim::LinkAction::pass;
-  };
-  cluster.world.links().add_rule(1, {.action = block});
+  block_backbone(cluster);
   for (const std::size_t machine : {1, 0}) {
     cluster.crash(machine);
     cluster.world.restore(sim::node_id(machine), {});
   }
   const NodeHost& seed = cluster.start(0, in_zone("east", {"n000"}, true));
   cluster.start(1, in_zone("east", {"n000"}));
+  EXPECT_FALSE(cluster.within(20s, [&] { return seed.ready() && seed.members().living() < 4; }));
+  cluster.world.links().heal_all();
+  ASSERT_TRUE(cluster.all_ready());
+  EXPECT_EQ(seed.members().living(), 4U);
+}
+
+TEST(Cell, NewDirectoryDoesNotTrustABridgeThatHasReapedTheOtherCells) {
+  NodeCluster cluster;
+  const auto start = [&](std::size_t machine) -> NodeHost& {
+    NodeSetup setup = in_zone(machine < 2 ? "east" : "west", {"n000"}, machine == 0);
+    setup.options.reconnect_timeout = 20s;
+    return cluster.start(machine, setup);
+  };
+  for (std::size_t machine = 0; machine < 4; ++machine) start(machine);
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.run_for(10s);
+  block_backbone(cluster);
+  cluster.run_for(90s);
+  cluster.crash(0);
+  cluster.world.restore(sim::node_id(0), {});
+  const NodeHost& seed = start(0);
   EXPECT_FALSE(cluster.within(20s, [&] { return seed.ready() && seed.members().living() < 4; }));
   cluster.world.links().heal_all();
   ASSERT_TRUE(cluster.all_ready());
