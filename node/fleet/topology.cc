@@ -305,6 +305,10 @@ void Topology::on_member(const events::Member& event) {
     return;
   const auto row = cell_.mirror().find(event.name);
   if (bridges_.contains(hash_name(event.name)) || (row && rank_of(*row))) rank_bridges();
+  // A new bridge owes no ack during its start delay, and a newer one can replace it meanwhile.
+  if (event.change == MemberEventKind::join && bridges_.contains(hash_name(event.name)) &&
+      connected() && backbone_->mirror().size() <= 1)
+    acked_at_ = now();
   bridge_changes.notify();
   update_role_.after({});
 }

@@ -459,6 +459,22 @@ TEST(Cell, NewDirectoryDoesNotTrustABridgeThatHasReapedTheOtherCells) {
   EXPECT_EQ(seed.members().living(), 4U);
 }
 
+// Each agent loses its rank before its start delay is over, so the backbone has no second member.
+TEST(Cell, DirectoryStaysReadyWhileNewAgentsOutrankEachOther) {
+  NodeCluster cluster;
+  const NodeHost& directory = cluster.start(0, in_zone("east", {"n000"}, true));
+  ASSERT_TRUE(cluster.all_ready());
+  std::vector<std::size_t> machines{1, 2, 3, 4, 5, 6, 7};
+  std::ranges::sort(machines, std::greater(),
+                    [](auto machine) { return hash_name(sim::name_of(sim::node_id(machine))); });
+  const auto is_unready = [&] { return !directory.ready(); };
+  for (const std::size_t machine : machines) {
+    cluster.start(machine, in_zone("east", {"n000"}));
+    EXPECT_FALSE(cluster.within(600ms, is_unready));
+  }
+  EXPECT_FALSE(cluster.within(10s, is_unready));
+}
+
 TEST(Cell, OrdinaryMemberOfALeavingCellDeliversOrReportsItsEvent) {
   for (const Duration outage : {0s, 3s, 60s}) {
     NodeCluster cluster;
