@@ -98,7 +98,7 @@ def one_version(root):
         "CHANGELOG.md": f"## {version}\n",
         "README.md": f"version {version}",
         "debian/changelog": f"starling ({version.replace('-', '~')})",
-        "docs/guides/edge.md": f"starling:{version}",
+        "docs/guides/deployments.md": f"starling:{version}",
         "docs/guides/kubernetes.md": f"starling:{version}",
         "docs/examples/kubernetes/Chart.yaml": f"version: {version}\nappVersion: {version}\n",
         "lib/include/starling/base.h": "".join(

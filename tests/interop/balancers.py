@@ -161,10 +161,10 @@ def haproxy_drops_drained_and_failed_servers(stage):
 
 @check(60)
 def load_balancer_guide_serves_requests(stage):
-    """The configuration in docs/guides/load-balancer.md works: a server with a health check, a DNS agent and HAProxy."""
+    """The configuration in docs/guides/deployments.md works: a server with a health check, a DNS agent and HAProxy."""
     haproxy = consumers.program("haproxy", "usr/sbin/haproxy")
     front, back = stage.addresses.take(), stage.addresses.take()
-    page = (ROOT / "docs/guides/load-balancer.md").read_text().replace("10.0.0.1", front)
+    page = (ROOT / "docs/guides/deployments.md").read_text().replace("10.0.0.1", front)
     server, balancer_agent = re.findall(r"```json\n(.*?)```", page, re.DOTALL)
     WebServer(stage, "web", back, 8080)
     for address, text in ((front, balancer_agent), (back, server)):

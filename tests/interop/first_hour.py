@@ -11,7 +11,9 @@ import tempfile
 
 import consumers
 from harness import BINARIES, ROOT, Space, check, expect, expect_equal, new_key
-from quick_starts import with_programs
+from member_kinds import BUILD
+from ordering_page import blocks
+from quick_starts import text_of, with_programs
 from readiness import get, resolve, serving
 from services import expect_states, reload_services, serve, states
 
@@ -98,6 +100,36 @@ def readme_gives_three_encrypted_persistent_hosts(stage):
     for host in hosts:
         log = (stage.directory / f"{host.name}.log").read_text()
         expect(token[20:60] not in log and old not in log, f"the log of {host.name} has a secret")
+
+
+@check(60)
+def readme_program_prints_a_failed_member(stage):
+    lines = re.search(r"```c\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)[1]
+    source, program, library = stage.directory / "readme.c", stage.directory / "readme", BUILD / "lib"
+    source.write_text(f"#include <err.h>\n#include <starling/starling.h>\nint main(int argc, char** argv) {{{lines}}}")
+    flags = ["-Wall", "-Werror", f"-I{ROOT}/lib/include", f"-L{library}", f"-Wl,-rpath,{library}", "-lstarling"]
+    expect_equal((done := stage.run(["cc", source, "-o", program, *flags])).returncode, 0, done.stderr)
+    first, second = connected_hosts(stage, 2)
+    first.start("starling agent")
+    stage.spawn(second.command(f"{program} 10.0.0.1"), "readme.log")
+    first.expect_output("starling query ping", "'h2'")
+    first.agent.kill()
+    stage.wait("the report", lambda: ("h1 has failed" in (log := text_of(stage.directory / "readme.log")), log), 30)
+
+
+@check(60)
+def getting_started_gives_a_local_cluster_with_serf(stage):
+    [commands] = blocks("docs/getting-started.md", "A cluster on one machine")
+    [host] = connected_hosts(stage, 1)
+    # A reader waits for the agents, which need more than a second on a busy machine.
+    pause = "sleep() { until [ $(starling members | grep -c alive) -ge $(jobs -p | wc -l) ]; do env sleep 0.2; done; }"
+    script = shlex.quote(f"set -e\n{pause}\n{commands}wait")
+    shell = stage.spawn(host.command(f"bash -c {script}"), "shell.log", env=host.environment, cwd=stage.directory)
+    stage.at_end(lambda: os.killpg(shell.pid, signal.SIGKILL))
+    host.expect_output("starling members", "alive", 3)
+    host.expect_output("curl -s --noproxy '*' 127.0.0.1:7380", "<html")
+    for name in ("a.log", "b.log", "c.log"):
+        stage.wait(f"the event in {name}", lambda: ("deploy" in (log := text_of(stage.directory / name)), log), 20)
 
 
 @check(60)

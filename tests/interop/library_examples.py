@@ -9,7 +9,7 @@ from member_kinds import BUILD, start
 
 # The distribution's interpreter, whose setuptools and wheel make the installation work offline.
 PYTHON = "/usr/bin/python3"
-GUIDES = "".join((ROOT / "docs/guides" / page).read_text() for page in ("embedding.md", "python.md"))
+GUIDES = (ROOT / "docs/guides/embedding.md").read_text()
 LINES_MAX = 25
 
 

@@ -221,7 +221,7 @@ def prometheus_example_monitors_cluster(stage):
     )
     expect(config != example, "the example lacks the default address or interval")
     # The monitoring guide's service discovery job. The agents stand in for node exporters.
-    job = re.search(r"scrape_configs:\n(.*?)```", (ROOT / "docs/guides/monitoring.md").read_text(), re.DOTALL)[1]
+    job = re.search(r"scrape_configs:\n(.*?)```", (ROOT / "docs/guides/incidents.md").read_text(), re.DOTALL)[1]
     config += job.replace("127.0.0.1:7380", clients[0].address).replace("9100", "7380")
     config += "    metric_relabel_configs: [{action: drop}]\n"
     (directory / "prometheus.yml").write_text(config)

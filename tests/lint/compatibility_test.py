@@ -3,6 +3,7 @@
 
   compatibility_test.py STARLING
 
+The page must list each one that Serf has, as unchanged or with a remark, and starling must have all that it lists.
 STARLING is the path of the starling program. Serf is also checked if it is on the PATH or named by SERF.
 """
 import json
@@ -18,23 +19,21 @@ import unittest
 ROOT = pathlib.Path(__file__).parents[2]
 STARLING = ""
 SERF = os.environ.get("SERF", shutil.which("serf") or "")
-VERDICTS = {"same", "more", "differs", "none", "own"}
+PAGE = (ROOT / "docs/reference/serf-compatibility.md").read_text()
 # Flags that Serf's agent accepts but does not list in its help.
 SERF_HIDDEN_FLAGS = {"-replay", "-tags-file"}
 
 
-def tables():
-    """Returns {section title: {name: (verdict, remark)}} for the table rows that start with a code span."""
-    found, title = {}, ""
-    for line in (ROOT / "docs/reference/serf-compatibility.md").read_text().splitlines():
-        if line.startswith("## "):
-            title = line[3:]
-        row = re.fullmatch(r"\| `([^`]+)` \| (\w+) \| ?(.*?) ?\|", line)
-        if row:
-            names = found.setdefault(title, {})
-            assert row[1] not in names, f"{title}: {row[1]} is listed twice"
-            names[row[1]] = (row[2], row[3])
-    return found
+def listed(title):
+    """Returns the names of a section: those that begin an item "- `a`, `b`: remark", and its "Unchanged" paragraphs."""
+    section = PAGE.split(f"\n## {title}\n")[1].split("\n## ")[0]
+    lists = re.findall(r"^- ((?:`[^`]+`(?:, )?)+): \S", section, re.MULTILINE)
+    lists += re.findall(r"^Unchanged[^:]*:((?:.+\n)+)", section, re.MULTILINE)
+    names = re.findall(r"`([^`]+)`", " ".join(lists))
+    assert names, f"{title}: no names"
+    for name in names:
+        assert names.count(name) == 1, f"{title}: {name} is listed twice"
+    return set(names)
 
 
 def text_of(*command):
@@ -42,90 +41,70 @@ def text_of(*command):
     return done.stdout + done.stderr
 
 
-def flags_of(program):
-    return set(re.findall(r"^  (-[a-z0-9-]+)", text_of(program, "-help", "agent"), re.MULTILINE))
+def flags_of(program, command="agent"):
+    return set(re.findall(r"^  (-[a-z0-9-]+)", text_of(program, "-help", command), re.MULTILINE))
 
 
 def commands_of(program):
     return set(re.findall(r"^    ([a-z-]+) ", text_of(program, "-help"), re.MULTILINE))
 
 
+def text_with_keys(keys, *command):
+    """Runs the command on a file with these keys. They are null, so the only possible error is an unknown key."""
+    with tempfile.TemporaryDirectory() as directory:
+        file = pathlib.Path(directory) / "all.json"
+        # The invalid key shows that errors are reported, and ensures that Serf exits instead of starting.
+        file.write_text(json.dumps(dict.fromkeys([*keys, "no_such_key"])))
+        return text_of(*command, str(file))
+
+
 class Compatibility(unittest.TestCase):
     maxDiff = None
 
     def setUp(self):
-        self.tables = tables()
+        options = listed("Flags and configuration keys")
+        self.flags = {name for name in options if name.startswith("-")}
+        self.keys = options - self.flags
 
-    def compare(self, title, ours):
-        """Checks that the table lists exactly the names that starling supports."""
-        claimed = {name for name, (verdict, _) in self.tables[title].items() if verdict != "none"}
-        self.assertEqual(ours - claimed, set(), f"{title}: in the program, not in the table")
-        self.assertEqual(claimed - ours, set(), f"{title}: in the table, not in the program")
+    def test_flags_and_commands_exist_in_starling(self):
+        self.assertEqual(self.flags - flags_of(STARLING), set())
+        self.assertEqual(listed("Commands") - commands_of(STARLING), set())
 
-    def compare_serf(self, title, theirs):
-        """Checks that the table lists all of Serf's names, and marks exactly the others as "own"."""
-        table = self.tables[title]
-        self.assertEqual(theirs - set(table), set(), f"{title}: in Serf, not in the table")
-        for name, (verdict, _) in table.items():
-            if name not in theirs | SERF_HIDDEN_FLAGS:
-                self.assertEqual(verdict, "own", f"{title}: {name} does not exist in Serf")
-            if name in theirs:
-                self.assertNotEqual(verdict, "own", f"{title}: {name} exists in Serf")
+    def test_flags_in_remarks_exist_in_starling(self):
+        known = flags_of(STARLING).union(*(flags_of(STARLING, command) for command in listed("Commands")))
+        self.assertEqual(set(re.findall(r"`(-[a-z0-9-]+)", PAGE)) - known, set())
 
-    def test_verdicts_are_valid_and_differences_have_a_reason(self):
-        for title, rows in self.tables.items():
-            for name, (verdict, remark) in rows.items():
-                self.assertIn(verdict, VERDICTS, f"{title}: {name}")
-                if verdict in ("differs", "none"):
-                    self.assertTrue(remark, f"{title}: {name} needs a reason")
+    def test_keys_exist_in_starling(self):
+        page = text_of(STARLING, "man", "agent").partition("SH CONFIGURATION FILES")[2]
+        documented = {key.partition(".")[0] for key in re.findall(r"^\\fB([\w.]+)\\fR", page, re.MULTILINE)}
+        self.assertEqual(self.keys - documented, set())
+        output = text_with_keys(documented, STARLING, "config", "check")
+        self.assertEqual(set(re.findall(r': "(\w+)" is not a key', output)), {"no_such_key"})
 
-    def test_flags_match_starling(self):
-        self.compare("Flags of the agent", flags_of(STARLING))
-
-    def test_commands_match_starling(self):
-        self.compare("Commands", commands_of(STARLING))
+    def test_rpc_commands_exist_in_starling(self):
+        section = (ROOT / "docs/reference/operations.md").read_text().partition("## RPC commands")[2]
+        known = set(re.findall(r"\n- `([a-z-]+)`", section))
+        self.assertEqual((listed("RPC") | listed("Additional RPC commands")) - known, set())
 
     @unittest.skipUnless(SERF, "serf is not installed")
     def test_flags_and_commands_match_serf(self):
-        self.compare_serf("Flags of the agent", flags_of(SERF))
-        self.compare_serf("Commands", commands_of(SERF))
-
-    def test_keys_match_starling(self):
-        """A key set to null has no effect, so the only possible error is an unknown key."""
-        rows = self.tables["Keys of configuration files"]
-        with tempfile.TemporaryDirectory() as directory:
-            file = pathlib.Path(directory) / "all.json"
-
-            def unknown(keys):
-                file.write_text(json.dumps(dict.fromkeys(keys)))
-                return set(re.findall(r': "(\w+)" is not a key', text_of(STARLING, "config", "check", str(file))))
-
-            self.assertEqual(unknown(rows), set(), "in the table, not in the program")
-            self.assertEqual(unknown(["no_such_key"]), {"no_such_key"})
-        page = text_of(STARLING, "man", "agent").partition("SH CONFIGURATION FILES")[2]
-        known = {key.partition(".")[0] for key in re.findall(r"^\\fB([\w.]+)\\fR", page, re.MULTILINE)}
-        self.assertTrue(known)
-        self.compare("Keys of configuration files", known)
+        self.assertEqual(self.flags, flags_of(SERF) | SERF_HIDDEN_FLAGS)
+        self.assertEqual(listed("Commands"), commands_of(SERF))
 
     @unittest.skipUnless(SERF, "serf is not installed")
     def test_keys_match_serf(self):
-        """Serf's decoder reports unknown keys before the agent starts."""
-        rows = self.tables["Keys of configuration files"]
-        with tempfile.TemporaryDirectory() as directory:
-            file = pathlib.Path(directory) / "all.json"
-            file.write_text(json.dumps(dict.fromkeys(rows)))
-            # The invalid key ensures that Serf exits instead of starting.
-            file.write_text(json.dumps(dict.fromkeys([*rows, "no_such_key"])))
-            output = text_of(SERF, "agent", f"-config-file={file}")
-        listed = re.search(r"has invalid keys: (.*)", output)
-        self.assertTrue(listed, output)
-        unknown = set(listed[1].split(", ")) - {"no_such_key"}
-        for name, (verdict, _) in rows.items():
-            self.assertEqual(verdict == "own", name in unknown, f"{name} is {verdict}")
+        """Serf's program contains a struct tag for each key, and its decoder reports unknown keys."""
+        tags = re.findall(rb'mapstructure:"(\w+)"', pathlib.Path(shutil.which(SERF)).read_bytes())
+        self.assertEqual(self.keys, {tag.decode() for tag in tags})
+        output = text_with_keys(self.keys, SERF, "agent", "-config-file")
+        self.assertEqual(re.findall(r"has invalid keys: (.*)", output), ["no_such_key"], output)
 
-    def test_rpc_commands_match_starling(self):
-        table = (ROOT / "docs/reference/operations.md").read_text().partition("## RPC commands")[2]
-        self.compare("RPC", set(re.findall(r"\n- `([a-z-]+)`", table)))
+    def test_rpc_commands_match_serf(self):
+        """Serf cannot list its RPC commands, so they come from the description of its protocol."""
+        table = (ROOT / "docs/protocol/serf.md").read_text().split("| command | request body |")[1].split("\n\n")[0]
+        theirs = {name for cell in re.findall(r"\n\| ([^|]+) \|", table) for name in cell.split(", ")}
+        self.assertEqual(listed("RPC"), theirs)
+        self.assertEqual(listed("Additional RPC commands") & theirs, set())
 
 
 if __name__ == "__main__":
