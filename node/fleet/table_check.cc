@@ -104,7 +104,7 @@ void TableCheck::on_end(std::string_view error) {
   if (!topology_.is_joining()) return call_rolls();
   const auto state = read_message<BackboneState>(as_bytes(responses_.front()));
   if (!state) return;
-  topology_.defer_founding();
+  topology_.defer_founding(state->sender);
   if (!state->rivals.empty()) return report_rival(state->rivals.front());
   state_ = *state;
   if (!confirm() && topology_.backbone()->join_monitor().state() != member::JoinState::loading)

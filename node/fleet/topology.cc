@@ -27,6 +27,8 @@ constexpr std::array bridge_ping{static_cast<std::byte>(DirectMessageKind::backb
 // New agents cannot tell a new fleet or cell from their own restart. Former peers contact them
 // about once per tick, so this much silence is taken for their absence.
 constexpr Duration founding_time = 4 * topology_tick;
+// Outlasts a call of TableCheck that times out at every requester.
+constexpr Duration other_cells_wait = 4 * founding_time;
 constexpr Duration contacts_refresh_interval = std::chrono::seconds(30);
 // The first request is only the kind.
 constexpr std::array repeated_contacts_request{
@@ -195,15 +197,15 @@ std::vector<Endpoint> Topology::known_agents() {
   return all;
 }
 
-void Topology::defer_founding() {
+void Topology::defer_founding(const Contact& peer) {
   founds_at_ = now() + founding_time;
+  if (peer.cell != options_.cell) cells_awaited_until_ = now() + other_cells_wait;
 }
 
 void Topology::confirm_table() {
   // The peer may have reaped the other cells during a long outage of the backbone. Their bridges
   // still seek this directory, and known_agents() then names them first.
-  if (options_.directory && !has_listed_other_cells() && now() < backbone_started_ + founding_time)
-    return;
+  if (options_.directory && !has_listed_other_cells() && now() < cells_awaited_until_) return;
   founds_at_ = {};
   update_link();
   if (!is_joining()) update_role_.after({});
@@ -357,7 +359,7 @@ void Topology::on_backbone_member(std::string_view name) {
   if (find_tag(row->tags, cell_tag) != options_.cell) {
     // After an outage, the table can arrive before the response to TableCheck.
     if (!has_listed_other_cells() && is_joining() && founds_at_ != Instant{} && now() >= founds_at_)
-      defer_founding();
+      founds_at_ = now() + founding_time;
     other_cells_ = std::max(other_cells_, OtherCells::listed);
     reached_at_ = std::min(reached_at_, now());  // the only member of a cell has no other peers
   } else if (contact && row->status == MemberStatus::alive) {
@@ -717,6 +719,7 @@ void Topology::start_backbone() {
   });
   backbone_changes.notify(backbone_);
   acked_at_ = whole_at_ = next_request_ = backbone_started_ = now();
+  cells_awaited_until_ = now() + founding_time;
   founds_at_ = std::max(now() + start_delay,
                         cell_table_ == CellTable::searching ? started_ + founding_time : now());
   request_from_seed();

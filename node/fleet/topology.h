@@ -86,8 +86,8 @@ class Topology final : member::Service {
   std::vector<Endpoint> known_agents();
   // Starts a push/pull, unless one has just started.
   void join_backbone(const Contact& peer);
-  // Records that an established member of the backbone has responded.
-  void defer_founding();
+  // Records that this established member of the backbone has responded.
+  void defer_founding(const Contact& peer);
   // Records that the table has the members of such a peer.
   void confirm_table();
 
@@ -247,6 +247,7 @@ class Topology final : member::Service {
   std::map<NameHash, Instant> failed_at_;             // of the failed rows of the backbone
   std::vector<Endpoint> requesters_;  // of contacts, the latest ones while is_joining()
   Instant founds_at_{};               // when the agent takes its backbone for the only one
+  Instant cells_awaited_until_{};     // see confirm_table()
   std::optional<std::uint32_t> minority_;
   Link link_ = Link::off;
   OtherCells other_cells_ = OtherCells::unseen;

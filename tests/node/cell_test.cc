@@ -453,7 +453,18 @@ TEST(Cell, NewDirectoryDoesNotTrustABridgeThatHasReapedTheOtherCells) {
   cluster.crash(0);
   cluster.world.restore(sim::node_id(0), {});
   const NodeHost& seed = start(0);
-  EXPECT_FALSE(cluster.within(20s, [&] { return seed.ready() && seed.members().living() < 4; }));
+  const auto serves_a_part = [&] { return seed.ready() && seed.members().living() < 4; };
+  EXPECT_FALSE(cluster.within(20s, serves_a_part));
+  // A call to the other cell is lost, and the own bridge responds instead.
+  bool loses = true;
+  const auto lose = [&](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
+    const bool crosses = from == sim::node_id(0) && index_of(cluster.world.machine_of(to)) >= 2;
+    return loses && crosses ? sim::LinkAction::drop : sim::LinkAction::pass;
+  };
+  cluster.world.links().add_rule(2, {.action = lose});
+  EXPECT_FALSE(cluster.within(2500ms, serves_a_part));
+  loses = false;
+  EXPECT_FALSE(cluster.within(20s, serves_a_part));
   cluster.world.links().heal_all();
   ASSERT_TRUE(cluster.all_ready());
   EXPECT_EQ(seed.members().living(), 4U);
