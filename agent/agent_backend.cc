@@ -338,7 +338,8 @@ void AgentBackend::apply_tags_file(const std::string& text, Done done) {
   auto edited = node::decode_tags_file(text, config.tags_file);
   if (!edited) return done({ErrorCode::invalid, edited.error()});
   const Tags saved = tags_for_file(own(), config);
-  const bool is_old = std::exchange(edited_tags_, text) == text || text == node::tags_text(*edited);
+  const bool is_old =
+      std::exchange(edited_tags_, text) == text || parts_.node.tags_file.has_saved(text);
   const bool unsaved = parts_.node.tags_file.pending();
   if (*edited == saved && !unsaved) return done({});
   if (*edited != saved && unsaved && is_old)

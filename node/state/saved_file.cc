@@ -1,5 +1,7 @@
 #include "node/state/saved_file.h"
 
+#include "core/base/hash.h"
+
 namespace starling::node {
 namespace {
 
@@ -20,6 +22,10 @@ void SavedFile::when_saved(Done done) {
   pending() ? void(waiting_.emplace_back(latest_, std::move(done))) : done({});
 }
 
+bool SavedFile::has_saved(std::string_view content) const {
+  return saved_ > 0 && saved_hash_ == hash_bytes(as_bytes(content), 0);
+}
+
 void SavedFile::flush() {
   if (pending() && (!writing() || submitted_ < latest_)) write();
 }
@@ -29,11 +35,13 @@ void SavedFile::write() {
   submitted_ = latest_;
   write_started_ = context_.host.now();
   timer_.after(file_check_interval);
+  const std::uint64_t hash = hash_bytes(as_bytes(content_), 0);
   storage_->submit(
-      file_, FileOp::replace, content_, [this, version = latest_](const std::string& error) {
+      file_, FileOp::replace, content_, [this, hash, version = latest_](const std::string& error) {
         --writes_;
         if (!error.empty()) return fail(error);
         saved_ = version;
+        saved_hash_ = hash;
         if (!std::exchange(fault_, {}).empty())
           context_.log.info("agent: Writing has resumed: file={}", storage_->path(file_));
         if (!pending()) wipe(std::as_writable_bytes(std::span(content_)));

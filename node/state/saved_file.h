@@ -35,6 +35,8 @@ class SavedFile {
   bool pending() const { return saved_ < latest_; }
   // Changes with each write that succeeds.
   std::uint64_t saved_version() const { return saved_; }
+  // Returns true if the last write that succeeded had this content.
+  bool has_saved(std::string_view content) const;
   bool writing() const { return writes_ > 0; }
   // Returns why the file is outdated, or "".
   const std::string& fault() const { return fault_; }
@@ -52,6 +54,7 @@ class SavedFile {
   const char* const what_;
   std::string content_, fault_;
   std::uint64_t latest_ = 0, submitted_ = 0, saved_ = 0;  // versions of the content
+  std::uint64_t saved_hash_ = 0;
   std::size_t writes_ = 0;
   Instant write_started_{};
   std::uint64_t errors_ = 0;

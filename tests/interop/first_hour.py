@@ -497,7 +497,8 @@ def read_only_files_reload_after_changes_that_they_could_not_save(stage):
     host.expect_output(f"cat {stage.directory}/h1.log", "stays in effect; edit it")
     host.expect_output("starling members", "client=1")
     for version in "12":
-        (files / "tags").write_text(json.dumps({"version": version}))
+        # The first edit has the format in which the agent writes the file.
+        (files / "tags").write_text(json.dumps({"version": version}, indent=2 if version == "1" else None))
         (files / "keys").write_text(json.dumps([key, added := new_key()]))
         host.agent.send_signal(signal.SIGHUP)
         host.expect_output("starling members", f"alive  version={version}\n")
