@@ -2,9 +2,8 @@
 // library shares are declared in node/options.h, and get their flag and help here.
 //
 // Flags, help, man page, completion, file parsing, merging, bounds and the reload log are all
-// generated from the rows. To add an option, add a member and a row here, and a line in
-// docs/reference/serf-compatibility.md (a test checks this). Plain values; protocol/serf section
-// 16.1.
+// generated from the rows. To add an option, add a member and a row here. Plain values;
+// protocol/serf section 16.1.
 #pragma once
 
 #include <algorithm>
@@ -613,7 +612,7 @@ inline constexpr auto all_options = std::to_array<Option>({
            {"", "", "Maximum size of a query response in bytes. Default: 1024."}),
     shared("user_event_size_limit", {"", "",
                                      "Maximum size in bytes of a user event for Serf members, or\n"
-                                     "with a stop rule or an order, up to 9216. Default: 512."}),
+                                     "with a stop rule, up to 9216. Default: 512."}),
     shared("packet_size", {"packet-size", "bytes",
                            "Maximum UDP payload, 1200 to 1452: the path MTU minus 28\n"
                            "for IPv4, or minus 48 for IPv6. Set it on every member.\n"
@@ -679,7 +678,8 @@ inline constexpr auto all_options = std::to_array<Option>({
             "are a comma-separated list of member-join, member-leave,\n"
             "member-failed, member-update, member-reap, user,\n"
             "user:NAME, query, query:NAME, ordered:TOPIC,\n"
-            "optimistic:TOPIC and *. A member filter can have a delay:\n"
+            "optimistic:TOPIC, incident, gap and *.\n"
+            "A member filter can have a delay:\n"
             "member-failed+30s runs after 30 s, for the members that\n"
             "are still failed."},
            {.takes_effect = TakesEffect::at_reload}}

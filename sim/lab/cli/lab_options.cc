@@ -180,8 +180,7 @@ FlagSet LabFlags::flags() {
               options_.busy);
   set.boolean({"id-gossip", "",
                "With the rule auto, gossip the event's id instead of using\n"
-               "the tree, as agents do for ordered events and for events\n"
-               "from Serf members."},
+               "the tree, as agents do for events from Serf members."},
               options_.id_gossip);
   set.boolean({"engines", "",
                "Run production engines under a virtual clock instead of\n"
