@@ -3,17 +3,24 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/membership/incarnation.h"
 #include "core/membership/state.h"
+#include "core/state/send.h"
 
 namespace starling {
 
 namespace {
 
 constexpr Duration claim_poll_interval = std::chrono::milliseconds(100);
+// The address is unverified, and every member challenges it.
+constexpr std::uint8_t claim_challenges_max = 4;
 
-MutableBytes claim_buffer(AddressClaims& table, const AddressClaims::Claim& claim) {
-  const auto index = static_cast<std::size_t>(&claim - table.claims.data());
-  return table.messages.subspan(index * table.message_bytes_max, table.message_bytes_max);
+// A higher incarnation than the claimant's makes its refutation urgent.
+void challenge_claim(ShardState& shard, Instant now, Slot slot, AddressClaims::Claim& claim) {
+  claim.next_challenge = now + shard.options.swim.probe_timeout * (1 << claim.challenges++);
+  send_challenge(shard, claim.at, claim.abilities, shard.members.name(slot),
+                 next_incarnation(claim.incarnation));
+  if (claim.challenges == claim_challenges_max) claim.next_challenge = Instant::max();
 }
 
 void arm_claim_timer(MembershipState& membership, Instant now) {
@@ -34,45 +41,43 @@ bool reclaim_due(const ShardState& shard, Instant now, Slot slot, Incarnation cl
          claimed > shard.members.incarnation(slot);
 }
 
-void retain_claim(MembershipState& membership, Instant now, Slot slot, const Alive& alive) {
+void retain_claim(MembershipState& membership, Instant now, Slot slot, const Alive& alive,
+                  const Endpoint& at) {
   using Claim = AddressClaims::Claim;
-  const ShardState& shard = membership.shard;
-  AddressClaims& table = membership.address_claims;
-  if (table.messages.empty() || alive.incarnation <= shard.members.incarnation(slot)) return;
+  ShardState& shard = membership.shard;
+  auto& claims = membership.address_claims.claims;
+  if (shard.options.swim.dead_node_reclaim_time <= Duration::zero() ||
+      alive.incarnation <= shard.members.incarnation(slot))
+    return;
   const NameHash name = shard.members.hash(slot);
-  auto claim = std::ranges::find(table.claims, name, &Claim::name);
-  if (claim == table.claims.end()) claim = std::ranges::find(table.claims, 0U, &Claim::bytes);
-  if (claim == table.claims.end() || claim->incarnation > alive.incarnation) return;
-  *claim = {};
-  Writer out(claim_buffer(table, *claim));
-  encode(alive, out);
-  if (!out.ok()) return;
-  *claim = {.name = name,
-            .expires = now + shard.options.swim.gossip_to_the_dead_time,
-            .incarnation = alive.incarnation,
-            .bytes = static_cast<std::uint32_t>(out.size())};
+  auto claim = std::ranges::find(claims, name, &Claim::name);
+  if (claim == claims.end()) claim = std::ranges::find(claims, NameHash{}, &Claim::name);
+  if (claim == claims.end() || claim->incarnation > alive.incarnation) return;
+  if (claim->incarnation != alive.incarnation || claim->at != at) {
+    *claim = {.name = name,
+              .next_challenge = now,
+              .incarnation = alive.incarnation,
+              .at = at,
+              .abilities = alive.abilities};
+  }
+  claim->expires = now + shard.options.swim.gossip_to_the_dead_time;
   arm_claim_timer(membership, now);
 }
 
-void apply_due_claims(MembershipState& membership, Instant now) {
+void challenge_due_claims(MembershipState& membership, Instant now) {
   ShardState& shard = membership.shard;
-  AddressClaims& table = membership.address_claims;
-  table.timer_armed = false;
-  for (AddressClaims::Claim& claim : table.claims) {
-    if (claim.bytes == 0) continue;
+  membership.address_claims.timer_armed = false;
+  for (AddressClaims::Claim& claim : membership.address_claims.claims) {
+    if (claim.name == NameHash{}) continue;
     const std::optional<Slot> slot = shard.members.find(claim.name);
     if (!slot || now > claim.expires || claim.incarnation <= shard.members.incarnation(*slot)) {
       claim = {};
-    } else if (shard.members.state(*slot) == MemberState::dead &&
-               reclaim_due(shard, now, *slot, claim.incarnation)) {
-      const Bytes body = claim_buffer(table, claim).first(claim.bytes).subspan(1);
-      shard.decode_scratch.reset();
-      if (const Decoded<Alive> alive = decode_alive(body, shard.decode_scratch))
-        apply_alive(membership, now, *alive, {});
-      claim = {};
-    } else {
-      arm_claim_timer(membership, now);
+      continue;
     }
+    if (now >= claim.next_challenge && shard.members.state(*slot) == MemberState::dead &&
+        reclaim_due(shard, now, *slot, claim.incarnation) && may_respond(shard))
+      challenge_claim(shard, now, *slot, claim);
+    arm_claim_timer(membership, now);
   }
 }
 

@@ -319,7 +319,7 @@ void apply_alive(MembershipState& membership, Instant now, const Alive& alive,
                           .text = conflict_reason(facts, shard.options.swim)},
                          shard.counters);
       if (facts.is_self) return report_conflict(shard, now, alive.node, at);
-      return retain_claim(membership, now, *slot, alive);
+      return retain_claim(membership, now, *slot, alive, at);
     case AliveVerdict::refute:
       return refute(shard, now, *self, alive.incarnation);
     case AliveVerdict::accept:

@@ -68,14 +68,11 @@ MembershipState::MembershipState(const ComponentSetup& setup, CoordinateState& i
     : shard(setup.shard),
       coordinates(its_coordinates),
       timer{setup.first_timer},
-      member_wants(setup.arena),
-      address_claims{.messages =
-                         setup.arena.bytes(AddressClaims::buffer_bytes(shard.options.swim))} {}
+      member_wants(setup.arena) {}
 
 ComponentNeeds membership_needs(const EngineOptions& options) {
   Footprint need;
   need.add(WantList::footprint());
-  need.bytes(AddressClaims::buffer_bytes(options.swim));
   return {.timers = ComponentTimers<MembershipTimer>::fixed_count + MembershipState::first_leave +
                     options.capacity.hosted_max,
           .arena_bytes = need.total()};
@@ -102,7 +99,7 @@ void on_timer(MembershipState& membership, Instant now, TimerId id) {
     case MembershipTimer::member_wants:
       return request_member_updates(membership, now);
     case MembershipTimer::address_claims:
-      return apply_due_claims(membership, now);
+      return challenge_due_claims(membership, now);
     case MembershipTimer::count:
       break;
   }

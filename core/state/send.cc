@@ -166,6 +166,17 @@ void send_in_envelope(ShardState& shard, const Endpoint& to, const Ping& ping,
   send_encoded(shard, to, out.written(), false, shard.policy, envelope);
 }
 
+void send_challenge(ShardState& shard, const Endpoint& to, std::uint8_t abilities,
+                    std::string_view name, Incarnation incarnation) {
+  Writer out(shard.packet_scratch);
+  encode(Suspect{.incarnation = incarnation, .node = name, .from = shard.representative_name()},
+         out);
+  if (!out.ok() || !may_respond(shard)) return;
+  const bool is_serf = shard.options.serf_envelope && (abilities & ability_timed_envelope) == 0;
+  send_encoded(shard, to, out.written(), false, shard.policy,
+               is_serf ? EnvelopeKind::serf : datagram_envelope(shard, to));
+}
+
 void send_with_gossip(ShardState& shard, const Endpoint& to, Bytes message,
                       std::size_t gossip_bytes_max, bool starling_peers) {
   // A bare message is short and has no redundancy. Trying to compress it would cost more than all

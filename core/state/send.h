@@ -58,6 +58,11 @@ void send_message(ShardState& shard, const Endpoint& to, const Message& message,
 void send_in_envelope(ShardState& shard, const Endpoint& to, const Ping& ping,
                       EnvelopeKind envelope);
 
+// Sends a suspect message to an address that has no row. A running member there refutes it.
+// `abilities` are those of its alive message, and select the envelope.
+void send_challenge(ShardState& shard, const Endpoint& to, std::uint8_t abilities,
+                    std::string_view name, Incarnation incarnation);
+
 // Sends two messages in one datagram. Adds no gossip, which would spend retransmissions on a member
 // that may be dead.
 template <class First, class Second>

@@ -20,8 +20,14 @@ struct AddressClaim : testing::Test {
     return options;
   }
   AddressClaim() { node.receive_message(original.alive(5)); }
+  // The replacement refutes a suspect message, as a running member does.
   bool alive_after(Duration time) {
     node.advance(time);
+    const ByteVector challenge = datagram_of(suspect("pod", 10, "me"));
+    for (const SentPacket& packet : node.take_packets()) {
+      if (packet.to == replacement.endpoint() && std::ranges::count(packet.messages, challenge) > 0)
+        node.receive_message(replacement.alive(11));
+    }
     return node.stats().members_alive == 2;
   }
 
@@ -65,6 +71,15 @@ TEST_F(AddressClaim, ClaimDoesNotUndoALeave) {
   node.receive_message(replacement.alive(9));
   node.receive_message(dead("pod", 5, "pod"));
   EXPECT_FALSE(alive_after(2s));
+}
+
+TEST_F(AddressClaim, SilentClaimantIsChallengedAgainAndStaysFailed) {
+  node.receive_message(replacement.alive(9));
+  node.receive_message(dead("pod", 5, "accuser"));
+  node.advance(2s);
+  EXPECT_EQ(node.stats().members_alive, 1u);
+  node.take_packets();
+  EXPECT_TRUE(alive_after(1s));
 }
 
 }  // namespace
