@@ -14,6 +14,7 @@
 #include "core/state/local_health.h"
 #include "core/state/member_announce.h"
 #include "core/state/row_digest.h"
+#include "core/state/send.h"
 #include "core/state/urgent_queue.h"
 #include "core/swim/rules.h"
 #include "core/swim/service_state.h"
@@ -330,6 +331,10 @@ void apply_alive(MembershipState& membership, Instant now, const Alive& alive,
   const bool from_push_pull = origin.sender == nullptr && origin.bootstrap == nullptr;
   if (from_push_pull && facts.address_differs && alive.incarnation <= facts.stored) return;
   if (!facts.exists) {
+    // The message is late, or from a Serf member that has restarted with a low incarnation.
+    if (const auto last = evicted_incarnation(membership, now, hash, at);
+        !facts.is_self && last && alive.incarnation <= *last)
+      return send_challenge(shard, at, alive.abilities, alive.node, *last);
     if (const auto& serf = shard.view->serf_endpoints; serf && !serf->empty()) serf->prefetch(at);
     const Slot row = add_to_node_list(membership, now, hash, alive.node, slot.value_or(no_slot));
     if (row == no_slot) return reject_member(membership, now, alive, at);

@@ -1,5 +1,6 @@
 #include "core/membership/eviction.h"
 
+#include "core/base/endpoint.h"
 #include "core/membership/remove.h"
 #include "core/swim/rules.h"
 
@@ -11,6 +12,29 @@ namespace {
 constexpr std::uint32_t eviction_candidates_max = 4'096;
 // Members share equal metadata, so one eviction may free none.
 constexpr int metadata_evictions_max = 8;
+
+std::uint64_t eviction_key(NameHash hash, const Endpoint& at) {
+  return hash_bytes(unmapped(at.address).bytes(), to_number(hash) + at.port);
+}
+
+bool has_expired(const Evicted::Entry& entry, Instant now) {
+  return now >= Instant(Duration(entry.expires));
+}
+
+// Returns false if the member must keep its row, because no entry is free.
+bool remember_eviction(MembershipState& membership, Instant now, Slot slot) {
+  ShardState& shard = membership.shard;
+  const Duration spread_time = shard.options.swim.gossip_to_the_dead_time;
+  if (now - shard.members.state_changed(slot) > spread_time) return true;
+  Evicted& evicted = membership.evicted;
+  if (evicted.added >= Evicted::entries_max && !has_expired(evicted.at(evicted.added), now))
+    return false;
+  evicted.at(evicted.added++) = {
+      .key = eviction_key(shard.members.hash(slot), shard.members.endpoint(slot)),
+      .incarnation = shard.members.incarnation(slot),
+      .expires = (now + spread_time).time_since_epoch().count()};
+  return true;
+}
 
 // Evicts the longest-departed member that satisfies `suitable`. Returns false if there is none.
 template <class Suitable>
@@ -29,7 +53,7 @@ bool evict_one(MembershipState& membership, Instant now, const Suitable& suitabl
         oldest = slot;
     }
   }
-  if (oldest == no_slot) return false;
+  if (oldest == no_slot || !remember_eviction(membership, now, oldest)) return false;
   if (shard.members.listed(oldest)) {
     shard.peers.erase(oldest);
     unlist_member(membership, now, oldest);
@@ -65,6 +89,20 @@ bool set_meta_by_eviction(MembershipState& membership, Instant now, Slot slot, B
     if (shard.members.set_meta(slot, meta)) return true;
   }
   return false;
+}
+
+std::optional<Incarnation> evicted_incarnation(MembershipState& membership, Instant now,
+                                               NameHash hash, const Endpoint& at) {
+  Evicted& evicted = membership.evicted;
+  if (evicted.added == 0) return std::nullopt;
+  const std::uint64_t key = eviction_key(hash, at);
+  for (std::uint64_t back = 1; back <= std::min<std::uint64_t>(evicted.added, Evicted::entries_max);
+       ++back) {
+    const Evicted::Entry& entry = evicted.at(evicted.added - back);
+    if (has_expired(entry, now)) break;
+    if (entry.key == key) return entry.incarnation;
+  }
+  return std::nullopt;
 }
 
 }  // namespace starling

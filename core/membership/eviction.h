@@ -13,5 +13,8 @@ Slot insert_by_eviction(MembershipState& membership, Instant now, NameHash hash,
                         std::string_view name);
 // Call after MemberTable::set_meta() has failed for a live member. Evicts members and retries.
 bool set_meta_by_eviction(MembershipState& membership, Instant now, Slot slot, Bytes meta);
+// Returns the last incarnation of a member at `at` that was evicted just after its departure.
+std::optional<Incarnation> evicted_incarnation(MembershipState& membership, Instant now,
+                                               NameHash hash, const Endpoint& at);
 
 }  // namespace starling

@@ -68,11 +68,13 @@ MembershipState::MembershipState(const ComponentSetup& setup, CoordinateState& i
     : shard(setup.shard),
       coordinates(its_coordinates),
       timer{setup.first_timer},
-      member_wants(setup.arena) {}
+      member_wants(setup.arena),
+      evicted{setup.arena.make_zeroed<Evicted::Entry>(Evicted::entries_max)} {}
 
 ComponentNeeds membership_needs(const EngineOptions& options) {
   Footprint need;
   need.add(WantList::footprint());
+  need.make_zeroed<Evicted::Entry>(Evicted::entries_max);
   return {.timers = ComponentTimers<MembershipTimer>::fixed_count + MembershipState::first_leave +
                     options.capacity.hosted_max,
           .arena_bytes = need.total()};

@@ -28,6 +28,21 @@ struct Reaping {
   Instant crowded_sweep{};            // start of the last sweep triggered by a nearly full table
 };
 
+// The latest members that were evicted while gossip about them could still circulate.
+struct Evicted {
+  // Further recently departed members keep their rows until the oldest entry expires.
+  static constexpr std::size_t entries_max = 1'024;
+  struct Entry {
+    std::uint64_t key;  // of its name and address
+    Incarnation incarnation;
+    Instant::rep expires;
+  };
+  std::span<Entry> entries;  // a ring
+  std::uint64_t added = 0;
+
+  Entry& at(std::uint64_t number) { return entries[number % entries_max]; }
+};
+
 // Progress of a leave of all hosted members.
 struct Leaving {
   bool all = false;              // all hosted members must leave
@@ -44,6 +59,7 @@ struct MembershipState {
 
   WantList member_wants;  // keyed by name hash
   AddressClaims address_claims;
+  Evicted evicted;
   Reaping reaping;
   Leaving leaving;
   Waiters waiters;

@@ -79,5 +79,23 @@ TEST(Eviction, IsNotNeededForTagsThatGrowAndShrinkInAFullTable) {
   }
 }
 
+TEST(Eviction, LateGossipDoesNotReviveAnEvictedMember) {
+  EngineOptions options = LoneNode::options_named("me");
+  options.capacity.members_max = 4;
+  options.swim.probe_interval = Duration::zero();
+  LoneNode node(options);
+  for (const char* name : {"a", "b", "c", "d"}) {
+    node.receive_message(Peer{.name = name}.alive(1));
+    node.receive_message(dead(name, 1, "x"));
+    node.advance(1s);
+  }
+  node.receive_message(Peer{.name = "a"}.alive(1));
+  EXPECT_EQ(node.stats().members_alive, 1u);
+  EXPECT_EQ(node.take_messages(MessageType::suspect),
+            std::vector<ByteVector>{datagram_of(suspect("a", 1, "me"))});
+  node.receive_message(Peer{.name = "a"}.alive(2));
+  EXPECT_EQ(node.stats().members_alive, 2u);
+}
+
 }  // namespace
 }  // namespace starling::test
