@@ -160,9 +160,10 @@ void carry_out(MembershipState& membership, Instant now, Slot slot, NameHash has
   }
   shard.members.incarnation(slot) = alive.incarnation;
   if (shard.members.endpoint(slot) != at || versions_changed || before != MemberState::alive) {
+    if (shard.members.endpoint(slot) != at) forget_member_envelope(shard, slot);
     shard.members.endpoint(slot) = at;
     if ((versions.abilities & ability_ungrouped) != 0) shard.view->ungrouped.add(at);
-    learn_envelope(shard, at, versions.abilities);
+    learn_member_envelope(shard, slot);
   }
   if (meta_changed && !shard.members.set_meta(slot, alive.meta) &&
       !set_meta_by_eviction(membership, now, slot, alive.meta)) {

@@ -1,6 +1,7 @@
 #include "core/membership/remove.h"
 
 #include "core/coordinates/coordinates.h"
+#include "core/state/freshness.h"
 #include "core/state/row_digest.h"
 
 namespace starling {
@@ -26,6 +27,7 @@ void unlist_member(MembershipState& membership, Instant now, Slot slot) {
 void release_row(MembershipState& membership, Slot slot) {
   ShardState& shard = membership.shard;
   if (shard.members.listed(slot) || shard.serf.contains(slot) || shard.report.pending(slot)) return;
+  forget_member_envelope(shard, slot);
   shard.members.erase(slot);
   membership.table_full_reported = membership.metadata_full_reported = false;
 }

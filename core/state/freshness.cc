@@ -96,6 +96,17 @@ void learn_envelope(ShardState& shard, const Endpoint& at, std::uint8_t abilitie
   (abilities & ability_timed_envelope) != 0 ? endpoints.remove(at) : endpoints.add(at);
 }
 
+void learn_member_envelope(ShardState& shard, Slot slot) {
+  if (!has_freshness(shard)) return;
+  learn_envelope(shard, shard.members.endpoint(slot), shard.members.versions(slot).abilities);
+  shard.view->serf_endpoints->hold(shard.members.endpoint(slot), shard.members.hash(slot));
+}
+
+void forget_member_envelope(ShardState& shard, Slot slot) {
+  if (has_freshness(shard) && !shard.members.endpoint(slot).address.empty())
+    shard.view->serf_endpoints->release(shard.members.endpoint(slot), shard.members.hash(slot));
+}
+
 EnvelopeFilter stream_filter(const ShardState& shard, Instant now, Duration open) {
   EnvelopeFilter filter = shard.freshness.kinds;
   if (!has_freshness(shard)) return filter;

@@ -27,6 +27,10 @@ Sealing next_sealing(ShardState& shard, EnvelopeKind kind);
 
 // Records which envelope the member at `at` needs, given its Versions::abilities.
 void learn_envelope(ShardState& shard, const Endpoint& at, std::uint8_t abilities);
+// Like learn_envelope(), from the member's row.
+void learn_member_envelope(ShardState& shard, Slot slot);
+// Reverses that. Call before the row loses its address.
+void forget_member_envelope(ShardState& shard, Slot slot);
 
 // Returns the envelopes to accept from a stream that has been open for `open`.
 EnvelopeFilter stream_filter(const ShardState& shard, Instant now, Duration open);

@@ -24,11 +24,13 @@ class SerfEndpoints {
  public:
   SerfEndpoints(Arena& arena, std::uint32_t members_max)
       : front_(arena.make_zeroed<Fingerprints>(front_count(members_max))),
-        buckets_(arena.make_zeroed<Fingerprints>(bucket_count(members_max))) {}
+        buckets_(arena.make_zeroed<Fingerprints>(bucket_count(members_max))),
+        holders_(arena.make_zeroed<Holders>(front_.size() + buckets_.size())) {}
   static std::size_t footprint(std::uint32_t members_max) {
     Footprint need;
     need.make_zeroed<Fingerprints>(front_count(members_max));
     need.make_zeroed<Fingerprints>(bucket_count(members_max));
+    need.make_zeroed<Holders>(front_count(members_max) + bucket_count(members_max));
     return need.total();
   }
 
@@ -54,8 +56,22 @@ class SerfEndpoints {
     while (replace(place.bucket, place.fingerprint, place.front ? tombstone : 0))
       size_.fetch_sub(1, std::memory_order_relaxed);
   }
+  // Records the latest member at an endpoint of the set.
+  void hold(const Endpoint& peer, NameHash member) {
+    if (Holder* const holder = holder_of(peer))
+      std::atomic_ref(*holder).store(static_cast<Holder>(member), std::memory_order_relaxed);
+  }
+  // Removes the endpoint, unless another member has taken the address.
+  void release(const Endpoint& peer, NameHash member) {
+    Holder* const holder = holder_of(peer);
+    if (holder != nullptr &&
+        std::atomic_ref(*holder).load(std::memory_order_relaxed) == static_cast<Holder>(member))
+      remove(peer);
+  }
 
  private:
+  using Holder = std::uint16_t;  // the low bits of a NameHash
+  using Holders = std::array<Holder, 16>;
   using Fingerprints = std::array<std::uint32_t, 16>;
   struct Place {
     Fingerprints& bucket;
@@ -96,6 +112,19 @@ class SerfEndpoints {
     }
     return search(false, hash);
   }
+  // Returns null if the endpoint has no entry.
+  Holder* holder_of(const Endpoint& peer) {
+    if (empty()) return nullptr;
+    const Place place = place_of(peer);
+    const std::ptrdiff_t bucket = place.front
+                                      ? &place.bucket - front_.data()
+                                      : &place.bucket - buckets_.data() + std::ssize(front_);
+    for (std::size_t i = 0; i < place.bucket.size(); ++i) {
+      if (std::atomic_ref(place.bucket[i]).load(std::memory_order_relaxed) == place.fingerprint)
+        return &holders_[static_cast<std::size_t>(bucket)][i];
+    }
+    return nullptr;
+  }
   // Replaces the first entry that equals `from`. Returns false if there is none.
   static bool replace(Fingerprints& bucket, std::uint32_t from, std::uint32_t to) {
     return std::ranges::any_of(bucket, [&](std::uint32_t& stored) {
@@ -107,6 +136,7 @@ class SerfEndpoints {
   }
 
   std::span<Fingerprints> front_, buckets_;
+  std::span<Holders> holders_;  // for the buckets of both tables
   std::atomic<std::uint32_t> size_{0};
 };
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "io/environment.h"
+#include "tests/support/peer_messages.h"
 #include "tests/support/timed_node.h"
 
 namespace starling::test {
@@ -66,6 +67,25 @@ TEST(Freshness, EnvelopeFollowsThePeerAtAnAddress) {
   for (const EnvelopeKind kind : {timed, serf, contact, serf, timed})
     EXPECT_EQ(node.envelope_of(ping_with(node, kind).at(0).bytes).kind,
               kind == serf ? serf : timed);
+}
+
+TEST(Freshness, DepartedSerfMembersDoNotDowngradeAStarlingPeer) {
+  TimedNode peer;
+  EngineOptions options = peer.options();
+  options.capacity.members_max = 8;
+  LoneNode node(options);
+  for (std::uint16_t port = 1; port <= 1'000; ++port) {
+    const std::string name = std::to_string(port);
+    const Peer serf{.name = name};
+    Alive alive = serf.alive(1);
+    alive.port = port;
+    node.receive(peer.sealed(alive, EnvelopeKind::timed));
+    node.receive(peer.sealed(dead(name, 1, name), EnvelopeKind::timed));
+  }
+  node.take_packets();
+  node.receive(peer.sealed(Ping{.sequence = SequenceNumber{1}, .node = "me"}, EnvelopeKind::timed));
+  EXPECT_EQ(peer.envelope_of(node.take_packets().at(0).bytes).kind, EnvelopeKind::timed);
+  EXPECT_GT(node.stats().counters.members_evicted, 900u);
 }
 
 TEST(Freshness, DisabledSerfEnvelopeIsRejected) {
@@ -129,6 +149,19 @@ TEST(SerfEndpoints, LargeSetAddsAndRemovesBeyondItsFrontTable) {
   for (std::uint32_t i = 0; i < count; ++i) set.add(peer(i));
   for (std::uint32_t i = 0; i < count; i += 2) set.remove(peer(i));
   for (std::uint32_t i = 0; i < count; ++i) ASSERT_EQ(set.contains(peer(i)), i % 2 == 1) << i;
+}
+
+TEST(SerfEndpoints, ReusedAddressOutlastsItsEarlierMember) {
+  ByteVector memory(SerfEndpoints::footprint(1) + cache_line_bytes);
+  Arena arena(memory);
+  SerfEndpoints endpoints(arena, 1);
+  const Endpoint at = Peer{}.endpoint();
+  endpoints.add(at);
+  for (const char* name : {"earlier", "later"}) endpoints.hold(at, hash_name(name));
+  endpoints.release(at, hash_name("earlier"));
+  EXPECT_TRUE(endpoints.contains(at));
+  endpoints.release(at, hash_name("later"));
+  EXPECT_FALSE(endpoints.contains(at));
 }
 
 }  // namespace
