@@ -66,6 +66,11 @@ struct LogOrigin {
   }
 };
 
+// A short, nonzero name for a run among those of its sender.
+constexpr std::uint8_t run_tag(const LogId& log) {
+  return static_cast<std::uint8_t>(log.run % 255 + 1);
+}
+
 // One packet of a log. It has a fixed header size, so that full packets can share one send.
 struct LogData {
   LogId log;
@@ -89,6 +94,8 @@ struct LogData {
   // The nonce differs between two packets that were given one position. 0 means unknown. Packet 0
   // has a previous one only if its log replaces a reverted one. It then holds RevertSample records.
   std::uint16_t nonce = 0, previous_nonce = 0;
+  // On the source's oldest packet: run_tag() of the latest earlier run that it knows. 0: none.
+  std::uint8_t previous_run = 0;
   LogOrigin origin = {};
 
   static constexpr const char* label = "data";
@@ -110,6 +117,7 @@ struct LogData {
     field("slowest", self.slowest, field::u48);
     field("nonce", self.nonce);
     field("previous_nonce", self.previous_nonce);
+    field("previous_run", self.previous_run);
     if (self.log.is_fleet()) field("origin", self.origin);
     field("bytes", self.bytes, field::Items{});
   }
@@ -119,7 +127,7 @@ struct LogData {
            ((position.packet + 1) | (position.event + starts)) >> 48 == 0;
   }
 };
-inline constexpr std::size_t log_data_header_bytes = 65;  // with the type byte, without the origin
+inline constexpr std::size_t log_data_header_bytes = 66;  // with the type byte, without the origin
 
 // Requests an ack. It has half the size of the largest one.
 struct LogProbe {

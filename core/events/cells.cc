@@ -27,7 +27,6 @@ CommandResult set_cell_branch(LogState& state, Instant now,
   // A cell that has joined or returned may lack events, or have some that this one lacks.
   if (branch.size > 0 && state.cells.size(id) == 0 && command.level != own_bridges_level) {
     state.comparison.probe(now, branch.members[0].at, true);
-    state.cell_probed_at = now;
     compare_heads_soon(state, now);
     if (state.logs.full()) state.horizon.on_cell_returned();
   }

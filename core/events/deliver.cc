@@ -18,6 +18,8 @@ constexpr Duration new_run_delay = milliseconds(50);
 // How long a resumed member waits for its first peer. A run that appears later becomes a gap.
 constexpr Duration first_peer_wait_max = std::chrono::seconds(10);
 constexpr int comparison_peer_draws = 16;
+// Each level of the tree may need one comparison.
+constexpr std::uint8_t run_comparisons_max = 16;
 constexpr Duration late_notice_interval = milliseconds(100);
 // A count instead of a timeout, because a paused member cannot receive the sender's new epoch.
 constexpr std::uint8_t late_notices_max = 50;
@@ -101,13 +103,15 @@ bool write_packet(LogState& state, Instant now, SenderLog& log, const StoredPack
 struct RunOrder {
   const SenderLog* superseded_by = nullptr;  // the started run with the highest epoch, if late
   bool has_earlier = false, earlier_pending = false;
+  bool lacks_previous = false;  // the run that a packet has announced
 };
 
 RunOrder order_among_runs(LogState& state, const SenderLog& log) {
-  RunOrder order;
+  RunOrder order{.lacks_previous = log.ordering.previous_run != 0};
   const StoredPacket* const last = log.started ? nullptr : state.packet(log, log.received_end - 1);
   state.logs.for_each_run(log.id, [&](const SenderLog& other) {
     if (&other == &log) return;
+    order.lacks_previous &= run_tag(other.id) != log.ordering.previous_run;
     // A run that had not heard of this one may have too low an epoch. The ages then show the order.
     const bool appended_earlier = last != nullptr && last->appended_at < other.started_at;
     if (other.epoch < log.epoch && !appended_earlier) {
@@ -122,49 +126,49 @@ RunOrder order_among_runs(LogState& state, const SenderLog& log) {
   return order;
 }
 
-void compare_before_run(LogState& state, Instant now, SenderLog& log, const Endpoint& peer,
-                        bool fleet) {
-  state.comparison.probe(now, peer, fleet);
-  log.ordering.compared_until =
-      now + new_run_delay + 2 * std::max(state.round_trip(peer, {}), state.typical_round_trip[0]);
-}
-
-// This member may have missed the end of the earlier run, which the restarted sender does not know.
-// It therefore compares its heads with another peer before it starts the new run.
-bool waits_for_comparison(LogState& state, Instant now, SenderLog& log) {
-  if (log.ordering.compared_until != Instant::max()) return now < log.ordering.compared_until;
+// Returns a random peer, if possible another one than the sender.
+std::optional<Comparison::Peer> witness_of(LogState& state, const SenderLog& log) {
   const std::optional<Endpoint> sender = state.sender_endpoint(log);
   for (int draws = 0; draws < comparison_peer_draws; ++draws) {
     const std::optional<Endpoint> remote =
         log.id.is_fleet() && !sender ? random_remote_peer(state) : std::nullopt;
     const std::optional<Endpoint> peer = remote ? remote : state.random_peer();
-    if (!peer || (peer == sender && draws + 1 < comparison_peer_draws)) continue;
-    compare_before_run(state, now, log, *peer, remote.has_value());
-    return true;
+    if (peer && (peer != sender || draws + 1 == comparison_peer_draws))
+      return Comparison::Peer{.at = *peer, .fleet = remote.has_value()};
   }
-  return false;
+  return std::nullopt;
+}
+
+// This member may have missed an earlier run, or its end, so it compares heads before it starts the
+// new one. The source may be the only peer across a healed partition, but if it is the restarted
+// sender, it may not know that end. Comparisons repeat until the announced run has appeared.
+bool waits_for_comparison(LogState& state, Instant now, SenderLog& log, const RunOrder& order) {
+  LogOrdering& ordering = log.ordering;
+  if (ordering.comparisons > 0 && now < ordering.compared_until) return true;
+  if (!order.has_earlier && !order.lacks_previous) return false;
+  // A full table may have evicted that run, and would refuse its head.
+  const bool repeats = order.lacks_previous && !state.logs.full();
+  if (ordering.comparisons >= (repeats ? run_comparisons_max : 1)) return false;
+  ++ordering.comparisons;
+  ordering.compared_until = now;
+  const auto compare = [&](const Endpoint& peer, bool fleet) {
+    state.comparison.probe(now, peer, fleet);
+    const Duration round_trip = std::max(state.round_trip(peer, {}), state.typical_round_trip[0]);
+    ordering.compared_until =
+        std::max(ordering.compared_until, now + new_run_delay + 2 * round_trip);
+  };
+  if (const Endpoint& source = log.repair.source; ordering.previous_run != 0 && source.port != 0)
+    compare(source, log.id.is_fleet() && !state.peer(source).in_cell);
+  if (const auto witness = ordering.comparisons == 1 ? witness_of(state, log) : std::nullopt)
+    compare(witness->at, witness->fleet);
+  return now < ordering.compared_until;
 }
 
 // A member that resumes has yet to learn of the runs of its downtime.
 bool waits_for_survey(const LogState& state, Instant now, const SenderLog& log) {
-  if (!state.shard.options.events.joined_at) return false;
-  // The survey has not covered a cell that returns later, whose packets can overtake its heads.
-  if (state.surveyed)
-    return log.id.is_fleet() &&
-           now < state.cell_probed_at + new_run_delay + 2 * state.typical_round_trip[1];
+  if (!state.shard.options.events.joined_at || state.surveyed) return false;
   return has_peers(state, log.id) ||
          (!log.skipped && now < state.shard.created + first_peer_wait_max);
-}
-
-// That survey may have covered only the member's own cell. If a peer has had to repair the
-// start of a run, it may also know an earlier one.
-bool waits_for_source(LogState& state, Instant now, SenderLog& log) {
-  if (log.ordering.compared_until != Instant::max()) return now < log.ordering.compared_until;
-  if (!log.id.is_fleet() || !state.shard.options.events.joined_at || log.repair.asked.port == 0 ||
-      log.repair.source.port == 0)
-    return false;
-  compare_before_run(state, now, log, log.repair.source, !state.peer(log.repair.source).in_cell);
-  return true;
 }
 
 Instant handle_late_log(LogState& state, Instant now, SenderLog& log, const SenderLog& newer) {
@@ -202,10 +206,8 @@ Instant deliver_log(LogState& state, Instant now, SenderLog& log) {
       return handle_late_log(state, now, log, *order.superseded_by);
     if (!own && !log.started && waits_for_survey(state, now, log))
       return now + delivery_recheck_max;
-    if (!log.started && (order.has_earlier ? waits_for_comparison(state, now, log)
-                                           : waits_for_source(state, now, log))) {
+    if (!log.started && waits_for_comparison(state, now, log, order))
       return log.ordering.compared_until;
-    }
     if (order.earlier_pending) return now + delivery_recheck_max;
     log.ordering = {.checked_version = state.runs_version};
   }

@@ -75,6 +75,8 @@ struct LogReporting {
 struct LogOrdering {
   std::uint32_t checked_version = 0;  // LogState::runs_version when the log was found to be next
   std::uint8_t notices = 0;  // attempts to tell the sender that another run supersedes this one
+  std::uint8_t previous_run = 0;  // see LogData
+  std::uint8_t comparisons = 0;
   Instant compared_until = Instant::max();  // the wait for news of the earlier run
   Instant next_notice{};
 };

@@ -120,6 +120,7 @@ void apply_log_data(LogState& state, Instant now, const Endpoint& from, const Lo
   }
   SenderLog& log = find_or_add_log(state, now, data.log, data.epoch);
   note_origin(state, log, data.origin);
+  if (data.previous_run != 0 && !log.started) log.ordering.previous_run = data.previous_run;
   if (has_conflict(state, log, data)) {
     // Without an ack, the parent repeats the packet, and this member its report.
     const Endpoint sender = data.hops == 1 ? from : sender_or_origin(state, log).value_or(from);

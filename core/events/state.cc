@@ -253,7 +253,16 @@ bool LogState::draw_sample(std::uint32_t doublings) {
                                                                << std::min(doublings, 32u);
 }
 
-LogData LogState::data_of(const SenderLog& log, const StoredPacket& stored, Instant now) const {
+LogData LogState::data_of(const SenderLog& log, const StoredPacket& stored, Instant now) {
+  std::uint8_t previous_run = log.ordering.previous_run;  // this member may be fetching that run
+  if (previous_run == 0 && stored.position.packet == log.oldest) {
+    const SenderLog* previous = nullptr;
+    logs.for_each_run(log.id, [&](const SenderLog& other) {
+      if (other.epoch < log.epoch && (previous == nullptr || other.epoch > previous->epoch))
+        previous = &other;
+    });
+    if (previous != nullptr && previous->checksum != 0) previous_run = run_tag(previous->id);
+  }
   const bool busy = now < log.reporting.busy_until;
   return {.log = log.id,
           .epoch = log.epoch,
@@ -267,6 +276,7 @@ LogData LogState::data_of(const SenderLog& log, const StoredPacket& stored, Inst
           .bytes = stored.bytes(),
           .nonce = stored.nonce,
           .previous_nonce = stored.previous_nonce,
+          .previous_run = previous_run,
           .origin = log.origin};
 }
 

@@ -203,7 +203,7 @@ struct LogState {
   bool draw_sample(std::uint32_t doublings);
 
   // Returns the LogData for a stored packet, without the fields that depend on the recipient.
-  LogData data_of(const SenderLog& log, const StoredPacket& stored, Instant now) const;
+  LogData data_of(const SenderLog& log, const StoredPacket& stored, Instant now);
   void send(const Endpoint& to, const LogMessage& message, bool narrow = false);
   // Counts and traces a transfer that has made no progress despite all retries.
   void report_stall(Instant now, const Endpoint& with, bool acks_probes);
@@ -232,7 +232,6 @@ struct LogState {
   DowntimeWalk downtime_walk;
   std::uint32_t runs_version = 1;  // changes when the order among a sender's runs may change
   bool surveyed = false;           // this node has had all heads of one peer; see survey_heads()
-  Instant cell_probed_at = Instant::min();  // the last comparison with a cell that has returned
 
   // A FIFO queue of the indexes of logs that have work to do.
   std::span<std::uint32_t> ready;

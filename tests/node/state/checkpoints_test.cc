@@ -460,13 +460,11 @@ TEST(Checkpoints, CellThatRestartsTogetherLearnsOfTheDowntimeFromAnother) {
   }
 }
 
-TEST(Checkpoints, GroupThatRestartsInAPartitionGetsAnEarlierRunOrAGap) {
-  // The bridge receives the new run as its cell returns, or with seed 3 by a repair.
-  const std::pair<std::string, std::uint64_t> cases[] = {
-      {"flat", 1}, {"bridge", 1}, {"bridge", 2}, {"bridge", 3}, {"member", 1}};
-  for (const auto& each : cases) {
-    const std::string& role = each.first;
-    RestartedConsumer cluster(1, each.second);
+TEST(Checkpoints, GroupThatRestartsInAPartitionGetsAnEarlierRun) {
+  for (std::uint64_t seed = 1; seed <= 24; ++seed) {
+    const std::string role = std::array{"flat", "bridge", "member"}[seed % 3];
+    SCOPED_TRACE(role + " " + std::to_string(seed));
+    RestartedConsumer cluster(1, seed);
     const auto boot = [&](std::size_t machine) {
       NodeSetup setup{.options = {.retry_join = {"n001"}}};
       if (machine == 2 && role == "member") setup.options.tags[fleet::bridge_tag] = "no";
@@ -480,6 +478,14 @@ TEST(Checkpoints, GroupThatRestartsInAPartitionGetsAnEarlierRunOrAGap) {
     };
     for (std::size_t machine = 0; machine < NodeCluster::size; ++machine) boot(machine);
     cluster.run_for(30s);
+    if (seed % 2 == 0) {  // the group knows a still earlier run
+      send("known");
+      cluster.run_for(5s);
+      cluster.exit(0, Exit::stop);
+      boot(0);
+      cluster.run_for(10s);
+      ASSERT_EQ(std::exchange(cluster.seen, {}), EventNames{"known"});
+    }
     for (const std::size_t machine : {2, 3, 4, 5, 6, 7}) cluster.exit(machine, Exit::stop);
     send("a");
     cluster.exit(0, Exit::stop);
@@ -491,11 +497,9 @@ TEST(Checkpoints, GroupThatRestartsInAPartitionGetsAnEarlierRunOrAGap) {
     cluster.world.links().heal_all();
     for (int i = 0; i < 1'000; ++i) send("b");
     cluster.run_for(1min);
-    const bool in_order = cluster.seen.at(0) == "a";
-    // The exceptions depend on the timing; see docs/known-issues.md.
-    EXPECT_TRUE(in_order || role == "member" || each == cases[1]) << role;
-    EXPECT_EQ(std::erase(cluster.seen, "b"), 1'000u) << role;
-    EXPECT_EQ(cluster.seen, EventNames{in_order ? "a" : "gap 1"}) << role;
+    EXPECT_EQ(cluster.seen.at(0), "a");
+    EXPECT_EQ(std::erase(cluster.seen, "b"), 1'000u);
+    EXPECT_EQ(cluster.seen, EventNames{"a"});
   }
 }
 
