@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/base/endpoint.h"
+#include "io/address.h"
 
 namespace starling::agent::inspect {
 namespace {
@@ -15,6 +16,29 @@ std::set<Endpoint> live_endpoints(const Table& table) {
     if (record.live()) endpoints.insert(record.endpoint);
   }
   return endpoints;
+}
+
+// A response does not name its sender, so a view from an address that no member advertises may
+// repeat any other view.
+bool is_advertised(const View& view) {
+  return std::ranges::any_of(view.table, [&](const auto& entry) {
+    return entry.second.live() && io::to_text(entry.second.endpoint) == view.address;
+  });
+}
+
+// Removes such a view if all of its members were read, or if it equals the view of one.
+void remove_repeated_views(std::vector<View>& views) {
+  const auto others = std::partition(views.begin(), views.end(), is_advertised);
+  const std::span<const View> advertised(views.begin(), others);
+  const auto was_read = [&](const Endpoint& peer) {
+    return std::ranges::count(advertised, io::to_text(peer), &View::address) > 0;
+  };
+  const auto is_repeated = [&](const View& view) {
+    const std::set<Endpoint> live = live_endpoints(view.table);
+    return !live.empty() && (std::ranges::count(advertised, view.table, &View::table) > 0 ||
+                             std::ranges::all_of(live, was_read));
+  };
+  views.erase(std::remove_if(others, views.end(), is_repeated), views.end());
 }
 
 }  // namespace
@@ -58,6 +82,7 @@ void Inspector::read_view(const Endpoint& peer) {
 }
 
 void Inspector::read_further_views() {
+  remove_repeated_views(views_);
   std::set<Endpoint> live;
   std::size_t read = 0;
   for (const View& view : views_) {
@@ -66,6 +91,8 @@ void Inspector::read_further_views() {
   }
   if (read == 0) live = live_endpoints(report_.members);
   std::erase_if(unreadable_, [&](const Endpoint& peer) { return !live.contains(peer); });
+  if (read >= options_.views) return;
+  read = static_cast<std::size_t>(std::ranges::count_if(views_, is_advertised));
   for (const bool failed_before : {false, true}) {
     for (const Endpoint& peer : live) {
       if (read + steps_pending_ >= options_.views) return;
@@ -77,6 +104,7 @@ void Inspector::read_further_views() {
 void Inspector::complete_step() {
   if (--steps_pending_ == 0 && !std::exchange(further_requested_, true)) read_further_views();
   if (steps_pending_ > 0) return;
+  remove_repeated_views(views_);
   report_.set_views(std::exchange(views_, {}));
   if (options_.ping && pings_pending_ == 0) start_pings();
   if (options_.interval) timer_ = loop_.after(*options_.interval, [this] { start_round(); });

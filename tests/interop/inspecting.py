@@ -67,6 +67,15 @@ def expect_passive_inspection(stage, peers, arguments, members=lambda peer: peer
     stage.hold("member lists and logs are unchanged", unchanged, 1)
 
 
+@check(30)
+def inspect_counts_a_member_with_two_addresses_once(stage):
+    host = Space(stage, "host")
+    arguments = ["-bind=0.0.0.0:7946", "-advertise=127.0.0.1:7946"]
+    stage.started("serf", address="127.0.0.1", args=arguments, prefix=host.prefix)
+    views = report(stage, "127.0.0.2", prefix=host.prefix)["views"]
+    expect_equal([view["addr"] for view in views], ["127.0.0.1:7946"], "views")
+
+
 @check(40)
 def inspect_reads_consul_lan_and_wan(stage):
     key = new_key()
