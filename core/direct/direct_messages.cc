@@ -44,12 +44,7 @@ Slot random_service_peer(ShardState& shard, const ServicePeers& service) {
   if (service.count >= shard.peers.size() / mean_attempts_max &&
       StarlingPeers(shard).sample(sampled, lacks_service) > 0)
     return sampled[0];
-  std::uint32_t word = 0;
-  auto skip = static_cast<int>(shard.rng.below(service.count));
-  while (skip >= std::popcount(service.bits[word])) skip -= std::popcount(service.bits[word++]);
-  std::uint64_t bits = service.bits[word];
-  for (; skip > 0; --skip) bits &= bits - 1;
-  return Slot{word * 64 + static_cast<std::uint32_t>(std::countr_zero(bits))};
+  return nth_slot(service.bits, shard.rng.below(service.count));
 }
 
 std::optional<Endpoint> address_for(ShardState& shard, const commands::DirectMessage& command) {

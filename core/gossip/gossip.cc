@@ -34,8 +34,8 @@ bool gets_gossip(const ShardState& shard, Instant now, Slot slot) {
 // ago. Each transmission of an update thus reaches a different member, so in a small cluster it
 // reaches all of them.
 template <class Eligible>
-std::size_t sample(GossipState& gossip, ShardId shard_id, std::span<Slot> chosen,
-                   const Eligible& eligible) {
+std::size_t sample_members(GossipState& gossip, ShardId shard_id, std::span<Slot> chosen,
+                           const Eligible& eligible) {
   ShardState& shard = gossip.shard;
   RecentTargets& recent = gossip.recent[static_cast<std::size_t>(shard_id)];
   recent.keep(std::max<std::size_t>(serf_transmits(shard), shard.options.swim.gossip_nodes) - 1);
@@ -54,6 +54,30 @@ std::size_t sample(GossipState& gossip, ShardId shard_id, std::span<Slot> chosen
   }
   for (const Slot slot : chosen.first(found)) recent.add(slot);
   return found;
+}
+
+// Like sample_members(), which beside a large gateway would pick only its members. The nodes then
+// take turns, from a random start. One turn goes to any member, because dead members need gossip
+// too, as does a gateway whose first member has left.
+template <class Eligible>
+std::size_t sample(GossipState& gossip, ShardId shard_id, std::span<Slot> chosen,
+                   const Eligible& eligible, bool starling_peers = false) {
+  constexpr std::uint32_t turns_max = 64;  // each scans the bitmap
+  ShardState& shard = gossip.shard;
+  if (!shard.is_mostly_hosted()) return sample_members(gossip, shard_id, chosen, eligible);
+  std::uint64_t& turn = gossip.turns[2 * static_cast<std::size_t>(shard_id) + starling_peers];
+  if (turn == 0) turn = shard.rng.next();
+  std::size_t found = 0;
+  for (std::uint32_t i = 0; i <= std::min(shard.live_nodes, turns_max) && found < chosen.size();
+       ++i) {
+    const auto rank = static_cast<std::uint32_t>(turn++ % (shard.live_nodes + 1));
+    if (rank == shard.live_nodes) {
+      found += sample_members(gossip, shard_id, chosen.subspan(found, 1), eligible);
+    } else if (const Slot slot = nth_slot(shard.live_node_bits, rank); eligible(slot)) {
+      chosen[found++] = slot;
+    }
+  }
+  return found > 0 ? found : sample_members(gossip, shard_id, chosen, eligible);
 }
 
 // Counts the dead members that still receive gossip, so that other shards know this shard's number
@@ -102,7 +126,7 @@ std::optional<Group> next_group(GossipState& gossip, std::size_t picked) {
     const ShardView& shard_id = shard.view->shard(ShardId{static_cast<std::uint8_t>(i)});
     const std::uint32_t targets = shard_id.gossip_targets.load(std::memory_order_relaxed);
     const std::uint32_t starling_peers =
-        std::min(targets, shard_id.live_starling_peers.load(std::memory_order_relaxed));
+        std::min(targets, shard_id.gossip_starling_targets.load(std::memory_order_relaxed));
     members[2 * i] = targets - starling_peers;
     members[2 * i + 1] = starling_peers;
     total += targets;
@@ -236,10 +260,11 @@ void forward_shard_gossip(GossipState& gossip, Instant now, ShardId from,
                           const gossip_messages::Gossip& request) {
   ShardState& shard = gossip.shard;
   std::array<Slot, 1> chosen;
-  std::size_t found = sample(gossip, from, chosen, [&](Slot slot) {
+  const auto is_in_group = [&](Slot slot) {
     const bool starling_peers = speaks_extensions(shard.members.versions(slot));
     return starling_peers == request.starling_peers && gets_gossip(shard, now, slot);
-  });
+  };
+  std::size_t found = sample(gossip, from, chosen, is_in_group, request.starling_peers);
   // The group had a member when the packet was built. Fall back to any target.
   if (found == 0) {
     found = sample(gossip, from, chosen, [&](Slot slot) { return gets_gossip(shard, now, slot); });

@@ -31,8 +31,9 @@ struct GossipState {
     none.fill(no_credit);
     return none;
   }();
-  std::array<RecentTargets, shards_max> recent;  // recent local targets, by originating shard
-  std::array<Dissemination*, 3> pruned{};        // the queues that a check has yet to prune
+  std::array<RecentTargets, shards_max> recent;       // recent local targets, by originating shard
+  std::array<std::uint64_t, 2 * shards_max> turns{};  // by originating shard and group
+  std::array<Dissemination*, 3> pruned{};             // the queues that a check has yet to prune
   Instant last_tick{};            // last tick, or the start; later ticks follow at whole intervals
   Instant last_announce_round{};  // last extra round for announcements by id
   Instant sample_exhausted_at = Instant::min();  // the poll in which a sample ran out of attempts

@@ -22,16 +22,18 @@ class LiveRow {
   void count(std::uint32_t change) const {
     if (shard_.is_self(slot_) || !is_exposed(shard_.members.state(slot_))) return;
     shard_.live_others += change;
-    const auto note = [&](std::uint8_t lacks, std::uint32_t& peers, std::span<std::uint64_t> bits) {
-      if (!has_service(shard_.members.versions(slot_), lacks)) return;
+    const Versions& versions = shard_.members.versions(slot_);
+    const auto note = [&](bool counts, std::uint32_t& peers, std::span<std::uint64_t> bits) {
+      if (!counts) return;
       peers += change;
       bits[index_of(slot_) / 64] ^= std::uint64_t{1} << index_of(slot_) % 64;
     };
-    note(0, shard_.live_starling_peers, shard_.live_starling_bits);
-    note(ability_lacks_kv, shard_.live_kv_peers, shard_.live_kv_bits);
-    note(ability_lacks_ordering, shard_.live_ordering_peers, shard_.live_ordering_bits);
-    if ((shard_.members.versions(slot_).abilities & ability_logs) != 0)
-      shard_.live_log_peers += change;
+    note(has_service(versions, 0), shard_.live_starling_peers, shard_.live_starling_bits);
+    note(has_service(versions, ability_lacks_kv), shard_.live_kv_peers, shard_.live_kv_bits);
+    note(has_service(versions, ability_lacks_ordering), shard_.live_ordering_peers,
+         shard_.live_ordering_bits);
+    note(!is_hosted_member(versions), shard_.live_nodes, shard_.live_node_bits);
+    if ((versions.abilities & ability_logs) != 0) shard_.live_log_peers += change;
   }
 
   ShardState& shard_;

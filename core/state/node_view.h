@@ -39,9 +39,10 @@ struct alignas(cache_line_bytes) ShardView {
   // `live_others`, split by whether they receive sender logs
   std::atomic<std::uint32_t> live_log_peers{0}, live_peers_without_logs{0};
   std::atomic<std::uint32_t> gossip_targets{0};  // members eligible for gossip; see gossip/gossip.h
-  std::atomic<std::uint32_t> serf_total{0};      // members known to the Serf layer
-  std::atomic<std::uint64_t> member_time{0};     // the shard's member Lamport clock
-  std::atomic<std::uint32_t> events{0};          // checksum of the recent events; shard 0 only
+  std::atomic<std::uint32_t> gossip_starling_targets{0};
+  std::atomic<std::uint32_t> serf_total{0};   // members known to the Serf layer
+  std::atomic<std::uint64_t> member_time{0};  // the shard's member Lamport clock
+  std::atomic<std::uint32_t> events{0};       // checksum of the recent events; shard 0 only
   // Hash ring distances from this node to the nearest starling peers among the shard's successors;
   // see detector/successors.h.
   static constexpr std::size_t observers_shown = 4;

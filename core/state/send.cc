@@ -63,7 +63,9 @@ void add_parts(CompoundBuilder& builder, Bytes body, bool starling_peers) {
 // could use up all transmits on one address. A new refutation is exempt, so that it reaches the
 // peer that sent the suspicion.
 bool should_piggyback(ShardState& shard, const Endpoint& to) {
-  constexpr Duration burst_window = std::chrono::milliseconds(5);
+  // A large gateway pings continuously.
+  const Duration burst_window =
+      shard.is_mostly_hosted() ? shard.options.swim.gossip_interval : std::chrono::milliseconds(5);
   constexpr std::uint32_t times_max = 2;
   GossipLimits& gossip_limits = shard.gossip_limits;
   const Instant now = shard.overload.poll_start;

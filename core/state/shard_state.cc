@@ -221,6 +221,7 @@ std::size_t ShardState::footprint(const EngineOptions& options, std::uint32_t co
   need.add(MemberTable::footprint(members, capacity.slab_bytes()));
   need.add(PeerList::footprint(members));
   for (int bitmap = 0; bitmap < 3; ++bitmap) need.make<std::uint64_t>(members / 64 + 1);
+  need.make_zeroed<std::uint64_t>(members / 64 + 1);
   need.add(Suspicions::footprint(members));
   need.make_zeroed<Subject>(Urgency::urgent_updates_max);
   need.add(Dissemination::footprint(membership_limits(options)));
@@ -280,6 +281,7 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
       live_starling_bits(arena.make<std::uint64_t>(options.capacity.members_max / 64 + 1)),
       live_kv_bits(arena.make<std::uint64_t>(live_starling_bits.size())),
       live_ordering_bits(arena.make<std::uint64_t>(live_starling_bits.size())),
+      live_node_bits(arena.make_zeroed<std::uint64_t>(live_starling_bits.size())),
       suspicions(arena, options.capacity.members_max),
       urgency{.updates = arena.make_zeroed<Subject>(Urgency::urgent_updates_max)},
       hosted(arena, options.capacity.hosted_max, options.capacity.members_max),
@@ -355,7 +357,11 @@ void ShardState::publish() {
   mine.live_ordering_peers.store(live_ordering_peers, std::memory_order_relaxed);
   mine.live_log_peers.store(live_log_peers, std::memory_order_relaxed);
   mine.live_peers_without_logs.store(live_others - live_log_peers, std::memory_order_relaxed);
-  mine.gossip_targets.store(live_others + dead_gossip_targets, std::memory_order_relaxed);
+  // Gossip then treats all hosted peers as one target.
+  const std::uint32_t omitted = is_mostly_hosted() ? std::max(live_others - live_nodes, 1u) - 1 : 0;
+  mine.gossip_targets.store(live_others + dead_gossip_targets - omitted, std::memory_order_relaxed);
+  mine.gossip_starling_targets.store(live_starling_peers - std::min(live_starling_peers, omitted),
+                                     std::memory_order_relaxed);
   mine.serf_total.store(serf.counts().total, std::memory_order_relaxed);
   mine.member_time.store(to_number(member_clock.time()), std::memory_order_relaxed);
   mine.events.store(events.digest(), std::memory_order_relaxed);

@@ -118,6 +118,11 @@ struct ShardState {
   std::uint32_t peers_without_logs() const {
     return alone() ? live_others - live_log_peers : view->live_peers_without_logs();
   }
+  // Returns true if hosted members are so many that a sample of members would miss the nodes.
+  bool is_mostly_hosted() const {
+    constexpr std::uint32_t few = 64;
+    return live_others - live_nodes + hosted.present() > std::max(few, live_nodes);
+  }
   // Returns the member clock, advanced to the latest time that any shard has witnessed.
   LamportTime member_time();
   std::int32_t health(const Hosted& member) const {
@@ -182,6 +187,7 @@ struct ShardState {
   PeerList peers;
   std::span<std::uint64_t> live_starling_bits;  // one bit per slot; see starling_peers.h
   std::span<std::uint64_t> live_kv_bits, live_ordering_bits;  // those with each service
+  std::span<std::uint64_t> live_node_bits;  // all live peers except is_hosted_member()
   Suspicions suspicions;
   Urgency urgency;
   HostedMembers hosted;
@@ -195,7 +201,7 @@ struct ShardState {
   std::uint32_t sequence = 0;
   // Alive or suspect members that other nodes host, the starling peers among them, and those
   // that receive sender logs. Maintained by state/live_row.h.
-  std::uint32_t live_others = 0, live_starling_peers = 0, live_log_peers = 0;
+  std::uint32_t live_others = 0, live_starling_peers = 0, live_log_peers = 0, live_nodes = 0;
   std::uint32_t live_kv_peers = 0, live_ordering_peers = 0;  // starling peers with each service
   std::uint64_t slowest_reporter = 0;  // for Stats; maintained by the sender logs
   std::uint32_t paths_degraded = 0;    // for Stats; maintained by the failure detector

@@ -138,4 +138,9 @@ inline bool versions_overlap(const Versions& one, const Versions& other) {
   return check.compatible();
 }
 
+// Returns true for a further hosted member of a starling node.
+constexpr bool is_hosted_member(const Versions& versions) {
+  return (versions.abilities & (ability_logs | ability_log_relay)) == ability_logs;
+}
+
 }  // namespace starling

@@ -99,9 +99,8 @@ Endpoint next_load_source(SyncState& sync) {
   for (std::size_t i = 0; i < peers.size(); ++i) {
     if (i > 0 && i % PeerList::sample_attempts_max == 0 && shard.walks.budget_spent()) break;
     const Slot slot = peers[(first + i) % peers.size()];
-    const std::uint8_t abilities = shard.members.versions(slot).abilities;
-    const bool is_hosted = (abilities & (ability_logs | ability_log_relay)) == ability_logs;
-    if (!is_hosted && !shard.is_self(slot) && shard.members.state(slot) == MemberState::alive &&
+    if (!is_hosted_member(shard.members.versions(slot)) && !shard.is_self(slot) &&
+        shard.members.state(slot) == MemberState::alive &&
         !is_asking(sync, shard.members.endpoint(slot)))
       return shard.members.endpoint(slot);
   }

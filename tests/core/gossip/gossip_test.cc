@@ -320,5 +320,27 @@ TEST(SwimGossip, NoSurplusRoundsWhileQueueFitsOneTick) {
   EXPECT_EQ(packets_of(4'000'000), packets_of(0));
 }
 
+TEST(SwimGossip, ReachesAnAgentBesideALargeGateway) {
+  EngineOptions options = LoneNode::options_named("me");
+  options.capacity.members_max = 2'000;
+  options.swim.probe_interval = options.swim.push_pull_interval = Duration::zero();
+  LoneNode node(options);
+  const Peer agent{.name = "agent", .host = 3};
+  node.receive_message(agent.alive(1));
+  for (int i = 0; i < 1'000; ++i) {
+    const std::string name = std::to_string(i);
+    const Peer device{.name = name};
+    Alive alive = device.alive(1);
+    alive.abilities = ability_extensions | ability_logs;
+    node.receive_message(alive);
+  }
+  node.advance(60s);
+  ASSERT_EQ(node.stats().members_alive, 1'002u);
+  node.take_packets();
+  node.receive_message(suspect("0", 1, "1"));
+  node.advance(400ms);
+  EXPECT_GT(std::ranges::count(node.take_packets(), agent.endpoint(), &SentPacket::to), 0);
+}
+
 }  // namespace
 }  // namespace starling::test
