@@ -218,6 +218,15 @@ void EventRouter::save_handlers(Duration limit) {
   parts_.node.end_delivery();
   ordered_handlers_.hand_over();
   flush();
+  const std::size_t canceled = delayed_.cancel_all([this](std::string_view name) {
+    return name == parts_.config.node_name || parts_.node.member().context().host.hosts(name);
+  });
+  if (canceled > 0) {
+    parts_.log.warn("agent: Shutting down: canceling delayed handlers: count={}", canceled);
+    handlers_.submit({.kind = HandlerEvent::Kind::gap,
+                      .missed = canceled,
+                      .missed_kind = HandlerEvent::Kind::member});
+  }
   node::SavedFile& file = parts_.node.handlers_file;
   if (!file.enabled()) {
     if (const std::size_t left = handlers_.unstarted(); left > 0)

@@ -29,6 +29,14 @@ DelayedEvents::~DelayedEvents() {
   loop_.cancel(timer_);
 }
 
+std::size_t DelayedEvents::cancel_all(const std::function<bool(std::string_view name)>& is_own) {
+  std::size_t lost = 0;
+  for (const auto& [key, wait] : waits_)
+    lost += key.rule.change != MemberEventKind::join && !is_own(key.name);
+  set_scripts({});
+  return lost;
+}
+
 void DelayedEvents::set_scripts(std::span<const EventScript> scripts) {
   rules_.clear();
   for (const EventScript& script : scripts) {

@@ -48,6 +48,10 @@ class DelayedEvents {
   // because of `waits_max`.
   std::size_t on_delivered(const HandlerEvent& event);
 
+  // Cancels all waits, because the agent exits. Returns the number that its next run will not begin
+  // again: those for departures, unless the member `is_own`.
+  std::size_t cancel_all(const std::function<bool(std::string_view name)>& is_own);
+
   std::size_t waits() const { return waits_.size(); }
 
  private:

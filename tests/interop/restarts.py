@@ -195,6 +195,23 @@ def event_that_equals_an_interrupted_one_runs(stage):
     expect_handled(agent, ["reload"] * 2)
 
 
+@check(90)
+def delayed_handler_that_a_restart_cancels_is_a_gap(stage):
+    """The agent's own leave does not count."""
+    handlers = [
+        "member-failed+1h,member-leave+1h=true",
+        "member-failed=cut -f1 >>$HOME/got",
+        "gap=echo $STARLING_MISSED_TYPE $STARLING_MISSED >>$HOME/gaps",
+    ]
+    seed = durable_agent(stage, "seed", [])
+    agent, victim = durable_agent(stage, "agent", handlers, [seed]), durable_agent(stage, "victim", [], [seed])
+    stage.expect_all_alive([seed, agent, victim])
+    victim.kill()
+    stage.wait("the failure is handled", lambda: (lines(agent, "got") == ["victim"], lines(agent, "got")), 30)
+    restart(agent)
+    stage.wait("the gap is handled", lambda: (lines(agent, "gaps") == ["member 1"], lines(agent, "gaps")), 20)
+
+
 @check(90, cases={"graceful": (signal.SIGINT,), "crash": (signal.SIGKILL,)})
 def total_order_handler_that_ends_its_agent_runs_twice(stage, sent):
     """The first interruption may be an accident, so the event is repeated once."""
