@@ -292,6 +292,8 @@ struct DetectorState {
 
   Probing probing;
   std::span<AwaitedAck> awaited_acks;  // indexed by the low bits of the sequence number
+  // Members whose last awaited ack took more than a probe interval, by the low bits of the hash.
+  std::array<NameHash, 16> slow_members{};
   HeartbeatTable heartbeats;
   Successors successors;
   HostFailures host_failures;

@@ -73,6 +73,10 @@ void trace_suspicion_result(ShardState& shard, Instant now, Slot slot, QuorumRes
                      shard.counters);
 }
 
+NameHash& slow_entry(DetectorState& detector, NameHash member) {
+  return detector.slow_members[to_number(member) % detector.slow_members.size()];
+}
+
 // `round_trip` is that of the ack, if known. The refutation needs as long, plus its gossip.
 void restart_suspicion(DetectorState& detector, Instant now, Slot slot, std::uint32_t replied,
                        Duration round_trip = {}) {
@@ -83,7 +87,9 @@ void restart_suspicion(DetectorState& detector, Instant now, Slot slot, std::uin
   const NameHash accuser = shard.suspicions.accusers(slot).front();
   end_suspicion(shard, now, slot);
   start_suspicion(shard, now, slot, accuser);
-  const bool notified = before.notified != Instant{};
+  const NameHash member = shard.members.hash(slot);
+  const bool notified = before.notified != Instant{} ||
+                        (slow_entry(detector, member) == member && before.not_before != Instant{});
   const SwimOptions& swim = shard.options.swim;
   shard.suspicions.expiry(slot) = {
       .not_before = now + 2 * std::min(round_trip, swim.suspicion_mult * swim.probe_interval),
@@ -107,6 +113,11 @@ void schedule_suspicion(DetectorState& detector, Instant now, Slot slot, Instant
   if (!shard.options.swim.confirm_suspicions) return shard.wheel.arm(timer, ends);
   const ExpiryProgress& expiry = shard.suspicions.expiry(slot);
   if (expiry.notified != Instant{}) return;
+  // A slow member could not ack a ping at the expiry in time, so it also gets one at the start.
+  const bool starts = !shard.wheel.armed(timer) && expiry.not_before == Instant{};
+  if (const NameHash member = shard.members.hash(slot);
+      starts && slow_entry(detector, member) == member)
+    notify_suspect(detector, now, slot);
   const Instant due = std::max({now, ends - suspicion_probe_duration(shard), expiry.not_before}) +
                       decision_delay(detector, now, slot);
   if (!shard.wheel.armed(timer) || due < shard.wheel.due(timer)) shard.wheel.arm(timer, due);
@@ -193,6 +204,9 @@ bool apply_late_ack(DetectorState& detector, Instant now, SequenceNumber sequenc
   AwaitedAck& awaited = awaited_entry(detector, sequence);
   if (awaited.sequence != sequence || awaited.member == NameHash{}) return false;
   const AwaitedAck ping = std::exchange(awaited, {});
+  NameHash& slow = slow_entry(detector, ping.member);
+  if (slow == ping.member) slow = {};
+  if (now - ping.sent > detector.shard.options.swim.probe_interval) slow = ping.member;
   const std::optional<Slot> slot = detector.shard.members.find(ping.member);
   if (slot && detector.shard.suspicions.running(*slot))
     restart_suspicion(detector, now, *slot, 0, now - ping.sent);

@@ -29,5 +29,14 @@ TEST(MatrixScenarios, DetectorMeetsAbsoluteGoalsInSmallClusters) {
   for (const std::string& miss : report.missed) ADD_FAILURE() << miss;
 }
 
+TEST(MatrixScenarios, MemberWithARoundTripOfFourSecondsFailsOnlyOnce) {
+  const Options options{
+      .scenarios = {"slow-one-4000"}, .modes = {Mode::detect}, .sizes = {9}, .seeds = 20};
+  const auto results = run(options);
+  ASSERT_TRUE(results.has_value()) << results.error();
+  for (const std::string& miss : check_goals(*results, options.within).missed)
+    ADD_FAILURE() << miss;
+}
+
 }  // namespace
 }  // namespace starling::sim::matrix
