@@ -124,8 +124,15 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
     const auto cells = read_message<std::vector<std::string>>(request);
     const auto is_confirmed = [this](const std::string& cell) {
       if (!feeds_.contains(cell) || !feeds_.at(cell).loaded) return false;
-      // A member that has exited is on neither side, so it breaks a tie.
       const Feed& feed = feeds_.at(cell);
+      // The backbone misses the leaves of bridges that it lists as failed.
+      const auto has_left = [this](std::uint32_t row) {
+        return row_at(row).status == MemberStatus::left;
+      };
+      if (feed.row_at > feed.joined_at && !feed.rows.empty() &&
+          std::ranges::all_of(feed.rows, has_left))
+        return true;
+      // A member that has exited is on neither side, so it breaks a tie.
       return feed.loss == Loss::by_majority || (feed.loss == Loss::by_exit && feed.tied);
     };
     reply->finish(cells && std::ranges::all_of(*cells, is_confirmed) ? "" : "unconfirmed");
@@ -302,6 +309,7 @@ void View::on_backbone_member(const events::Member& event) {
   if (!contact || cell.empty() || cell == topology_.options().cell) return;
   bridge_cells_[name] = cell;
   if (feeds_[cell].state == CellState::removed) feeds_.erase(cell);
+  if (event.change == MemberEventKind::join) feeds_[cell].joined_at = context_.host.now();
   stale_ |= feeds_[cell].attempts == 0;
   feeds_[cell].bridges[name] = {contact->gossip, member::is_live_status(row->status),
                                 summary_of(*row).alive};

@@ -89,6 +89,7 @@ class View {
     Instant heard_at = Instant::min();                // the last frame
     Instant loaded_at{}, review_at = Instant::max();  // see review_missing_rows()
     Instant row_at{}, earlier_row_at{};  // the last row, and the last one of an earlier attempt
+    Instant joined_at{};  // of its latest bridge; earlier rows may precede a return of the cell
     CellState state = CellState::live;
     Loss loss = Loss::unconfirmed;  // unless it is live
     Instant state_at{};             // its last change, or the start of the last roll call
