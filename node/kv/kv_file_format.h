@@ -26,6 +26,9 @@ namespace starling::kv {
 class MapFile {
  public:
   static constexpr std::size_t peers_max = 1'024;
+  // A key of `equal_at` that is no peer. It has the newest entry that changed while there were
+  // peers.
+  static constexpr std::uint32_t any_peer = 0;
   struct Header {
     Timestamp written{};
     HistoryId history = HistoryId::none;

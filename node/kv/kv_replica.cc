@@ -238,6 +238,10 @@ bool KvReplica::merge_all(Bytes entries, Timestamp clock) {
 
 void KvReplica::changed(const MapEntry& entry) {
   changed_at_ = map_.now();
+  if (options_.admit && members_ > 1) {
+    Timestamp& shared = equal_at_[MapFile::any_peer];
+    shared = std::max(shared, entry.timestamp);
+  }
   unsaved_ = true;
   ask_at_ = std::min(ask_at_, map_.now() + 2 * ask_interval);  // an empty replica had a long pause
   if (delegate_ != nullptr) delegate_->on_change(entry);
@@ -411,6 +415,12 @@ std::expected<MapEntry, Error> KvReplica::write(LwwMap::Write write, Time time) 
                 "the signed write is ahead of the last time that peers have confirmed; check the "
                 "clocks, and restart this member if its peers are gone"});
     }
+    // No peer can confirm the time of a lone replica. But if its last peer went before this time,
+    // none holds the entries from the future, so none can bring them back.
+    const auto is_past = [&](const auto& peer) { return peer.second <= time.clock; };
+    if (options_.admit && members_ <= 1 && time.correction_us == 0 &&
+        std::ranges::all_of(equal_at_, is_past))
+      map_.set_verified_time(time.clock);  // until the next advance()
     if (unsent_.size() < unsent_keys_max) return map_.write(write, time.clock);
     return std::unexpected(Error{
         ErrorCode::busy, "the KV store is busy: earlier writes await their broadcast; retry"});

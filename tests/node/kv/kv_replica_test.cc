@@ -734,5 +734,19 @@ TEST_F(SignedWrites, KeepAnOutvotedNewReplicaUnreadyWhileItRejectsThem) {
   EXPECT_FALSE(sync(2).ready());
 }
 
+TEST_F(SignedWrites, ThatPeersMayHoldDoNotYieldAtALoneReplicaWithASlowClock) {
+  set_group(0, 1);
+  run(seconds(300));
+  ASSERT_TRUE(write_signed(0, "shared"));
+  const std::string file = stop(0);
+  confirmed_time = false;
+  set_clock(0, -200'000'000);
+  start(0, file, /*expects_join=*/false);
+  sync(0).set_members(1, now);
+  run(settled);
+  ASSERT_TRUE(sync(0).ready());
+  EXPECT_FALSE(write_signed(0, "slow"));
+}
+
 }  // namespace
 }  // namespace starling::kv

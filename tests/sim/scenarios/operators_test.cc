@@ -51,5 +51,9 @@ TEST(Operators, CellSeedsThatHaveFoundFaultsPass) {
     EXPECT_TRUE(run_operators(seed, sample_features(seed)).ok()) << seed;
 }
 
+TEST(Operators, LoneReplicaReplacesItsSignedEntryFromTheFuture) {
+  EXPECT_TRUE(run_operators(720040, sample_features(720040)).ok());
+}
+
 }  // namespace
 }  // namespace starling::sim
