@@ -34,7 +34,8 @@ constexpr Duration copy_interval = milliseconds(20);
 // A copy that flow control holds for longer counts as missed, so that its publisher does not time
 // out.
 constexpr Duration copy_wait_max = milliseconds(500);
-constexpr std::uint32_t epoch_step_max = 1'000, future_epoch_step_max = 500'000;
+// Epochs count microseconds, and their limit rises by this much in half a second.
+constexpr std::uint32_t epoch_step_max = 500'000;
 // Allows for the time that a request has spent in transit.
 constexpr Duration transit_time = milliseconds(250);
 constexpr std::uint64_t age_max_us = std::uint64_t{1} << 50;
@@ -120,11 +121,8 @@ void Sequencer::on_lost(std::string_view why) {
 // The clock and the random step only make it unlikely that two journals, such as one that was
 // restored from a backup and its original, use the same epoch.
 void Sequencer::begin_epoch_above(std::uint64_t epoch) {
-  // Far ahead of the clock, only chance separates the epochs of a restored journal from lost ones.
-  const std::uint64_t wall_ms = state_.now.wall_us / 1'000;
-  const std::uint64_t step_max =
-      epoch > wall_ms + future_epoch_step_max ? future_epoch_step_max : epoch_step_max;
-  const std::uint64_t next = std::max(epoch, wall_ms) + 1 + state_.rng.next() % step_max;
+  const std::uint64_t next =
+      std::max(epoch, state_.now.wall_us) + 1 + state_.rng.next() % epoch_step_max;
   add_pending(next);
   last_.epoch = next;
 }
