@@ -342,7 +342,12 @@ void apply_heartbeat_ack(DetectorState& detector, Instant now, const Ack& ack) {
     // Wait briefly, because the refutation may follow the ack.
     if (++row->acks_while_dead == 1) schedule_heartbeat(detector, *row, now + row->time.within / 4);
   }
-  if (ack.payload.size() == sizeof row->run) note_run(*row, Reader(ack.payload).u32());
+  if (ack.payload.size() == sizeof row->run) {
+    const std::uint32_t run = Reader(ack.payload).u32();
+    // The liveness connection to a host that has rebooted is still open here.
+    if (run != row->run && row->last_ack != Instant{}) observe_at_once(detector, now, row->slot);
+    note_run(*row, run);
+  }
   on_direct_ack(detector, now, *row, !HeartbeatTable::is_retry(ack.sequence));
 }
 

@@ -528,5 +528,20 @@ TEST(Restarts, ExitIsDetectedAfterTheRebootOfAMemberThatIsOlderThanItsObservers)
   EXPECT_TRUE(cluster.within(100ms, [&] { return cluster.host(0)->mirror.living() == 2; }));
 }
 
+TEST(Restarts, ExitIsDetectedJustAfterAReboot) {
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    NodeCluster cluster(seed);
+    const NodeSetup setup{.options = {.detect = "1s", .retry_join = {"n000"}}};
+    for (const std::size_t machine : {0, 1, 2}) cluster.start(machine, setup);
+    cluster.run_for(20s + 100ms * static_cast<int>(seed));
+    cluster.cut_power(2);
+    cluster.start(2, setup);
+    cluster.run_for(400ms);
+    cluster.crash(2);
+    EXPECT_TRUE(cluster.within(100ms, [&] { return cluster.host(0)->mirror.living() == 2; }))
+        << seed;
+  }
+}
+
 }  // namespace
 }  // namespace starling::node
