@@ -143,6 +143,7 @@ Error KvWorkload::write(NodeId node) {
   const std::optional<kv::MapEntry> held = read(node, write.key);
   const kv::Timestamp replaced = held.value_or(kv::MapEntry{}).timestamp;
   write.replaces_waiting = is_waiting(held);
+  const std::uint64_t lowered = store->replica().counters().timestamps_lowered;
   const auto entry = store->write(request);
   if (!entry) {
     written_.pop_back();
@@ -157,7 +158,11 @@ Error KvWorkload::write(NodeId node) {
       !sign && to_number(entry->timestamp) != simulated_wall_us(nullptr, world_.now());
   if (world_.leaving(node))
     world_.violate(Rule::exit_failed, node, "it has accepted a write during its exit");
-  if (write.timestamp <= replaced && !write.replaces_waiting)
+  // The write can be the replica's first call since a vote, and then corrects that entry first.
+  const bool corrected = store->replica().counters().timestamps_lowered > lowered &&
+                         is_in_future(replaced) &&
+                         store->replica().map().past(write.key).has(replaced);
+  if (write.timestamp <= replaced && !write.replaces_waiting && !corrected)
     world_.violate(Rule::earlier_write_wins, node,
                    write.key + " may lose to the entry that it replaces");
   world_.trace().note(world_.now(), "kv write " + name_of(node) + " " + write.key + "=" + number);
