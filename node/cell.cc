@@ -288,12 +288,21 @@ void Cell::on_placement(const fleet::Placement& placement, const Endpoint& seed)
 // The bridges of other cells repair the events of a cell's only member.
 member::Handover Cell::finish(member::Handover cell) {
   using enum member::Handover;
-  const member::Member* const engine = fleet.topology.backbone();
+  member::Member* const engine = fleet.topology.backbone();
   if (engine == nullptr || cell == acked || cell == unacked ||
       (!fleet.topology.knows_other_cells() && !engine->has_unlisted_peers()))
     return cell;
   const member::Handover peers = engine->without_ack();
-  return peers == unacked ? acked : std::max(cell, peers);
+  if (peers != unacked) return std::max(cell, peers);
+  // The engine has awaited the live bridges of other cells. A member of this cell proves nothing,
+  // because the backbone can learn of its exit later than the cell.
+  const auto lists_remote = [&](MemberStatus status) {
+    return engine->mirror().any_of({.statuses = {status}}, [this](const member::MemberView& row) {
+      return !fleet.topology.can_bridge(row);
+    });
+  };
+  if (lists_remote(MemberStatus::alive)) return acked;
+  return lists_remote(MemberStatus::failed) ? peers_failed : cell;
 }
 
 bool Cell::announce_leave() {

@@ -55,5 +55,9 @@ TEST(Operators, LoneReplicaReplacesItsSignedEntryFromTheFuture) {
   EXPECT_TRUE(run_operators(720040, sample_features(720040)).ok());
 }
 
+TEST(Operators, LastMemberOfACutOffCellReportsItsUnackedEvent) {
+  EXPECT_TRUE(run_operators(763949, sample_features(763949)).ok());
+}
+
 }  // namespace
 }  // namespace starling::sim
