@@ -125,13 +125,6 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
     const auto is_confirmed = [this](const std::string& cell) {
       if (!feeds_.contains(cell) || !feeds_.at(cell).loaded) return false;
       const Feed& feed = feeds_.at(cell);
-      // The backbone misses the leaves of bridges that it lists as failed.
-      const auto has_left = [this](std::uint32_t row) {
-        return row_at(row).status == MemberStatus::left;
-      };
-      if (feed.row_at > feed.joined_at && !feed.rows.empty() &&
-          std::ranges::all_of(feed.rows, has_left))
-        return true;
       // A member that has exited is on neither side, so it breaks a tie.
       return feed.loss == Loss::by_majority || (feed.loss == Loss::by_exit && feed.tied);
     };
@@ -491,7 +484,9 @@ bool View::expire_cell(Feed& feed) {
   const auto heard = compare_with_half(feed.state_at, majority_.reached_at() >= feed.state_at);
   const bool confirmed = heard > 0;
   if (state == CellState::retained) feed.tied = heard == 0;
-  if (state == CellState::retained && confirmed && (feed.weight > 0 || !feed.loaded))
+  // The cell's own majority has reported the departure of each member.
+  const bool emptied = feed.loaded && feed.weight == 0 && feed.row_at > feed.joined_at;
+  if (state == CellState::retained && (emptied || (confirmed && (feed.weight > 0 || !feed.loaded))))
     feed.loss = Loss::by_majority;
   if (state == CellState::retained && feed.weight > 0) {
     context_.log.routine("cell").warn(

@@ -45,9 +45,9 @@ TEST(Operators, SeedsThatHaveFoundFaultsPass) {
 TEST(Operators, CellSeedsThatHaveFoundFaultsPass) {
   // A saved contact and a former bridge that leave, a stall between cells, a cold start without
   // UDP after a leave, a key change after half of the fleet has exited, a seed that restarts
-  // without UDP, a power loss soon after a revert, and a cell that leaves behind a blocked
-  // backbone.
-  for (const std::uint64_t seed : {1125u, 2039u, 1504u, 2862u, 43206u, 72117u, 540111u, 721344u})
+  // without UDP, a power loss soon after a revert, and two emptied cells with failed bridges.
+  for (const std::uint64_t seed :
+       {1125u, 2039u, 1504u, 2862u, 43206u, 72117u, 540111u, 721344u, 763598u})
     EXPECT_TRUE(run_operators(seed, sample_features(seed)).ok()) << seed;
 }
 
