@@ -102,9 +102,7 @@ void Servers::add_routes() {
                 .members = parts_.backend.members(),
                 .suspected = suspected_in(parts_.history)});
   add_health();
-  routes_.serve("GET /metrics", [this](const HttpRequest& request, const HttpDone& done) {
-    done(metrics(request));
-  });
+  routes_.serve("GET /metrics", std::bind_front(&Servers::serve_metrics, this));
   member_pages_.add_to(routes_);
   discovery_->add_to(routes_);
   agent_pages_.add_to(routes_);
@@ -141,25 +139,30 @@ void Servers::add_lookups(Directories& directories) {
   }
 }
 
-// Uses the latest reading of the engine, so a scrape puts no load on the shards.
-HttpResponse Servers::metrics(const HttpRequest& request) const {
+// Uses the latest reading of the engine, so only a scrape before the first one involves the shards.
+void Servers::serve_metrics(const HttpRequest& request, const HttpDone& done) const {
   if (request.argument("names") == "serf")
-    return {.body = serf_metrics_page(parts_.metrics), .type = metrics_type};
-  const auto& last = stats_history_.last();
-  if (!last) return http_error(503, "statistics are not available yet");
+    return done({.body = serf_metrics_page(parts_.metrics), .type = metrics_type});
+  if (const auto& last = stats_history_.last()) return done(metrics(last->stats));
+  parts_.node.member().commands().request_stats([this, done](const starling::Stats* stats) {
+    done(stats != nullptr ? metrics(*stats) : http_error(503, "the engine is busy; retry"));
+  });
+}
+
+HttpResponse Servers::metrics(const starling::Stats& stats) const {
   MetricSink sink;
   sink.family("starling_info",
               "Version and configuration of this agent, as labels. The value is always 1.")
       .sample({{"version", program_version},
                {"io", parts_.facts.io},
                {"shards", std::to_string(parts_.facts.shards)},
-               {"encrypted", fmt::format("{}", last->stats.encrypted)}},
+               {"encrypted", fmt::format("{}", stats.encrypted)}},
               1);
   sink.add("starling_members_max", parts_.config.members_max,
            "Capacity of the member table, set by -members-max.");
   sink.add("starling_memory_reserved_bytes", parts_.facts.memory_reserved,
            "Virtual memory reserved by the engine. Untouched pages use no physical memory.");
-  parts_.collect(sink, last->stats);
+  parts_.collect(sink, stats);
   collect_changes(sink, changes_);
   collect_incidents(sink, parts_.node.incident_list.report().open);
   collect_connections(sink, parts_.rpc_closed(), http_ ? http_->closed() : ClosedConnections());

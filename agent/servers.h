@@ -95,7 +95,8 @@ class Servers {
   void add_routes();
   void add_lookups(Directories& directories);
   void add_health();
-  HttpResponse metrics(const HttpRequest& request) const;
+  void serve_metrics(const HttpRequest& request, const HttpDone& done) const;
+  HttpResponse metrics(const starling::Stats& stats) const;
   std::expected<void, std::string> open_http();
   std::expected<std::unique_ptr<HttpServer>, std::string> listen_http(
       const std::string& address, const Certificate& certificate);

@@ -33,7 +33,6 @@ def expect_alerts(stage, clients, subjects):
     """Expects that, on the current metrics of `clients`, the example rules fire only for incidents with these subjects."""
     series = []
     for number, client in enumerate(clients):
-        stage.wait("metrics are available", lambda: (client.request("/metrics")[0] == 200, "none"), 5)
         for line in client.get("/metrics").splitlines():
             if line.startswith("starling_") and not line.startswith("starling_queue_age"):  # it is momentary
                 name, value = line.rsplit(" ", 1)

@@ -192,12 +192,11 @@ def prometheus_example_monitors_cluster(stage):
     for _ in range(3):
         agent, client = with_http(stage)
         agent.start(join=agents[:1])
+        expect("starling_info" in client.get("/metrics"), "a new agent has no metrics")
         agents.append(agent)
         clients.append(client)
     stage.expect_all_alive(agents)
     page = stage.directory / "metrics"
-    # An agent that has just started has no statistics yet.
-    stage.wait("the first metrics are available", lambda: (clients[0].request("/metrics")[0] == 200, "none"), 5)
     page.write_text(clients[0].get("/metrics"))
     with open(page, "rb") as text:
         done = subprocess.run(
