@@ -276,3 +276,11 @@ def prometheus_example_monitors_cluster(stage):
         lambda: (len(seen := query('starling_members{status="failed"} == 1')) >= 2, seen),
         40,
     )
+    # This panel has data even without an incident.
+    incidents = dict(queries_of(dashboard))["Open incidents"]
+    expected = {"kind": "host-down", "subject": agents[2].name}
+    stage.wait(
+        "the dashboard names the killed agent",
+        lambda: (expected in (seen := [each["metric"] for each in query(incidents)]), seen),
+        20,
+    )
