@@ -107,8 +107,7 @@ struct LogText {
 }  // namespace
 
 Summary::Summary(const EngineOptions& options)
-    : label_(options.label),
-      policy_{.label = {.label = label_, .skip_inbound_check = false},
+    : policy_{.label = {},
               .verify_incoming = !options.keyring.empty(),
               .verify_outgoing = true,
               .compress = false,
@@ -120,6 +119,7 @@ Summary::Summary(const EngineOptions& options)
 
 std::string Summary::of(Bytes datagram) {
   envelope_decoder_.reset();
+  policy_.label.label = label_of(datagram);  // a fleet has many
   const EnvelopeDecoder::Result result =
       envelope_decoder_.decode_envelope(datagram, policy_, cipher_, parts_);
   std::string text;

@@ -14,14 +14,13 @@ namespace starling::sim {
 
 class Summary {
  public:
-  // Uses the label and keyring of `options`.
+  // Uses the keyring of `options`.
   explicit Summary(const EngineOptions& options);
   std::string of(Bytes datagram);
 
  private:
   std::string message(Bytes part);
 
-  std::string label_;
   EnvelopePolicy policy_;
   Cipher cipher_;
   std::vector<std::byte> workspace_;
