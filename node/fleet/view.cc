@@ -652,7 +652,9 @@ void View::on_notice(std::string_view name) {
 
 void View::accept_notice(std::uint32_t index) {
   const member::MemberView row = row_at(index);
-  if (member::is_live_status(row.status) && !hidden_.contains(row.name) && notices_->accept(row))
+  // A row that has left needs the notice too, because the next bridge may have missed the leave.
+  if (row.status != MemberStatus::failed && !hidden_.contains(row.name) && notices_->accept(row) &&
+      member::is_live_status(row.status))
     depart(index, RowKind::left);
 }
 
@@ -667,10 +669,12 @@ bool View::yields_to_notice(Feed& feed, const FeedRow& row) {
   const auto index = rows_->row_of(row.name);
   if (!index || sources_[*index].feed != &feed) return false;
   // The cell may have missed the leave.
-  if (const member::MemberView listed = row_at(*index); row.status == MemberStatus::failed)
+  const member::MemberView listed = row_at(*index);
+  if (row.status == MemberStatus::failed)
     return listed.status == MemberStatus::left && listed.endpoint == row.endpoint;
   // Handlers must see a leave and a return, also if the feed has skipped the leave.
-  if (row.status == MemberStatus::alive) accept_notice(*index);
+  if (row.status == MemberStatus::alive && member::is_live_status(listed.status))
+    accept_notice(*index);
   const auto release = [this, name = std::string(row.name)] {
     if (!is_remote(name)) return;
     Feed& source = *sources_[*rows_->row_of(name)].feed;
