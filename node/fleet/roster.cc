@@ -124,9 +124,12 @@ void Roster::fetch() {
     fetch_.after(error.empty() ? refresh_interval : std::chrono::seconds(1));
     call_ = nullptr;
   };
+  // The first one that is connected broadcasts each later change.
+  std::vector<Endpoint> bridges;
+  for (const auto& [hash, gossip] : topology_.ranked_bridges()) bridges.push_back(gossip);
   call_ = std::make_unique<Call>(
       channels_, Call::Options{.kind = ChannelKind::roster,
-                               .servers = topology_.bridges(),
+                               .servers = std::move(bridges),
                                .accept_timeout = 4 * Call::attempt_interval,
                                .on_response = [this](Bytes response) { receive(response); },
                                .on_end = end});
@@ -135,10 +138,14 @@ void Roster::fetch() {
 bool Roster::take(const events::User& event) {
   if (stamp_kind(event.stamp) != StampKind::roster) return false;
   // A pending response could be older than the broadcast.
-  if (std::exchange(call_, nullptr)) fetch_.after(refresh_interval);
-  // After a split, the outdated broadcast of another bridge can be the last one to arrive.
-  announced_ = announced_ && as_text(event.payload) == encode_fields(rows_);
-  receive(event.payload);
+  const bool was_fetching = std::exchange(call_, nullptr) != nullptr;
+  const bool differs = as_text(event.payload) != encode_fields(rows_);
+  announced_ &= !differs;
+  // Only the broadcasts of one sender are ordered, and a restart replays old ones.
+  const auto& bridges = topology_.ranked_bridges();
+  const bool is_ordered = !bridges.empty() && to_number(bridges.begin()->first) == event.sender;
+  if (is_ordered && loaded_) receive(event.payload);
+  if (was_fetching || !loaded_ || (differs && !is_ordered)) fetch_.after({});
   return true;
 }
 

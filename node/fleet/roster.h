@@ -1,8 +1,8 @@
 // Roster: the directories and sequencers of the fleet, as every agent knows them.
 //
 // A member of the backbone reads them from its table. The first bridge broadcasts each change in
-// its cell. Any other agent also calls a bridge at its start and every few minutes. The roster
-// reports sequencers to the member's services. Control thread only.
+// its cell. Any other agent also calls a bridge at its start, every few minutes, and when another
+// sender disagrees. The roster reports sequencers to the member's services. Control thread only.
 #pragma once
 
 #include <set>

@@ -111,6 +111,8 @@ class Topology final : member::Service {
   std::string loading() const override;
   // Returns the gossip addresses of the cell's bridges, in random order.
   std::vector<Endpoint> bridges();
+  // Returns them by the hashes of their names, which is the order of bridge_rank().
+  const std::map<NameHash, Endpoint>& ranked_bridges() const { return bridges_; }
   // Returns the gossip addresses of the other live members that the cell has on the backbone.
   std::vector<Endpoint> siblings() const;
   // Asks the agent at this gossip address for members of the backbone.

@@ -18,15 +18,14 @@ TEST_F(FleetTest, AgentPrefersTheDirectoryOfItsZoneUntilItFails) {
   EXPECT_TRUE(within(1s, [&] { return directories().size() == 2; }));
 }
 
-TEST_F(FleetTest, FirstBridgeCorrectsAnOutdatedRoster) {
+TEST_F(FleetTest, OutdatedRosterOfAFormerBridgeIsNotApplied) {
   const std::size_t agent = in_last_cell(sim::FleetRole::ordinary).front();
   const auto directories = [&] { return cluster.fleet_node(agent).roster.directories().size(); };
   const std::array stamp{static_cast<std::byte>(StampKind::roster)};
   const std::string empty = encode_fields(std::map<std::string, std::string>());
   cluster.host(agent).member().commands().send(
       commands::UserEvent{.payload = as_bytes(empty), .stamp = stamp, .auxiliary = true}, {});
-  ASSERT_TRUE(within(1s, [&] { return directories() == 0; }));
-  EXPECT_TRUE(within(2s, [&] { return directories() == 3; }));
+  EXPECT_FALSE(within(3s, [&] { return directories() != 3; }));
 }
 
 TEST_F(WholeFleetTest, AgentThatWasBrieflyABridgeOfItsOwnLoadsTheRoster) {
