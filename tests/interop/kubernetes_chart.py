@@ -19,9 +19,9 @@ NO_VOLUMES = {"enabled": False}
 class Namespace:
     """A Kubernetes namespace with the chart's Secret. It is deleted when the check ends."""
 
-    def __init__(self, stage, family="ipv4", pod_security="restricted"):
+    def __init__(self, stage, family="ipv4", pod_security="restricted", name=None):
         self.stage, self.cluster = stage, Cluster.shared(stage, family)
-        self.name, self.key = f"test-{secrets.token_hex(3)}", new_key()
+        self.name, self.key = name or f"test-{secrets.token_hex(3)}", new_key()
         self.prefix = ["kubectl", f"--namespace={self.name}"]
         self.create("v1", "Namespace", self.name, labels={"pod-security.kubernetes.io/enforce": pod_security})
         stage.at_end(lambda: self.kubectl("delete", "namespace", self.name, "--wait=false"))
@@ -241,6 +241,19 @@ def args_check_passes_without_shell(stage):
     space.update_secret("services.json", {"services": [service]})
     space.install(kind="DaemonSet", persistence=NO_VOLUMES)
     space.expect_output("daemonset/starling", "services", r":80 +up")
+
+
+@check(SECONDS)
+def cold_start_does_not_wait_for_dns_cache(stage):
+    """In this namespace, the headless Service has no address. Without a volume, a new first pod knows no peer either."""
+    space = Namespace(stage, name="outdated-dns")
+    space.install(persistence=NO_VOLUMES)
+    space.expect_converged()
+    expect("Failed to resolve starling.outdated-dns" in space.logs(), "the headless Service was resolved")
+    space.store_value()
+    space.kubectl("delete", "pod", PODS[0])
+    space.expect_converged()
+    space.expect_value()
 
 
 def update_without_dns(space):

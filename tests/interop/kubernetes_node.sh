@@ -96,6 +96,10 @@ END
 cat >Corefile <<END
 cluster.test {
   bind $node
+  # A cached answer from before the first pod, which never expires.
+  template ANY ANY starling.outdated-dns.svc.cluster.test {
+    rcode NXDOMAIN
+  }
   kubernetes {
     kubeconfig $KUBECONFIG
   }

@@ -66,6 +66,9 @@ spec:
             - -http-addr=[::]:7380  # IPv4 too
             # The pod's search domains supply the cluster domain.
             - -retry-join={{ include "starling.name" . }}.{{ .Release.Namespace }}.svc
+            {{- if not $perNode }}
+            - -retry-join={{ include "starling.name" . }}-seed.{{ .Release.Namespace }}.svc
+            {{- end }}
             {{- range .Values.join }}
             - {{ printf "-retry-join=%s" . | quote }}
             {{- end }}
