@@ -38,6 +38,20 @@ void Flight::append(List& list, std::uint32_t entry) {
   list.last = entry;
 }
 
+// Keeps `lost_` sorted, because the receiver delivers nothing beyond its first hole. `hint` is an
+// entry of that list, or 0.
+std::uint32_t Flight::insert_lost(std::uint32_t entry, std::uint32_t hint) {
+  const auto precedes = [&](std::uint32_t other) {
+    return other != 0 && at(other).number <= at(entry).number;
+  };
+  if (precedes(lost_.last)) hint = lost_.last;
+  std::uint32_t* link = precedes(hint) ? &at(hint).next : &lost_.first;
+  while (precedes(*link)) link = &at(*link).next;
+  at(entry).next = std::exchange(*link, entry);
+  if (at(entry).next == 0) lost_.last = entry;
+  return entry;
+}
+
 // Removes the entry after `previous`, or the first one.
 std::uint32_t Flight::unlink(List& list, std::uint32_t previous) {
   std::uint32_t& link = previous == 0 ? list.first : at(previous).next;
@@ -63,7 +77,7 @@ std::uint64_t Flight::lowest() const {
 void Flight::add_lost(Instant now, std::uint64_t number) {
   const std::uint32_t entry = allocate(now);
   at(entry) = {.number = number};
-  append(lost_, entry);
+  insert_lost(entry, 0);
 }
 
 Flight::Stamp Flight::on_sent(Instant now, Path& path, std::uint64_t number, std::size_t bytes,
@@ -139,6 +153,7 @@ bool Flight::on_ack(Instant now, Path& path, const TransportAck& ack, std::uint6
 }
 
 Instant Flight::detect_losses(Instant now, Path& path) {
+  std::uint32_t inserted = 0;
   while (sent_.first != 0 && at(sent_.first).transmission < largest_acked_) {
     const SentPacket& packet = at(sent_.first);
     const Instant due = packet.sent_at + path.loss_delay(now, largest_acked_ - packet.transmission);
@@ -146,7 +161,7 @@ Instant Flight::detect_losses(Instant now, Path& path) {
     last_lost_ = packet.transmission;
     path.release(1, in_flight_--);
     path.on_lost(now, {packet.sent_at, packet.bytes});
-    append(lost_, unlink(sent_, 0));
+    inserted = insert_lost(unlink(sent_, 0), inserted);
   }
   return Instant::max();
 }

@@ -59,7 +59,7 @@ class Flight {
   // Returns when a probe is due, or Instant::max(). See Path::timeout() for `estimate`.
   Instant probe_time(const Path& path, Duration estimate) const;
 
-  // Returns the packet to resend first, or nullptr. It is valid until the flight changes.
+  // Returns the lowest packet to resend, or nullptr. It is valid until the flight changes.
   const SentPacket* next_lost() const { return lost_.first == 0 ? nullptr : &at(lost_.first); }
   void drop_lost() { free(unlink(lost_, 0)); }
   // Queues a packet as if it had been lost. Needs space in the pool.
@@ -79,6 +79,7 @@ class Flight {
   std::uint32_t allocate(Instant now);
   void free(std::uint32_t entry);
   void append(List& list, std::uint32_t entry);
+  std::uint32_t insert_lost(std::uint32_t entry, std::uint32_t hint);
   std::uint32_t unlink(List& list, std::uint32_t previous);
 
   SentPool* pool_ = nullptr;

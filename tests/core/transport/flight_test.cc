@@ -42,6 +42,17 @@ TEST_F(FlightTest, PacketIsLostAfterThreeLaterOnesAndIsResentFromAFullPool) {
   EXPECT_EQ(pool.size, 0U);
 }
 
+TEST_F(FlightTest, LostPacketsPrecedeTheRestOfALongRepair) {
+  arrive({1, 2});
+  flight.add_lost(now, 100);
+  flight.add_lost(now, 101);
+  arrive({5, 6, 7, 8});
+  std::vector<std::uint64_t> order;
+  for (; flight.next_lost() != nullptr; flight.drop_lost())
+    order.push_back(flight.next_lost()->number);
+  EXPECT_EQ(order, (std::vector<std::uint64_t>{3, 4, 100, 101}));
+}
+
 TEST_F(FlightTest, AfterReorderingOnlyTimeShowsALoss) {
   arrive({2});
   arrive({1, 4, 5, 6, 7, 8});
