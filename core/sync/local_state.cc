@@ -133,7 +133,7 @@ bool LocalStateWriter::write_row(Slot slot) {
   // Unless a left member is in the left list, the peer would apply its status as a join intent.
   const MemberStatus status = shard.serf.status(slot);
   if (status != MemberStatus::none && status != MemberStatus::left)
-    SerfStateWriter(out).status(shard.members.name(slot), shard.serf.status_time(slot));
+    SerfStateWriter(out).status(shard.members.name(slot), listed_status_time(shard, slot));
   // Peers also limit the size of Serf's state separately.
   if (part_.bytes() + out.size() + left_bytes_max_ > bytes_max_ ||
       part_.serf_bytes() + left_bytes_max_ > bytes_max_ / 2 ||

@@ -13,6 +13,13 @@
 
 namespace starling {
 
+// Returns the status time to send with a row that has not left. A peer takes it for a join intent,
+// after which it would ignore the leave intent with the same time.
+inline LamportTime listed_status_time(const ShardState& shard, Slot slot) {
+  const bool leaves = shard.serf.status(slot) == MemberStatus::leaving && shard.is_self(slot);
+  return leaves ? LamportTime{} : shard.serf.status_time(slot);
+}
+
 // Selects the contents of a push/pull state.
 struct LocalStateOptions {
   bool join = false;

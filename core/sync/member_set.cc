@@ -4,6 +4,7 @@
 
 #include "core/state/row_digest.h"
 #include "core/swim/versions.h"
+#include "core/sync/local_state.h"
 #include "core/sync/merge.h"
 
 namespace starling {
@@ -20,7 +21,7 @@ SyncRecord sync_record_of(const ShardState& shard, Slot slot) {
           .endpoint = members.endpoint(slot),
           .versions = members.versions(slot),
           .meta = members.meta(slot),
-          .status_time = shard.serf.status_time(slot)};
+          .status_time = listed_status_time(shard, slot)};
 }
 
 }  // namespace

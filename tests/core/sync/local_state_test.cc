@@ -6,6 +6,7 @@
 #include "core/event_gossip/user_events.h"
 #include "core/membership/alive.h"
 #include "core/membership/hosting.h"
+#include "core/membership/leave.h"
 #include "core/membership/membership.h"
 #include "core/membership/status.h"
 #include "core/serf/serf_members.h"
@@ -131,6 +132,24 @@ TEST(PushPullLocalState, MembersThatReturnBetweenStepsAreNeverLeftAtTheTimeOfThe
   EXPECT_GT(sink.left.size(), 100u);
   for (const std::string& name : sink.left)
     EXPECT_EQ(std::ranges::count(sink.statuses, name + "=2"), 0);
+}
+
+TEST(PushPullLocalState, OwnLeaveIsNotListedAsAJoin) {
+  const EngineOptions options = LoneNode::options_named("me");
+  BareShard shard(options);
+  ASSERT_EQ(host(shard.membership(), {}, {"me", options.advertise, {}}), HostError::none);
+  apply_alive(shard.membership(), {}, Peer{.name = "a", .host = 2}.alive(3), {});
+  apply_join_intent(shard.membership(), {}, {.time = LamportTime{6}, .node = "a"});
+  begin_leave(shard.membership(), {}, *shard.state().hosted.find("me"), 0);
+
+  const ByteVector bytes = written_state(shard, [] {});
+  std::vector<std::byte> carry(65'536);
+  NodeSink nodes;
+  ASSERT_TRUE(PushPullReader({}, carry).feed(Bytes(bytes).subspan(1), nodes));
+  StateSink sink;
+  ASSERT_TRUE(SerfStateReader(carry).feed(Bytes(nodes.user_state).subspan(1), sink));
+  std::ranges::sort(sink.statuses);
+  EXPECT_EQ(sink.statuses, (std::vector<std::string>{"a=6", "me=0"}));
 }
 
 }  // namespace
