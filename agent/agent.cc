@@ -56,7 +56,7 @@ int Agent::run() {
   for (const std::string& warning : warnings_) out_.warn(warning);
   auto addresses = node_addresses(config_, first_interfaces_);
   if (!addresses) {
-    out_.err(addresses.error());
+    start_error_ = addresses.error();
     return 1;
   }
   addresses_ = std::move(*addresses);
@@ -75,7 +75,7 @@ int Agent::run() {
 }
 
 bool Agent::failed(const std::string& why) {
-  out_.err("Failed to start the starling agent: " + why);
+  start_error_ = "Failed to start the starling agent: " + why;
   return false;
 }
 
@@ -83,7 +83,7 @@ bool Agent::read_files() {
   auto lock = io::lock_data_directory(config_.data_dir);
   auto files = lock ? read_named_files(config_) : std::unexpected(lock.error());
   if (!files) {
-    out_.err("Failed to setup the starling agent: " + files.error());
+    start_error_ = "Failed to setup the starling agent: " + files.error();
     return false;
   }
   files_ = std::move(*files);
@@ -127,7 +127,7 @@ bool Agent::start_syslog() {
   if (!config_.enable_syslog) return true;
   auto opened = Syslog::open(config_.syslog_facility);
   if (!opened) {
-    out_.err("Syslog setup failed: " + opened.error());
+    start_error_ = "Syslog setup failed: " + opened.error();
     return false;
   }
   syslog_ = std::move(*opened);
@@ -344,7 +344,7 @@ bool Agent::start_mdns() {
        .ipv6 = !config_.mdns_disable_ipv6,
        .seed = random_seed()});
   if (!started) {
-    out_.err("Error starting mDNS listener: " + started.error());
+    start_error_ = "Error starting mDNS listener: " + started.error();
     return false;
   }
   mdns_ = std::move(*started);
@@ -354,7 +354,7 @@ bool Agent::start_mdns() {
 bool Agent::start_rpc() {
   auto server = RpcServer::listen(config_, loop_, *backend_);
   if (!server) {
-    out_.err("Error starting RPC listener: " + server.error());
+    start_error_ = "Error starting RPC listener: " + server.error();
     return false;
   }
   rpc_ = std::move(*server);
@@ -389,7 +389,7 @@ bool Agent::start_servers() {
                      .advertise = advertise_,
                      .directories = cells_ ? &cells_->directories() : nullptr});
   if (!servers) {
-    out_.err(servers.error());
+    start_error_ = servers.error();
     return false;
   }
   servers_ = std::move(*servers);
@@ -444,7 +444,7 @@ void Agent::start_joins() {
   const auto started = [this](std::size_t reached, const Error& error) {
     if (stopping_) return;
     if (!error.empty()) {
-      out_.err(error.text);
+      start_error_ = error.text;
       return stop_with(1);
     }
     if (!config_.start_join.empty())

@@ -56,9 +56,11 @@ class Agent {
 
   // Starts the agent, runs until it is stopped, and shuts down. Returns the exit status.
   int run();
+  // Returns why run() has failed to start the agent, or "". The caller prints it.
+  const std::string& start_error() const { return start_error_; }
 
  private:
-  // Startup steps, in call order. A step that returns false has already printed its error.
+  // Startup steps, in call order. A step that returns false has set start_error().
   bool start_syslog();
   bool read_files();
   void find_seeds();  // continues with the other steps, at once or from the event loop
@@ -97,6 +99,7 @@ class Agent {
   std::vector<std::string> arguments_;
   Config config_;
   std::vector<std::string> warnings_;
+  std::string start_error_;
 
   Signals signals_;
   EventLoop loop_;

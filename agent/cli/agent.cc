@@ -73,9 +73,19 @@ std::string loss_text(bool json, std::uint64_t lines) {
   return out.str();
 }
 
-int run_with(LoadedConfig loaded, std::span<const std::string> arguments, std::ostream& out) {
+// Returns the exit status and Agent::start_error(), once the output is written.
+std::pair<int, std::string> run_with(LoadedConfig loaded, std::span<const std::string> arguments,
+                                     std::ostream& console) {
+  std::optional<AsyncOutput> queue;
+  console.flush();
+  if (&console == &std::cout) {
+    queue.emplace(STDOUT_FILENO, AsyncOutput::Options{.loss_text = std::bind_front(
+                                                          loss_text, loaded.config.log_json)});
+  }
+  std::ostream out(queue ? &*queue : console.rdbuf());
   Agent agent(std::move(loaded), {arguments.begin(), arguments.end()}, out);
-  return agent.run();
+  const int status = agent.run();
+  return {status, agent.start_error()};
 }
 
 int run_agent(std::span<const std::string> arguments, Console& console) {
@@ -120,11 +130,9 @@ int run_agent(std::span<const std::string> arguments, Console& console) {
     if (std::error_code ignored; !console.as_serf)
       std::filesystem::create_directories(file.parent_path(), ignored);
   }
-  if (&console.out != &std::cout) return run_with(std::move(*loaded), arguments, console.out);
-  std::cout.flush();
-  AsyncOutput output(STDOUT_FILENO, {.loss_text = std::bind_front(loss_text, json)});
-  std::ostream out(&output);
-  return run_with(std::move(*loaded), arguments, out);
+  const auto [status, error] = run_with(std::move(*loaded), arguments, console.out);
+  if (!error.empty()) printer.err(error);
+  return status;
 }
 
 }  // namespace

@@ -221,9 +221,8 @@ TEST(Agent, StartupErrorsNameTheCause) {
     EXPECT_TRUE(loaded) << loaded.error().text;
     Agent agent(std::move(*loaded), arguments, out);
     EXPECT_EQ(agent.run(), 1);
-    const std::string text = out.str();
-    const std::size_t last = text.rfind("==> ");
-    return text.substr(last);
+    EXPECT_FALSE(out.str().contains(agent.start_error())) << "the caller prints it";
+    return "==> " + agent.start_error() + "\n";
   };
   const std::string other_rpc = "127.0.0.1:0", other_bind = other_rpc;
   const std::string busy = error_of({"-node", "b", "-bind", first.bind, "-rpc-addr", other_rpc});

@@ -107,6 +107,7 @@ class AgentThread {
     loaded->config.rpc_stall_timeout = {};
     Agent agent(std::move(*loaded), arguments, out);
     status = agent.run();
+    out << agent.start_error() << std::flush;
   }
 
   PrintedText printed_;

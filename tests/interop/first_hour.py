@@ -441,7 +441,7 @@ def removed_socket_returns_and_removed_lock_admits_no_second_agent(stage):
         host.expect_output("starling members", "alive")
     expect_equal(os.stat(socket).st_mode, mode, "the mode of the new socket")
     os.remove(f"{host.data}/lock")
-    expect("in use by another node" in (done := host.run("starling agent -bootstrap")).stdout, str(done))
+    expect("in use by another node" in (done := host.run("starling agent -bootstrap")).stderr, str(done))
     host.stop()
     expect(not os.path.exists(socket), "the new socket outlives the agent")
 
@@ -473,7 +473,7 @@ def token_that_leads_only_to_its_own_host_needs_bootstrap(stage):
     first, second = connected_hosts(stage, 2)
     first.start("starling agent -bootstrap")
     line = f"STARLING_JOIN_TOKEN={first.run('starling token').stdout.strip()} starling agent"
-    expect("own address" in (done := second.run(line + " -advertise 10.0.0.1")).stdout, str(done))
+    expect("own address" in (done := second.run(line + " -advertise 10.0.0.1")).stderr, str(done))
     first.stop()
     shutil.rmtree(first.data)
     first.start(line + " -bootstrap")
