@@ -71,6 +71,12 @@ TEST_F(FileStores, KeepRecordsOverARestart) {
   EXPECT_EQ(files().size(), 1u);
 }
 
+TEST_F(FileStores, KeepOneWriterAfterTheLockFileIsRemoved) {
+  ASSERT_TRUE(reopen(options()).open);
+  ASSERT_TRUE(std::filesystem::remove(options().directory + "/lock"));
+  EXPECT_FALSE(FileStore(options()).open({}).open);
+}
+
 TEST_F(FileStores, HaveOneWriterAtATime) {
   ASSERT_TRUE(reopen(options()).open);
   FileStore::Options other = options();
