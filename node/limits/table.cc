@@ -116,7 +116,7 @@ std::span<const LimitRow> limit_table() {
        .policy = "Log lines of the engine are dropped",
        .counter = &LimitInputs::traces_lost},
       {.name = "query_filters",
-       .bound = "64 queries that await their filters",
+       .bound = "64 queries that await their filters; 131,072 regex steps per member",
        .policy = "The query is dropped"},
       {.name = "name_votes", .bound = "16 at once", .policy = "The vote waits for the next claim"},
       {.name = "path_requests", .bound = "16 at once", .policy = "The request is dropped"},

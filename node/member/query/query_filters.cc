@@ -32,7 +32,7 @@ void QueryFilters::add(const TagFilter& filter, const TagCompiler& compile) {
   by_tag_.push_back({std::string(filter.tag), std::move(*compiled)});
 }
 
-bool QueryFilters::accepts(std::string_view member, const Tags& tags) const {
+std::optional<bool> QueryFilters::accepts(std::string_view member, const Tags& tags) const {
   if (!error_.empty()) return false;
   switch (evaluate_filters(BytesList(as_bytes(raw_), count_), member)) {
     case FilterMatch::no:
@@ -47,7 +47,8 @@ bool QueryFilters::accepts(std::string_view member, const Tags& tags) const {
     const auto found = tags.find(tag);
     const std::string_view value = found == tags.end() ? std::string_view() : found->second;
     steps += expression.size * (value.size() + 1);
-    if (steps > steps_max || !expression.partial_match(value)) return false;
+    if (steps > steps_max) return std::nullopt;
+    if (!expression.partial_match(value)) return false;
   }
   return true;
 }

@@ -7,6 +7,7 @@
 // no match. Usable from any thread, but not concurrently.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,7 +25,8 @@ class QueryFilters {
 
   QueryFilters(const BytesList& filters, const TagCompiler& compile);
 
-  bool accepts(std::string_view member, const Tags& tags) const;
+  // Returns nullopt if the member takes more than steps_max steps.
+  std::optional<bool> accepts(std::string_view member, const Tags& tags) const;
   // Returns the error, in Serf's wording, if the filters are invalid; they then match no member.
   // Returns an empty string if they are valid.
   const std::string& error() const { return error_; }

@@ -275,7 +275,13 @@ void QueryManager::on_event(const events::QueryDone& event) {
 
 bool QueryManager::match_and_ack(const PendingQuery& pending, const std::string& member) {
   const std::optional<MemberView> row = members_.find(member);
-  if (!pending.filters->accepts(member, row ? decode_tags(row->tags) : Tags{})) return false;
+  const auto matches = pending.filters->accepts(member, row ? decode_tags(row->tags) : Tags{});
+  if (!matches.has_value()) {
+    context_.log.refused("limit:query_filters")
+        .warn("serf: Dropping query: its tag filters take too many steps: from={}; shorten them",
+              pending.query.from);
+  }
+  if (!matches.value_or(false)) return false;
   if ((pending.query.flags & Query::flag_ack) == 0) return true;
   context_.commands.send(commands::Acknowledge{.query = pending.query.number, .name = member}, {});
   return true;

@@ -75,7 +75,7 @@ bool regex_filters_accept(std::vector<std::string_view> names, std::vector<TagFi
   EXPECT_TRUE(count);
   const QueryFilters filters(BytesList(out.written(), *count), regex_tag_compiler());
   if (error != nullptr) *error = filters.error();
-  return filters.accepts("self", own);
+  return filters.accepts("self", own).value_or(false);
 }
 
 // Without limits, each of these would block the caller for a second or more, once or per value.

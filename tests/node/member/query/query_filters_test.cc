@@ -18,7 +18,7 @@ bool filters_accept(std::vector<std::string_view> names, std::vector<TagFilter> 
   EXPECT_TRUE(count);
   const QueryFilters filters(BytesList(out.written(), *count), compile_simple_expression);
   if (error != nullptr) *error = filters.error();
-  return filters.accepts("self", own);
+  return filters.accepts("self", own).value_or(false);
 }
 
 TEST(QueryFilters, ExpressionsAreNotAnchored) {

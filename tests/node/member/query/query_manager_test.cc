@@ -174,6 +174,17 @@ TEST(QueryManager, EvaluatesTagFiltersForEachHostedMember) {
   EXPECT_EQ(f.seen[1].name, "five");
 }
 
+TEST(QueryManager, TagFilterAboveTheStepLimitIsReported) {
+  const std::string value(450, 'x');
+  MemberFixture f("own", [&](EngineOptions& options) {
+    options.meta = *metadata_of({{"role", value}}, 5);
+  });
+  ASSERT_TRUE(f.run_until([&] { return f.mirror.size() == 1; }));
+  f.member().queries().send_query({.name = "load", .tags = {{"role", value}}}, {}, {});
+  EXPECT_TRUE(f.run_until([&] { return f.logged("too many steps") == 1; }));
+  EXPECT_TRUE(f.seen.empty());
+}
+
 TEST(QueryManager, RejectionErrorsMatchSerf) {
   QueryManagerFixture f;
   const auto large = f.ask({.name = "load", .payload = std::string(1000, 'x')});
