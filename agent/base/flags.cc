@@ -206,6 +206,10 @@ std::expected<std::vector<std::string>, FlagError> FlagSet::parse(
       return std::unexpected(FlagError{"flag provided but not defined: " + dashed});
     }
     if (!value && flag->boolean) {
+      const std::string next = at + 1 < arguments.size() ? arguments[at + 1] : "";
+      if (syntax == Syntax::exact && (next == "true" || next == "false"))
+        return std::unexpected(FlagError{"ambiguous value: write " + dashed + "=" + next +
+                                         ", or put -- before an argument"});
       value = "true";
     } else if (!value) {
       if (at + 1 >= arguments.size()) {

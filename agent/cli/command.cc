@@ -10,11 +10,13 @@
 #include <unistd.h>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <re2/re2.h>
 
 #include "agent/base/listen_socket.h"
 #include "agent/config/setup.h"
 #include "node/member/base/go_text.h"
+#include "node/member/mirror/tag_text.h"
 
 namespace starling::agent::cli {
 namespace {
@@ -150,8 +152,11 @@ std::expected<std::vector<std::string>, int> parse_flags(FlagSet& flags,
       flags.parse(arguments, console.as_serf ? FlagSet::Syntax::go : FlagSet::Syntax::exact);
   const std::optional<std::string> format = flags.value("format");
   // Parsing stops at an invalid flag, which may precede the one that selects the error's format.
-  console.json = format == "json" ||
-                 (format && !positional && std::ranges::count(arguments, "-format=json") > 0);
+  const auto spells_json = [&] {
+    return re2::RE2::PartialMatch(fmt::format(" {} ", fmt::join(arguments, " ")),
+                                  " --?format[= ]json ");
+  };
+  console.json = format == "json" || (format && !positional && spells_json());
   if (!positional) {
     const FlagError& error = positional.error();
     if (error.help_requested) {
@@ -175,9 +180,20 @@ std::expected<std::vector<std::string>, int> parse_flags(FlagSet& flags,
     if (const auto error = FormatFlag{*format}.validate())
       return std::unexpected(console.fail(*error));
   }
+  if (!console.as_serf && flags.given("rpc-addr") && flags.value("rpc-addr") == "")
+    return std::unexpected(
+        refuse("-rpc-addr is empty; omit it for the local agent", help, console));
   if (!console.as_serf && !positional->empty() && help.usage == name + " [options]")
     return std::unexpected(refuse(name + " takes no arguments", help, console));
   return std::move(*positional);
+}
+
+std::expected<Tags, std::string> parse_tag_filters(const std::vector<std::string>& pairs,
+                                                   const Console& console) {
+  auto tags = parse_tags(pairs);
+  if (tags && tags->size() < pairs.size() && !console.as_serf)
+    return std::unexpected("-tag repeats a key; separate its alternatives with '|'");
+  return tags;
 }
 
 std::optional<RpcClient> connect(const RpcFlags& rpc, Console& console) {

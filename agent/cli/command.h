@@ -180,4 +180,8 @@ std::vector<Command> all_commands();
 // Runs the program and returns its exit status. `arguments` excludes the program name.
 int run(std::span<const std::string> arguments, Console& console);
 
+// Parses the KEY=REGEXP values of -tag. A repeated key is an error, unless the program is `serf`.
+std::expected<Tags, std::string> parse_tag_filters(const std::vector<std::string>& pairs,
+                                                   const Console& console);
+
 }  // namespace starling::agent::cli

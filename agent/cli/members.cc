@@ -111,7 +111,7 @@ int run_members(std::span<const std::string> arguments, Console& console) {
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, members_help(), console);
   if (!positional) return positional.error();
-  auto tags = parse_tags(options.tag_pairs);
+  auto tags = parse_tag_filters(options.tag_pairs, console);
   if (!tags) {
     return console.fail("Error: " + tags.error());
   }

@@ -1,5 +1,7 @@
 #include <map>
 
+#include <re2/re2.h>
+
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/json_text.h"
@@ -28,8 +30,8 @@ struct QueryFlags {
     set.text({"format", "text|json", "Output format."}, format);
     set.list({"node", "name", "Query only this member. May be repeated."}, nodes);
     set.list({"tag", "key=regexp",
-              "Query only members that have this tag and whose tag value\n"
-              "contains a match. May be repeated."},
+              "Query only members whose whole tag value matches. A missing\n"
+              "tag counts as empty. May be repeated with other keys."},
              tag_pairs);
     set.duration({"timeout", "15s",
                   "Time to wait for responses. The default is the estimated\n"
@@ -94,14 +96,29 @@ class QueryTextPrinter {
   std::size_t acks_ = 0, responses_ = 0;
 };
 
+// Members search the value for a match. Those without RE2 refuse nested groups, so only an
+// outermost alternative gets a group.
+std::string anchored_expression(const std::string& expression) {
+  std::string outermost = expression;
+  re2::RE2::GlobalReplace(&outermost, R"(\\.|\[(\\.|[^\]])+\])", "");
+  re2::RE2::GlobalReplace(&outermost, R"(\([^()]*\))", "");
+  return outermost.contains('|') ? "^(?:" + expression + ")$" : "^" + expression + "$";
+}
+
 int run_query(std::span<const std::string> arguments, Console& console) {
   QueryFlags options;
   FlagSet flags = options.flags();
   const auto positional = parse_flags(flags, arguments, query_help(), console);
   if (!positional) return positional.error();
-  const auto tags = parse_tags(options.tag_pairs);
+  auto tags = parse_tag_filters(options.tag_pairs, console);
   if (!tags) {
     return console.fail("Error: " + tags.error());
+  }
+  for (auto& [key, expression] : *tags) {
+    if (console.as_serf) break;
+    if (expression.empty())
+      return console.fail("Error: -tag " + key + " is empty; '^$' selects the members without it");
+    expression = anchored_expression(expression);
   }
   if (positional->empty()) return refuse("A query name must be specified.", query_help(), console);
   if (positional->size() > 2) {

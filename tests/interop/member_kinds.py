@@ -73,7 +73,7 @@ class AgentMember(Agent):
 
     def query(self, tag, pattern):
         """Sends the query "whoami". Returns the names that acked, and the responses by name."""
-        acks, responses = acks_and_responses(self, "-timeout=1s", f"-tag={tag}={pattern}", "whoami")
+        acks, responses = acks_and_responses(self, "-timeout=1s", f"-tag={tag}={pattern}", "whoami", by="serf")
         return set(acks), {name: text.strip() for name, text in responses.items()}
 
     def kv(self, *words):

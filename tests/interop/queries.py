@@ -5,7 +5,7 @@ from harness import BOTH_WAYS, EACH_KIND, OTHER, check, expect, expect_equal
 
 @check(60, BOTH_WAYS)
 def query_filters_select_members(stage, originator, other):
-    """Tag regexes are unanchored, a missing tag counts as empty, and all filters must match."""
+    """Only starling's command anchors a regex, a missing tag counts as empty, and all filters must match."""
     one = stage.started(originator, "one", tags={"role": "web-front", "dc": "east"})
     two = stage.started(other, "two", join=[one], tags={"role": "db"})
     three = stage.started(other, "three", join=[one], tags={"role": "web-back", "dc": "west"})
@@ -20,7 +20,9 @@ def query_filters_select_members(stage, originator, other):
         (["-node=one", "-node=two", "-tag=role=web"], ["one"]),
         (["-tag=role=("], []),
     ]:
-        expect_responses(one, [*filters, "whoami"], names, names, f"query with {filters}", seconds=0.9)
+        expect_responses(one, [*filters, "whoami"], names, names, f"query with {filters}", seconds=0.9, by="serf")
+    for role, names in {"web": [], "web|db|back": ["two"], "web-(front|b)": ["one"], "[(]|eb.*|[)]": []}.items():
+        expect_responses(one, [f"-tag=role={role}", "whoami"], names, names, role, seconds=0.9, by="starling")
     expect_responses(one, ["-node=unknown", "whoami"], [], [], "query of an unknown name", seconds=0.9, by="serf")
 
 

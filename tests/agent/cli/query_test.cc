@@ -22,6 +22,11 @@ TEST(QueryCommand, RejectsInvalidArguments) {
   EXPECT_EQ(first_line({"-relay-factor=256", "load"}), "Relay factor must be between 0 and 255");
   EXPECT_EQ(first_line({"-relay-factor=-1", "load"}), "Relay factor must be between 0 and 255");
   EXPECT_EQ(first_line({"-tag=broken", "load"}), "Error: Invalid tag: 'broken'");
+  EXPECT_TRUE(first_line({"-tag=role=", "load"}).contains("role is empty"));
+  EXPECT_TRUE(first_line({"-tag=role=a", "-tag=role=b", "load"}).contains("repeats a key"));
+  EXPECT_TRUE(first_line({"load", "-no-ack", "false"}).contains("write -no-ack=false"));
+  EXPECT_TRUE(first_line({"load", "-rpc-addr="}).contains("-rpc-addr is empty"));
+  EXPECT_TRUE(first_line({"-bad", "-format", "json"}).starts_with(R"({"error")"));
   EXPECT_EQ(run_command(query_command(), {"-timeout=soon", "load"}, true).err,
             "invalid value \"soon\" for flag -timeout: parse error\n");
 }
