@@ -68,7 +68,7 @@ std::vector<std::string> read_object(const Json& object, std::string_view group,
     unknown.erase(item->second.key());
     const Json& value = *item->second;
     // An unset variable in a template must not start an unencrypted agent.
-    if (key.starts_with("join_token") && value == "")
+    if (key.starts_with("join_token") && (value == "" || value.is_null()))
       faults.errors.push_back(fmt::format("'{}' is empty", key));
     if (!value.is_null()) read_json(option, key_path_of(key), value, into.values, faults);
   }

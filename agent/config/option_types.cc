@@ -72,7 +72,7 @@ struct FileValue {
                            plain_type_name(go_type(value))));
     faults.errors.push_back(
         fmt::format("'{}' expected type '{}', got unconvertible type '{}', value: '{}'", where,
-                    expected, go_type(value), go_text(value)));
+                    expected, go_type(value), traits.secret ? "<hidden>" : go_text(value)));
   }
 };
 

@@ -1,6 +1,7 @@
 #include "agent/config/setup.h"
 
 #include <cstdlib>
+#include <filesystem>
 
 #include <unistd.h>
 
@@ -19,6 +20,16 @@ namespace {
 std::string environment_value(const char* name) {
   const char* const value = std::getenv(name);
   return value == nullptr ? "" : value;
+}
+
+// An agent for development must not join the cluster of the user's shell.
+bool has_token_variable(const Config& given) {
+  return !given.dev && std::getenv(join_token_variable) != nullptr;
+}
+
+std::string rpc_socket_in(const std::string& data_directory) {
+  std::error_code ignored;
+  return std::filesystem::absolute(data_directory, ignored) / "rpc";
 }
 
 // The first host has no token to save, so this empty file preserves its defaults.
@@ -45,10 +56,12 @@ std::expected<std::string, std::string> find_token(const Config& given,
     if (text && !text->empty()) return text;
     return std::unexpected("join_token_file: " + (text ? "the file is empty" : text.error()));
   }
-  if (const std::string text = environment_value(join_token_variable); !text.empty()) return text;
+  if (const std::string text = environment_value(join_token_variable);
+      !text.empty() && has_token_variable(given))
+    return text;
   if (has_saved) return io::read_text_file(saved);
   // A failed command substitution must not start an unencrypted cluster.
-  if (std::getenv(join_token_variable) == nullptr || given.bootstrap) return "";
+  if (!has_token_variable(given) || given.bootstrap) return "";
   return std::unexpected(std::string(join_token_variable) +
                          " is empty; set it to the output of 'starling token'");
 }
@@ -67,11 +80,14 @@ std::string default_data_directory() {
 }
 
 std::string private_rpc_socket() {
-  return default_data_directory() + "/rpc";
+  return rpc_socket_in(default_data_directory());
 }
 
 std::string setup_warning(const Config& config) {
   if (config.bootstrap || !config.join_token.empty()) {
+    if (config.rpc_addr == rpc_socket_in(config.data_dir) &&
+        config.rpc_addr != private_rpc_socket())
+      return "Commands reach this agent with -rpc-addr or SERF_RPC_ADDR=" + config.rpc_addr;
     if (!unix_path_of(config.rpc_addr).empty() || !config.rpc_auth.empty() ||
         !config.rpc_auth_file.empty())
       return "";
@@ -89,8 +105,7 @@ std::string setup_warning(const Config& config) {
 std::expected<Config, std::string> setup_defaults(const Config& given) {
   Config defaults;
   const bool requested = given.bootstrap || !given.join_token.empty() ||
-                         !given.join_token_file.empty() ||
-                         std::getenv(join_token_variable) != nullptr;
+                         !given.join_token_file.empty() || has_token_variable(given);
   defaults.data_dir =
       requested && given.data_dir.empty() ? default_data_directory() : given.data_dir;
   const auto text = find_token(given, defaults.data_dir);
@@ -104,7 +119,7 @@ std::expected<Config, std::string> setup_defaults(const Config& given) {
   }
   if (defaults.bootstrap || !text->empty()) {
     defaults.rejoin_after_leave = true;
-    if (defaults.data_dir == default_data_directory()) defaults.rpc_addr = private_rpc_socket();
+    defaults.rpc_addr = rpc_socket_in(defaults.data_dir);
   }
   if (requested && !given.encrypt_key.empty())
     return std::unexpected("-encrypt cannot be combined with -bootstrap or a join token");

@@ -67,7 +67,7 @@ def connected_hosts(stage, count):
 def dev_agent_serves_the_page_and_dns_offline(stage):
     [host] = connected_hosts(stage, 1)
     host.space.ip("link del eth0")
-    host.start("starling agent -dev -service web:80")
+    host.start("STARLING_JOIN_TOKEN=ignored starling agent -dev -service web:80")
     host.expect_output("curl -s --noproxy '*' 127.0.0.1:7380", "<html")
     host.expect_output("dig +short @127.0.0.1 -p 8600 web.service.starling", "127.0.0.1")
     expect("-bootstrap" in host.run("starling token").stderr, "an unencrypted agent does not explain its refusal")
@@ -143,7 +143,11 @@ def wrong_join_token_is_refused_without_being_printed(stage):
     expect(first.run("starling token -rpc-addr 127.0.0.1:7373").returncode == 1, "a restart has opened RPC")
     token = first.run("starling token").stdout.strip()
     (broken := stage.directory / "broken.json").write_text('{"join_token": "' + token)
+    (null := stage.directory / "null.json").write_text(json.dumps({"join_token": None}))
+    (listed := stage.directory / "list.json").write_text(json.dumps({"join_token": [token]}))
     for line in (
+        f"starling agent -config-file {null}",
+        f"starling agent -config-file {listed}",
         f"STARLING_JOIN_TOKEN={token[:-8]} starling agent",
         "STARLING_JOIN_TOKEN= starling agent",
         "starling agent -join-token-file=",
@@ -503,3 +507,11 @@ def read_only_files_reload_after_changes_that_they_could_not_save(stage):
         host.agent.send_signal(signal.SIGHUP)
         host.expect_output("starling members", f"alive  version={version}\n")
         host.expect_output("starling keys list", added)
+
+
+@check(30)
+def any_data_directory_keeps_the_token_from_local_users(stage):
+    [host] = connected_hosts(stage, 1)
+    host.environment["SERF_RPC_ADDR"] = f"{host.data}2/rpc"
+    host.start(f"starling agent -bootstrap -data-dir {host.data}2/")
+    expect(host.run("starling token -rpc-addr 127.0.0.1:7373").returncode == 1, "any user can get a token")
