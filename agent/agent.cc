@@ -88,6 +88,7 @@ bool Agent::read_files() {
   }
   files_ = std::move(*files);
   const io::StatePaths paths = state_paths(config_);
+  returns_as_founder_ = config_.bootstrap && io::file_exists(paths.snapshot);
   const auto notice = save_setup(config_, paths.keyring, files_.keyring);
   if (!notice) return failed(notice.error());
   if (!notice->empty()) out_.info(*notice);
@@ -222,6 +223,8 @@ void Agent::start_components(const EngineOptions& options) {
     if (servers_) servers_->on_event(event);
   };
   engine_->hooks().on_query = [this](SeenQuery query) { router_->on_query(std::move(query)); };
+  // The first host has no seed, but peers that have left may run again and dial it.
+  const bool discovers = !config_.discover.empty() || (returns_as_founder_ && earlier_.alive <= 1);
   node_ =
       std::make_unique<node::Node>(node::Node::Parts{.member = engine_->member(),
                                                      .options = config_,
@@ -229,7 +232,7 @@ void Agent::start_components(const EngineOptions& options) {
                                                      .storage = storage_.get(),
                                                      .earlier = earlier_,
                                                      .cell = config_.cell_serf ? "" : config_.cell,
-                                                     .discovers = !config_.discover.empty(),
+                                                     .discovers = discovers,
                                                      .seed = random_seed()});
   address_watch_.emplace(*node_, advertise_.address, [this] { exit_for_new_address(); });
   health_.emplace(*node_, EventLoop::now());

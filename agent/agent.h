@@ -100,6 +100,7 @@ class Agent {
   Config config_;
   std::vector<std::string> warnings_;
   std::string start_error_;
+  bool returns_as_founder_ = false;
 
   Signals signals_;
   EventLoop loop_;

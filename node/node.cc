@@ -88,7 +88,7 @@ void Node::start(member::JoinLoop::Options joins) {
     if (error.empty() && phase_ == Phase::starting) phase_ = Phase::serving;
     report(reached, error);
   };
-  if (search_ == Search::discovering) search_timeout_.after(discovery_time);
+  if (search_ == Search::discovering) search_timeout_.after(discovery_time + push_pull_time);
   fault_check_.after(fault_check_interval);
   member_.start_joins(std::move(joins));
 }

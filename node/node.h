@@ -80,7 +80,7 @@ class Node final : private member::Service {
     Storage* storage = nullptr;
     Recovered earlier = {};      // the host has also passed it to restore()
     std::string cell = {};       // see Snapshot::set_cell()
-    bool discovers = false;      // the host looks for peers itself, and passes them to join()
+    bool discovers = false;      // peers may appear without a seed, as through mDNS
     bool saves_cursors = false;  // without storage, the host may save Checkpoints::cursors()
     std::uint64_t seed = 0;
   };

@@ -515,3 +515,18 @@ def any_data_directory_keeps_the_token_from_local_users(stage):
     host.environment["SERF_RPC_ADDR"] = f"{host.data}2/rpc"
     host.start(f"starling agent -bootstrap -data-dir {host.data}2/")
     expect(host.run("starling token -rpc-addr 127.0.0.1:7373").returncode == 1, "any user can get a token")
+
+
+@check(60)
+def first_host_that_stopped_last_waits_for_its_peers(stage):
+    first, second = connected_hosts(stage, 2)
+    first.start("starling agent -bootstrap")
+    second.start(join := f"STARLING_JOIN_TOKEN={first.run('starling token').stdout.strip()} starling agent")
+    first.expect_output("starling members", "alive", 2)
+    second.stop()
+    first.stop()
+    first.start("starling agent -bootstrap")
+    lookup = "dig @127.0.0.1 -p 8600 web.service.starling"
+    expect("SERVFAIL" in (seen := first.run(lookup).stdout), seen)
+    second.start(join + " -service web:80")
+    first.expect_output(lookup, "10.0.0.2")

@@ -150,7 +150,7 @@ Instant JoinLoop::due(const Candidate& candidate) const {
   }
   const bool urgent =
       peers_.empty() || (is_seed ? candidate.missing : former_peers_.size() > peers_.size());
-  const Duration urgent_pause = is_seed && !candidate.first_contact
+  const Duration urgent_pause = is_seed && (!candidate.first_contact || !peers_.empty())
                                     ? missing_seed_interval(options_.retry_interval)
                                     : options_.retry_interval;
   const Duration pause =
