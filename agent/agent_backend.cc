@@ -242,12 +242,17 @@ void AgentBackend::change_tags(const TagsRequest& request, Done done) {
     const bool shared =
         defined->id.empty() && std::ranges::count(configured_services(parts_.config), defined->name,
                                                   &ServiceSpec::name) > 1;
+    // A deploy's own drain must not replace or end the operator's maintenance.
+    const auto end_drain = [&](const std::string& selector) {
+      const auto state = changed.find(maintenance_key(selector));
+      if (state != changed.end() && !state->second.starts_with("maintenance")) changed.erase(state);
+    };
+    end_drain(selectors[1]);
+    if (!shared) end_drain(selectors[0]);
     if (!wanted->up) {
-      changed[maintenance_key(selectors[shared ? 1 : 0])] = wanted->state;
+      changed.emplace(maintenance_key(selectors[shared ? 1 : 0]), wanted->state);
       continue;
     }
-    changed.erase(maintenance_key(selectors[1]));
-    if (!shared) changed.erase(maintenance_key(selectors[0]));
     if (!maintenance_state(changed, service).empty())
       return done({ErrorCode::invalid, key + " is in maintenance; use 'starling maintenance end'"});
   }

@@ -244,6 +244,8 @@ def maintenance_survives_a_deploy_a_reload_and_a_restart(stage, *drain):
         stage.wait("the check passes", lambda: (host.log().count("check is passing") == passes, host.log_tail()), 20)
         stage.hold("the maintenance", lambda: ((seen := states(host)) == {"web": "maintenance"}, seen), 0.5)
 
+    host.do("tags", "-set", "svc.web=80 draining")
+    expect_equal(host.cli("tags", "-set", "svc.web=80").returncode, 1, "the status of ending the deploy's drain")
     healthy.unlink()
     host.expect_logged("check is critical")
     healthy.touch()
