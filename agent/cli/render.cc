@@ -26,6 +26,8 @@ namespace {
 constexpr Duration render_poll_interval = std::chrono::milliseconds(500);
 // Delay before retrying a failed render if the instances have not changed.
 constexpr Duration retry_interval = std::chrono::seconds(30);
+// Keeps two writers of one file from reloading continuously.
+constexpr Duration output_repair_delay = std::chrono::seconds(5);
 
 struct RenderFlags {
   RpcFlags rpc;
@@ -132,11 +134,12 @@ std::expected<RenderInput, std::string> input_of(RpcClient& client, const Render
   return input;
 }
 
-// Renders and installs the file. Returns the error of the template, the file or a command.
+// Renders and installs the file. Returns its content after the commands, or an error.
 // `rendered` holds the instances of the last call, which an empty service keeps so that it does not
 // delay the others.
-std::expected<void, std::string> render_file(RenderFlags& options, const RenderInput& input,
-                                             ServedServices& rendered, const Console& console) {
+std::expected<std::string, std::string> render_file(RenderFlags& options, const RenderInput& input,
+                                                    ServedServices& rendered,
+                                                    const Console& console) {
   if (!input.incomplete.empty())
     return std::unexpected(input.incomplete + "; leaving " + options.file.path + " unchanged");
   ServedServices services = input.services;
@@ -160,11 +163,12 @@ std::expected<void, std::string> render_file(RenderFlags& options, const RenderI
   const auto swapped = swap_file(options.file, *content);
   options.file.reload_pending = !swapped;
   if (!swapped) return std::unexpected(swapped.error());
+  std::string installed = io::read_text_file(options.file.path).value_or("");
   if (*swapped == Swapped::yes) {
     console.out << "Rendered " << options.file.path << ":" << counts
                 << (input.stale ? " stale=true\n" : "\n") << std::flush;
   }
-  return {};
+  return installed;
 }
 
 // Prints each different error once. Returns false if it is interrupted first.
@@ -190,7 +194,7 @@ int follow(std::optional<RpcClient> client, RenderFlags options, const DebounceT
   Debouncer debouncer(times);
   std::optional<RenderInput> before;
   ServedServices last;
-  bool written = false;
+  std::optional<std::string> installed;  // the file after the last success
   Instant retry = Instant::max();
   for (;;) {
     const Instant began = EventLoop::now();
@@ -206,12 +210,14 @@ int follow(std::optional<RpcClient> client, RenderFlags options, const DebounceT
     const Instant seen = EventLoop::now();
     if (now != before) debouncer.changed(seen);
     before = std::move(*now);
+    if (installed && installed != io::read_text_file(options.file.path).value_or(""))
+      retry = std::min(retry, seen + output_repair_delay);
     if (debouncer.should_fire(seen) || seen >= retry ||
-        (written && !io::file_exists(options.file.path))) {
+        (installed && !io::file_exists(options.file.path))) {
       const auto rendered = render_file(options, *before, last, console);
       if (!rendered) console.errors() << rendered.error() << "\n" << std::flush;
-      written = rendered.has_value();
-      retry = written ? Instant::max() : EventLoop::now() + retry_interval;
+      installed = rendered ? std::optional(*rendered) : std::nullopt;
+      retry = rendered ? Instant::max() : EventLoop::now() + retry_interval;
     }
     // Poll less often when the request is slow, as in a large cluster.
     const Duration pause = std::max(render_poll_interval, 10 * (seen - began));

@@ -7,6 +7,7 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 
 #include "io/errno_text.h"
 #include "io/file.h"
@@ -44,6 +45,16 @@ std::expected<std::string, std::string> read_to_end(int descriptor, const std::s
     if (count < 0 && error != EINTR) return file_failure("read", path, error);
     if (text.size() > bytes_max) return file_failure("read", path, EFBIG);
   }
+}
+
+// With an ACL, the group bits of a mode are its mask, and not the access of the owning group.
+// Returns false if `from` has an ACL that could not be copied.
+bool copy_acl(const std::string& from, int descriptor) {
+  constexpr const char* name = "system.posix_acl_access";
+  std::array<char, 8192> acl;
+  const ssize_t size = getxattr(from.c_str(), name, acl.data(), acl.size());
+  if (size < 0) return errno != ERANGE;
+  return fsetxattr(descriptor, name, acl.data(), static_cast<std::size_t>(size), 0) == 0;
 }
 
 }  // namespace
@@ -103,9 +114,11 @@ File create_replacement(const std::string& temporary, const std::string& target,
   if (struct stat old{}; stat(target.c_str(), &old) == 0) {
     const bool same_group = fchown(file.descriptor(), old.st_uid, old.st_gid) == 0 ||
                             fchown(file.descriptor(), static_cast<uid_t>(-1), old.st_gid) == 0;
-    if ((mode & S_IRWXO) == 0 && (old.st_mode & S_IRWXO) != 0) old.st_mode = mode;
+    const bool hides_secret = (mode & S_IRWXO) == 0 && (old.st_mode & S_IRWXO) != 0;
+    if (hides_secret) old.st_mode = mode;
     // Another group gains no access.
-    mode = same_group ? old.st_mode & 07777 : (old.st_mode & 0707) | (old.st_mode & 7) << 3;
+    const bool same_access = same_group && (hides_secret || copy_acl(target, file.descriptor()));
+    mode = same_access ? old.st_mode & 07777 : (old.st_mode & 0707) | (old.st_mode & 7) << 3;
   }
   fchmod(file.descriptor(), mode);
   return file;

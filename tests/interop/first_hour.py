@@ -6,11 +6,12 @@ import shlex
 import shutil
 import signal
 import ssl
+import struct
 import subprocess
 import tempfile
 
 import consumers
-from harness import BINARIES, ROOT, Space, check, expect, expect_equal, new_key
+from harness import BINARIES, ROOT, Skip, Space, check, expect, expect_equal, new_key
 from member_kinds import BUILD
 from ordering_page import blocks
 from quick_starts import text_of, with_programs
@@ -532,3 +533,35 @@ def first_host_that_stopped_last_waits_for_its_peers(stage):
     expect("SERVFAIL" in (seen := first.run(lookup).stdout), seen)
     second.start(join + " -service web:80")
     first.expect_output(lookup, "10.0.0.2")
+
+
+@check(60)
+def render_keeps_an_acl_and_repairs_its_output(stage):
+    [host] = connected_hosts(stage, 1)
+    host.start("starling agent -dev -service web:80")
+    (template := stage.directory / "template").write_text("{{#instances}}{{port}}{{/instances}}")
+    (out := stage.directory / "out").touch()
+    entries = [(1, 6, -1), (2, 4, os.getuid()), (4, 0, -1), (16, 4, -1), (32, 0, -1)]  # tag, permissions, id
+    name, acl = "system.posix_acl_access", struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *e) for e in entries)
+    try:
+        os.setxattr(out, name, acl)
+    except OSError as error:
+        raise Skip(f"the file system has no ACLs: {error}") from None
+    line = f"starling render -service web -template {template} -out {out}"
+    stage.spawn(host.command(line), "render.log", env=host.environment)
+    stage.wait("the first output", lambda: ("Rendered" in (log := text_of(stage.directory / "render.log")), log), 20)
+    out.write_text("stale")
+    stage.wait("the repair", lambda: ((seen := out.read_text()) == "80", seen), 30)
+    expect_equal(os.getxattr(out, name), acl, "the ACL")
+
+
+@check(30)
+def render_repeats_a_failed_reload_in_a_read_only_directory(stage):
+    [host] = connected_hosts(stage, 1)
+    host.start("starling agent -dev -service web:80")
+    (stage.directory / "template").write_text("{{#instances}}{{port}}{{/instances}}")
+    render = "starling render -service web -template template -out ro/out -once -reload"
+    mounts = "mkdir ro; touch ro/out real; mount -o bind,ro ro ro; mount --bind real ro/out"
+    script = f"set -e; cd {stage.directory}; {mounts}; {render} false || {render} 'touch reloaded'"
+    done = host.run(f"unshare --mount sh -c {shlex.quote(script)}")
+    expect((stage.directory / "reloaded").exists(), str(done))

@@ -71,8 +71,12 @@ std::expected<Swapped, std::string> swap_file(const FileSwap& file, const std::s
     return std::unexpected(written ? "Check failed, " + path + result + *failure : *failure);
   }
   std::rename(backup.c_str(), unloaded.c_str());
-  if (const auto error = run_command(file.reload, file.command_time_max))
-    return std::unexpected("Reload failed: " + *error);
+  if (const auto error = run_command(file.reload, file.command_time_max)) {
+    // A read-only directory cannot hold the marker, so only a difference repeats the reload.
+    const bool restored = !kept && io::write_text_file(path, *old, new_file_mode);
+    return std::unexpected(
+        (restored ? "Reload failed, " + path + " restored: " : "Reload failed: ") + *error);
+  }
   unlink(unloaded.c_str());
   return Swapped::yes;
 }

@@ -27,7 +27,7 @@ enum class Swapped : std::uint8_t {
 };
 // Writes `content` to the file, then runs the check and reload commands. The error includes the end
 // of the failed command's output. After a failed check, the old content is restored. After a failed
-// reload, the new content stays and the next call reloads again.
+// reload, the next call reloads again; the new content stays unless the directory is read-only.
 std::expected<Swapped, std::string> swap_file(const FileSwap& file, const std::string& content);
 
 }  // namespace starling::agent
