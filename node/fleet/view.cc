@@ -355,6 +355,7 @@ void View::connect_feeds() {
     if (feed.current) request_outdated_rows(feed);
     const bool has_space_again = feed.refused && rows_->size() < topology_.options().rows_max;
     if (feed.channel && (has_space_again || std::ranges::count(servers, feed.server) == 0)) {
+      if (!directory && servers.empty()) drain(feed);
       disconnect(feed, {});
       feed.retry_at = now;
     }
@@ -509,6 +510,7 @@ void View::connect(Feed& feed, const Endpoint& server) {
   const FleetOptions& options = topology_.options();
   ++feed.attempts;
   feed.server = server;
+  draining_ = nullptr;
   feed.earlier_row_at = feed.row_at;
   outdated_.clear();
   feed.loaded &= !std::exchange(feed.refused, false);
@@ -528,6 +530,16 @@ void View::connect(Feed& feed, const Endpoint& server) {
   };
   feed.channel->send(
       encode_fields(options.directory ? std::vector<std::string>() : options.subscriptions));
+}
+
+// The last directory may have yet to retransmit its own leave, which no other one can report.
+void View::drain(Feed& feed) {
+  draining_ = std::move(feed.channel);
+  draining_->on_closed = [this] { draining_ = nullptr; };
+  draining_->on_message = [this, &feed](Bytes message) {
+    const auto row = read_message<FeedRow>(message);
+    if (row && row->status == MemberStatus::left) apply_row(feed, *row);
+  };
 }
 
 void View::disconnect(Feed& feed, Duration retry_delay) {

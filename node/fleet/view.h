@@ -127,6 +127,7 @@ class View {
   void on_backbone_member(const events::Member& event);
   void connect_feeds();
   void connect(Feed& feed, const Endpoint& server);
+  void drain(Feed& feed);
   void disconnect(Feed& feed, Duration retry_delay);
   void on_message(Feed& feed, Bytes message);
   void resume_feeds();
@@ -181,6 +182,7 @@ class View {
   std::map<std::string, Feed, std::less<>> feeds_;  // by cell; a subscriber's has the key ""
   std::map<std::string, std::string, std::less<>> bridge_cells_;
   std::deque<Feed*> waiting_;                                  // the paused feeds
+  std::shared_ptr<Channel> draining_;                          // see drain()
   std::size_t applied_rows_ = 0;                               // since resume_feeds()
   std::multimap<std::string, HiddenRow, std::less<>> hidden_;  // by name
   std::set<std::string> outdated_;  // on a subscriber, the rows to request again

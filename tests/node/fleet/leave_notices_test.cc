@@ -130,5 +130,14 @@ TEST_F(WholeFleetTest, CellWithoutEventsLeavesWithoutAnErrorAfterACrash) {
   EXPECT_TRUE(within(1min, [&] { return world.running_nodes().size() == 2; }));
 }
 
+TEST_F(WholeFleetTest, SubscriberLearnsOfTheLeaveOfItsLastDirectoryDespiteALoss) {
+  ASSERT_TRUE(form("Aabb"));
+  block([](std::size_t one, std::size_t other) { return one == 0 && other == 3; });
+  begin_exit(0, node::Exit::leave, [](const Error&) {});
+  ASSERT_TRUE(within(2s, [&] { return fleet_at(3).view.stale(); }));
+  world.links().heal_all();
+  EXPECT_TRUE(within(10s, [&] { return status_at(3, 0) == MemberStatus::left; }));
+}
+
 }  // namespace
 }  // namespace starling::fleet
