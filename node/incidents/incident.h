@@ -54,6 +54,9 @@ struct Incident {
   bool is_about_failed_hosts() const {
     return kind_named(kind) == Kind::host_down || kind_named(kind) == Kind::rack_down;
   }
+  bool is_about_paths() const {
+    return kind.ends_with("-lossy") || kind == "link-down" || kind == "paths";
+  }
   std::string_view severity() const { return is_critical() ? "critical" : "warning"; }
 
   bool valid() const;

@@ -13,6 +13,20 @@ auto same_as(const Incident& one) {
   };
 }
 
+// Near a threshold, the same degraded paths alternate between explanations.
+bool share_paths(const Incident& one, const Incident& other) {
+  return one.is_about_paths() && other.is_about_paths() &&
+         (one.subject == other.subject ||
+          std::ranges::find_first_of(one.members, other.members) != one.members.end());
+}
+
+// Returns true if `next` may describe the fault of `old`, as when part of a rack returns.
+bool succeeds(const Incident& next, const Incident& old) {
+  const bool was_down = old.is_about_failed_hosts() || kind_named(old.kind) == Kind::zone_down;
+  return next.kind != old.kind &&
+         (was_down ? next.is_about_failed_hosts() : share_paths(next, old));
+}
+
 template <class Entry>
 void add_newest(std::vector<Entry>& history, Entry entry) {
   if (history.size() == Report::history_max) history.pop_back();
@@ -20,6 +34,24 @@ void add_newest(std::vector<Entry>& history, Entry entry) {
 }
 
 }  // namespace
+
+// If no explanation lasts for its hold time, their times add up for one that blames nothing new.
+List::Finding List::begin(Incident incident, Duration hold,
+                          std::span<const Finding> earlier) const {
+  const Instant now = context_.host.now();
+  incident.started_us = context_.time().us;
+  const Finding unrelated{incident, now, now + hold};
+  Finding next = unrelated;
+  for (const Finding& old : earlier) {
+    if (!share_paths(incident, old.incident) || old.closes_at <= now) continue;
+    if (old.is_open(now)) return unrelated;
+    next.since = std::min(next.since, old.since);
+    if (kind_named(incident.kind) == Kind::paths ||
+        (old.incident.subject == incident.subject && !incident.is_critical()))
+      next.opens_at = next.since + hold;
+  }
+  return next;
+}
 
 void List::set(Source source, std::vector<Incident> findings, int patience, Duration hold_min) {
   if (findings.empty() && !findings_.contains(source)) return;
@@ -35,30 +67,30 @@ void List::set(Source source, std::vector<Incident> findings, int patience, Dura
              (old.incident.kind == incident.kind &&
               (old.incident.subject == many_subjects || incident.subject == many_subjects));
     });
-    Instant opens_at = now;
-    if (incident.started_us == 0) {
-      const bool is_new = known == earlier.end();
+    if (incident.started_us != 0) {
+      findings_[source].push_back({std::move(incident), now, now});
+    } else if (known != earlier.end()) {
+      incident.started_us = known->incident.started_us;
+      findings_[source].push_back({std::move(incident), known->since, known->opens_at});
+    } else {
       const Duration hold = info_of(kind_named(incident.kind)).hold *
                             (incident.is_about_failed_hosts() ? patience : 1);
-      opens_at = is_new ? now + std::max(hold, hold_min) : known->opens_at;
-      incident.started_us = is_new ? context_.time().us : known->incident.started_us;
+      findings_[source].push_back(begin(std::move(incident), std::max(hold, hold_min), earlier));
     }
-    findings_[source].push_back({std::move(incident), opens_at});
   }
-  // When part of a rack returns, or more of it fails, the old incident lasts until the new one
-  // opens.
+  // An incident lasts until its successor opens.
   for (const Finding& old : earlier) {
-    if (!findings_.contains(source) || !old.is_open(now) ||
-        !(old.incident.is_about_failed_hosts() || kind_named(old.incident.kind) == Kind::zone_down))
-      continue;
+    if (!findings_.contains(source) || !old.is_open(now)) continue;
     std::vector<Finding>& current = findings_[source];
     const auto heir = std::ranges::find_if(current, [&](const Finding& next) {
-      return next.opens_at > now && next.incident.is_about_failed_hosts() &&
-             next.incident.kind != old.incident.kind;
+      return next.opens_at > now && succeeds(next.incident, old.incident);
     });
-    if (heir != current.end() &&
-        std::ranges::none_of(current, same_as(old.incident), &Finding::incident))
-      current.push_back({old.incident, old.opens_at, std::min(old.closes_at, heir->opens_at)});
+    if (heir == current.end() ||
+        std::ranges::any_of(current, same_as(old.incident), &Finding::incident))
+      continue;
+    const Instant closes_at =
+        old.incident.is_about_paths() ? heir->opens_at : std::min(old.closes_at, heir->opens_at);
+    current.push_back({old.incident, old.since, old.opens_at, closes_at});
   }
   update();
 }

@@ -35,10 +35,12 @@ class List {
  private:
   struct Finding {
     Incident incident;
-    Instant opens_at, closes_at = Instant::max();
+    Instant since, opens_at, closes_at = Instant::max();
 
     bool is_open(Instant now) const { return opens_at <= now && now < closes_at; }
   };
+
+  Finding begin(Incident incident, Duration hold, std::span<const Finding> earlier) const;
 
   member::Context& context_;
   std::map<Source, std::vector<Finding>> findings_;  // combine() bounds each

@@ -57,5 +57,30 @@ TEST(IncidentList, IsNeverEmptyWhilePartOfARackReturns) {
   EXPECT_EQ(site.open_at(viewer).size(), 2u);
 }
 
+TEST(IncidentList, LinkBetweenLossyAndDownStaysListedUntilItHeals) {
+  RackedSite site(9);
+  site.lose(0.7, site.zone(0), site.zone(1));
+  site.lose(0.7, site.zone(1), site.zone(0));
+  std::size_t viewer = 0;
+  while (!site.zone(2)(viewer)) ++viewer;
+  const auto is_clear = [&] { return site.open_at(viewer).empty(); };
+  ASSERT_TRUE(site.within(30s, std::not_fn(is_clear)));
+  EXPECT_FALSE(site.within(2min, is_clear));
+  site.world.links().heal_all();
+  EXPECT_TRUE(site.within(15s, is_clear));
+}
+
+TEST(IncidentList, AlternatingExplanationsAreOneIncidentThatBlamesNoHost) {
+  RackedSite site(2);
+  for (int step = 0; step < 20; ++step) {
+    Incident finding = step % 2 == 0 ? make_incident(Kind::host_lossy, "a", "")
+                                     : make_incident(Kind::paths, "cluster", "");
+    finding.members = {"a"};
+    site.list_at(0).set(Source::host, {finding});
+    site.run_for(4s);
+    EXPECT_EQ(site.open_at(0), step < 3 ? Titles{} : Titles{"paths cluster"}) << step;
+  }
+}
+
 }  // namespace
 }  // namespace starling::incidents
