@@ -164,13 +164,15 @@ void EventRouter::note_liveness(const events::Member& event, MemberStatus before
 }
 
 void EventRouter::save_members(node::Cursors& changes) {
-  if (parts_.node.status().not_ready.empty() && member_checkpoint_->take_gap() &&
-      has_member_handlers_) {
-    parts_.log.info("agent: Members have changed during the restart; running the gap handlers");
-    handlers_.submit(
-        {.kind = HandlerEvent::Kind::gap, .missed = 1, .missed_kind = HandlerEvent::Kind::member});
+  const std::uint64_t missed =
+      parts_.node.status().not_ready.empty() ? member_checkpoint_->take_gap() : 0;
+  if (missed > 0 && has_member_handlers_) {
+    parts_.log.info("agent: Member events were missed at the restart; running the gap handlers");
+    handlers_.submit({.kind = HandlerEvent::Kind::gap,
+                      .missed = missed,
+                      .missed_kind = HandlerEvent::Kind::member});
   }
-  if (!pipeline_.holds_members()) member_checkpoint_->save(changes);
+  if (!pipeline_.holds_members()) member_checkpoint_->save(changes, delayed_.unrepeated_waits());
 }
 
 // After a graceful exit only sequenced events are repeated, so the other ids are needed only after
@@ -218,15 +220,9 @@ void EventRouter::save_handlers(Duration limit) {
   parts_.node.end_delivery();
   ordered_handlers_.hand_over();
   flush();
-  const std::size_t canceled = delayed_.cancel_all([this](std::string_view name) {
-    return name == parts_.config.node_name || parts_.node.member().context().host.hosts(name);
-  });
-  if (canceled > 0) {
+  delayed_.suspend();
+  if (const std::size_t canceled = delayed_.unrepeated_waits(); canceled > 0)
     parts_.log.warn("agent: Shutting down: canceling delayed handlers: count={}", canceled);
-    handlers_.submit({.kind = HandlerEvent::Kind::gap,
-                      .missed = canceled,
-                      .missed_kind = HandlerEvent::Kind::member});
-  }
   node::SavedFile& file = parts_.node.handlers_file;
   if (!file.enabled()) {
     if (const std::size_t left = handlers_.unstarted(); left > 0)
@@ -455,9 +451,16 @@ void EventRouter::publish(const HandlerEvent& event, bool coalesce) {
   if (!is_user || user_lines_.add()) log_received(event);
   for (const auto& [listener, takes_view] : listeners_) listener(event, coalesce);
   if (is_user) return handlers_.submit(event);
-  if (const std::size_t overflow = delayed_.on_delivered(event); overflow > 0) {
-    parts_.log.count_limit("delayed_handlers", {}, overflow);
+  // The agent's own leave begins no wait, or each restart would report a gap.
+  std::optional<HandlerEvent> of_peers;
+  if (parts_.node.is_leaving()) {
+    std::erase_if(of_peers.emplace(event).members, [this](const MemberInfo& member) {
+      return member.name == parts_.config.node_name ||
+             parts_.node.member().context().host.hosts(member.name);
+    });
   }
+  const std::size_t overflow = delayed_.on_delivered(of_peers ? *of_peers : event);
+  if (overflow > 0) parts_.log.count_limit("delayed_handlers", {}, overflow);
   handlers_.submit(event);
 }
 

@@ -29,12 +29,9 @@ DelayedEvents::~DelayedEvents() {
   loop_.cancel(timer_);
 }
 
-std::size_t DelayedEvents::cancel_all(const std::function<bool(std::string_view name)>& is_own) {
-  std::size_t lost = 0;
-  for (const auto& [key, wait] : waits_)
-    lost += key.rule.change != MemberEventKind::join && !is_own(key.name);
-  set_scripts({});
-  return lost;
+void DelayedEvents::suspend() {
+  rules_.clear();
+  loop_.cancel(std::exchange(timer_, 0));
 }
 
 void DelayedEvents::set_scripts(std::span<const EventScript> scripts) {
@@ -73,11 +70,13 @@ std::size_t DelayedEvents::on_delivered(const HandlerEvent& event) {
 void DelayedEvents::begin(const Rule& rule, Instant due, MemberInfo member) {
   due_.insert({.at = due, .rule = rule, .name = member.name});
   Key key{.name = member.name, .rule = rule};
+  unrepeated_waits_ += rule.change != MemberEventKind::join;
   waits_.insert_or_assign(std::move(key), Wait{.due = due, .member = std::move(member)});
 }
 
 DelayedEvents::Waits::iterator DelayedEvents::end(Waits::iterator wait) {
   due_.erase({.at = wait->second.due, .rule = wait->first.rule, .name = wait->first.name});
+  unrepeated_waits_ -= wait->first.rule.change != MemberEventKind::join;
   return waits_.erase(wait);
 }
 

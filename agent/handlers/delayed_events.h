@@ -48,11 +48,12 @@ class DelayedEvents {
   // because of `waits_max`.
   std::size_t on_delivered(const HandlerEvent& event);
 
-  // Cancels all waits, because the agent exits. Returns the number that its next run will not begin
-  // again: those for departures, unless the member `is_own`.
-  std::size_t cancel_all(const std::function<bool(std::string_view name)>& is_own);
+  // Begins and ends no further wait, because the agent exits.
+  void suspend();
 
   std::size_t waits() const { return waits_.size(); }
+  // Returns the number of waits that an exit would lose. The next run repeats only the joins.
+  std::size_t unrepeated_waits() const { return unrepeated_waits_; }
 
  private:
   struct Rule {
@@ -89,6 +90,7 @@ class DelayedEvents {
   std::set<Rule> rules_;
   Waits waits_;
   std::set<Due> due_;  // waits_, ordered by due time
+  std::size_t unrepeated_waits_ = 0;
   EventLoop::TimerId timer_ = 0;
 };
 

@@ -1,5 +1,6 @@
 #include "agent/handlers/member_checkpoint.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -9,7 +10,8 @@
 namespace starling::agent {
 namespace {
 
-constexpr const char *departed_key = "departed:", *handled_members_key = "members:";
+constexpr const char *departed_key = "departed:", *handled_members_key = "members:",
+                     *delayed_key = "delayed:";
 
 }  // namespace
 
@@ -22,6 +24,8 @@ MemberCheckpoint::MemberCheckpoint(const node::Checkpoints& checkpoints, node::S
     earlier_ = Handled{};
   }
   if (handled.size() == 2) earlier_ = Handled{handled[0], handled[1]};
+  const std::vector<std::uint64_t> delayed = checkpoints.saved(delayed_key)[""];
+  if (!delayed.empty()) earlier_delayed_ = delayed.front();
 }
 
 void MemberCheckpoint::on_member(std::string_view name, bool live) {
@@ -36,14 +40,16 @@ void MemberCheckpoint::on_remote_member(std::string_view name, bool live) {
   if (live ? remote_.insert(hash).second : remote_.erase(hash) > 0) on_member(name, live);
 }
 
-bool MemberCheckpoint::take_gap() {
-  return std::exchange(earlier_, std::nullopt).value_or(current_) != current_;
+std::uint64_t MemberCheckpoint::take_gap() {
+  const bool differs = std::exchange(earlier_, std::nullopt).value_or(current_) != current_;
+  return std::max<std::uint64_t>(std::exchange(earlier_delayed_, 0), differs);
 }
 
-void MemberCheckpoint::save(node::Cursors& changes) {
+void MemberCheckpoint::save(node::Cursors& changes, std::size_t delayed) {
   if (earlier_) return;
   saved_version_ = current_.version;
   changes[handled_members_key] = fmt::format("{} {}", current_.version, current_.checksum);
+  changes[delayed_key] = delayed > 0 ? std::to_string(delayed) : "";
 }
 
 }  // namespace starling::agent

@@ -3,7 +3,8 @@
 // A restarted agent reports each live member as joined, but no peer repeats the departures. The
 // checkpoints therefore have a checksum of the live members that the handlers know. A departure
 // that the handlers may not have yet is noted at once, for a crash. The checksum cannot tell a join
-// from a departure, so a join during the downtime counts too. Control thread only.
+// from a departure, so a join during the downtime counts too. So does each delayed handler that was
+// still waiting. Control thread only.
 #pragma once
 
 #include <optional>
@@ -23,11 +24,12 @@ class MemberCheckpoint {
   void on_member(std::string_view name, bool live);
   // Call for each event of a subscribed member, of which the handlers may not know.
   void on_remote_member(std::string_view name, bool live);
-  // Call once the member list is loaded. Returns true, at most once, if the handlers may have
-  // missed a departure.
-  bool take_gap();
-  // Adds the state to a checkpoint. Call only if the handlers' queues have all changes so far.
-  void save(node::Cursors& changes);
+  // Call once the member list is loaded. Returns the least number of events that the handlers may
+  // have missed, and 0 at each later call.
+  std::uint64_t take_gap();
+  // Adds the state to a checkpoint. Call only if the handlers' queues have all changes so far,
+  // apart from `delayed` ones that the next run would not repeat.
+  void save(node::Cursors& changes, std::size_t delayed);
 
  private:
   struct Handled {
@@ -39,6 +41,7 @@ class MemberCheckpoint {
   Handled current_{};
   std::uint64_t saved_version_ = 0;
   std::optional<Handled> earlier_;            // until take_gap()
+  std::uint64_t earlier_delayed_ = 0;         // likewise
   std::unordered_set<std::uint64_t> remote_;  // the name hashes of the live subscribed members
 };
 

@@ -26,9 +26,9 @@ def lines(agent, name):
     return path.read_text().splitlines() if path.exists() else []
 
 
-def restart(agent):
-    agent.signal(signal.SIGINT)
-    agent.expect_exit(0, 20)
+def restart(agent, sent=signal.SIGINT):
+    agent.signal(sent)
+    agent.expect_exit(0 if sent == signal.SIGINT else -sent, 20)
     agent.stage.wait(f"the address of {agent.name} is free", agent.address_free, 10)
     agent.start()
 
@@ -195,8 +195,8 @@ def event_that_equals_an_interrupted_one_runs(stage):
     expect_handled(agent, ["reload"] * 2)
 
 
-@check(90)
-def delayed_handler_that_a_restart_cancels_is_a_gap(stage):
+@check(90, cases={"graceful": (signal.SIGINT,), "crash": (signal.SIGKILL,)})
+def delayed_handler_that_a_restart_cancels_is_a_gap(stage, sent):
     """The agent's own leave does not count."""
     handlers = [
         "member-failed+1h,member-leave+1h=true",
@@ -208,7 +208,8 @@ def delayed_handler_that_a_restart_cancels_is_a_gap(stage):
     stage.expect_all_alive([seed, agent, victim])
     victim.kill()
     stage.wait("the failure is handled", lambda: (lines(agent, "got") == ["victim"], lines(agent, "got")), 30)
-    restart(agent)
+    time.sleep(2)  # until a checkpoint has passed the failure
+    restart(agent, sent)
     stage.wait("the gap is handled", lambda: (lines(agent, "gaps") == ["member 1"], lines(agent, "gaps")), 20)
 
 
