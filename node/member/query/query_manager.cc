@@ -135,6 +135,9 @@ QueryTicket QueryManager::send_query(QueryParams params, QueryCallbacks callback
                                  interval, params.end_delay};
   if (!open.nodes.empty() || members_.size() <= offered_cluster_members_max) {
     if (open.nodes.empty()) open.replied = CountedSet<NameHash>(members_.living());
+    if (open.nodes.empty() && !params.tags.empty())
+      open.filters.emplace(BytesList(query.filters, query.filter_count),
+                           context_.host.tag_compiler());
     open.offer =
         std::make_unique<Timer>(context_, [this, id = *ticket] { offer_to_silent_members(id); });
     open.offer->after(open.nodes.size() == 1 ? Duration::zero() : 2 * interval);
@@ -142,20 +145,41 @@ QueryTicket QueryManager::send_query(QueryParams params, QueryCallbacks callback
   return *ticket;
 }
 
+bool QueryManager::is_silent(const Open& query, const MemberView& member) const {
+  return is_live_status(member.status) && speaks_extensions(member.versions) &&
+         member.name != options_.own_name && !query.replied.contains(hash_name(member.name)) &&
+         !context_.host.hosts(member.name);
+}
+
+bool QueryManager::find_silent_targets(Open& query) const {
+  // The listed tags can be outdated, so they decide only if too many members are silent.
+  const bool by_tags = members_.living() > query.replied.size() + query_offers_max;
+  if (by_tags && !query.filters) return false;
+  const auto collect = [&](const MemberView& member) {
+    if (is_silent(query, member) &&
+        (!by_tags || query.filters->accepts(member.name, decode_tags(member.tags)).value_or(false)))
+      query.silent.push_back(member.endpoint);
+  };
+  const Instant until = context_.host.now() + filter_time_max;
+  for (std::size_t row = 0; row < MembersMirror::rows_per_poll; ++row) {
+    if (!members_.visit_more(query.offer_walk, 1, collect) ||
+        query.silent.size() > query_offers_max)
+      return false;
+    if (by_tags && context_.host.now() >= until) break;
+  }
+  return true;
+}
+
 void QueryManager::offer_to_silent_members(QueryTicket ticket) {
   Open& query = open_.at(ticket);
-  const auto offer = [&](const MemberView& member) {
-    if (is_live_status(member.status) && speaks_extensions(member.versions) &&
-        member.name != options_.own_name && !query.replied.contains(hash_name(member.name)) &&
-        !context_.host.hosts(member.name))
-      context_.commands.send_best_effort(commands::OfferQuery{ticket, member.endpoint});
-  };
+  if (query.nodes.empty() && find_silent_targets(query)) return query.offer->after({});
+  if (query.silent.size() > query_offers_max) query.silent.clear();
   for (const std::string& name : query.nodes) {
-    if (const std::optional<MemberView> member = members_.find(name)) offer(*member);
+    const std::optional<MemberView> member = members_.find(name);
+    if (member && is_silent(query, *member)) query.silent.push_back(member->endpoint);
   }
-  if (query.nodes.empty() && members_.living() <= query.replied.size() + query_offers_max &&
-      members_.visit_more(query.offer_walk, MembersMirror::rows_per_poll, offer))
-    return query.offer->after({});
+  for (const Endpoint& to : std::exchange(query.silent, {}))
+    context_.commands.send_best_effort(commands::OfferQuery{ticket, to});
   query.offer_walk = {};
   if (++query.offer_rounds < query_offer_rounds) return query.offer->after(query.offer_interval);
   query.offer = nullptr;

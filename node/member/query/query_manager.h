@@ -149,8 +149,13 @@ class QueryManager {
     std::uint32_t offer_rounds = 0;
     MembersMirror::Walk offer_walk = {};
     CountedSet<NameHash> replied = {};
+    std::optional<QueryFilters> filters = {};  // if it has tag filters and names no members
+    std::vector<Endpoint> silent = {};         // the targets that `offer_walk` has found
   };
   void offer_to_silent_members(QueryTicket ticket);
+  bool is_silent(const Open& query, const MemberView& member) const;
+  // Continues the search for the targets of a query that names none. Returns false at its end.
+  bool find_silent_targets(Open& query) const;
   PendingResponses awaited_by(const QueryParams& params) const;
   void record_reply(QueryTicket ticket, Open& query, PendingResponses::Kind& awaited,
                     std::string_view from);

@@ -290,6 +290,25 @@ TEST(QueryManager, MissedQueryIsOfferedToTheLastMemberOfALongList) {
   EXPECT_TRUE(f.run_until([&] { return !peer.seen.empty(); }, 1s));
 }
 
+TEST(QueryManager, MissedQueryIsOfferedAlthoughItsTagFilterExcludesMostMembers) {
+  QueryManagerFixture f;
+  MemberFixture peer("peer", [](EngineOptions& options) {
+    options.meta = *metadata_of({{"role", "web"}}, 5);
+  });
+  ASSERT_EQ(peer.join(f), "");
+  f.run_for(5s);
+  const Versions versions = f.mirror.find("peer")->versions;
+  for (int i = 0; i < 1000; ++i) {
+    const std::string name = "other" + std::to_string(i);
+    f.mirror.apply({.status = MemberStatus::alive, .versions = versions, .name = name});
+  }
+  f.world.links().close(f.node, peer.node);
+  f.ask({.name = "load", .tags = {{"role", "web"}}, .want_acks = true});
+  f.run_for(1200ms);  // gossip and the first offer are lost
+  f.world.links().open_again(f.node, peer.node);
+  EXPECT_TRUE(f.run_until([&] { return !peer.seen.empty(); }, 1s));
+}
+
 TEST(QueryManager, EndFollowsTheLastReplyBy200MillisecondsByDefault) {
   QueryManagerFixture f;
   const auto delay_of = [&](const QueryParams& params) {
