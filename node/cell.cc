@@ -289,7 +289,7 @@ void Cell::on_placement(const fleet::Placement& placement, const Endpoint& seed)
 member::Handover Cell::finish(member::Handover cell) {
   using enum member::Handover;
   member::Member* const engine = fleet.topology.backbone();
-  if (engine == nullptr || cell == acked || cell == unacked ||
+  if (engine == nullptr || cell == acked || cell >= unacked ||
       (!fleet.topology.knows_other_cells() && !engine->has_unlisted_peers()))
     return cell;
   const member::Handover peers = engine->without_ack();

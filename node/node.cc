@@ -355,6 +355,7 @@ void Node::end(const char* obstacle, member::Handover handover) {
           : expects_peers();
   const char* const cause = obstacle != nullptr        ? obstacle
                             : handover == unacked      ? unacknowledged
+                            : handover == refused      ? "the KV stores of its peers are full"
                             : handover == peers_failed ? "its peers have failed, or it is cut off"
                             : handover == no_peer && misses_cluster
                                 ? "it has not joined its cluster"

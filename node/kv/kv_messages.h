@@ -68,12 +68,17 @@ struct MapInvitation : MapSummary {
   static constexpr const char* label = "invitation";
 };
 
-// The sender stays, and has each entry of the invitation's sender or a later one.
+// The sender stays, and has each entry of the invitation's sender or a later one, unless it is
+// `full`.
 struct MapTaken {
   std::uint32_t token = 0;
+  bool full = false;  // it has refused some of them
 
   static constexpr const char* label = "taken";
-  static void fields(auto& self, auto&& field) { field("token", self.token); }
+  static void fields(auto& self, auto&& field) {
+    field("token", self.token);
+    field("full", self.full);
+  }
 };
 
 struct KvMessage {

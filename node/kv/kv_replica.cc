@@ -500,10 +500,13 @@ Duration KvReplica::pause_after_request() {
 
 bool KvReplica::offer(Instant now) {
   advance(now);
-  if (!departure_)
-    departure_ = Departure{.token = 1 + rng_.below(UINT32_MAX), .taken = map_.total() == 0};
-  if (!departure_->taken) send({}, {MapOffer{summary(departure_->token)}});
-  return departure_->taken;
+  if (!departure_) {
+    departure_ = Departure{.token = 1 + rng_.below(UINT32_MAX),
+                           .custody = map_.total() == 0 ? Custody::taken : Custody::offered};
+  }
+  if (departure_->custody == Custody::taken) return true;
+  send({}, {MapOffer{summary(departure_->token)}});
+  return false;
 }
 
 MapSummary KvReplica::summary(std::uint32_t token) const {
@@ -560,8 +563,8 @@ void KvReplica::apply(const ReplyTo& from, const MapOffer& offer, Time time) {
 
 void KvReplica::apply(const ReplyTo& from, const MapState& state, Time time) {
   if (departure_ && state.token == departure_->token) {
-    departure_->taken |= state.total == map_.total();
-    if (departure_->taken || time.now < departure_->invited_until) return;
+    if (state.total == map_.total()) departure_->custody = Custody::taken;
+    if (departure_->custody == Custody::taken || time.now < departure_->invited_until) return;
     departure_->invited_until = time.now + stall_time() / 2;
     return void(send(from, {MapInvitation{summary(state.token)}}));
   }
@@ -578,7 +581,9 @@ void KvReplica::apply(const ReplyTo& from, const MapInvitation& invitation, Time
 }
 
 void KvReplica::apply(const ReplyTo&, const MapTaken& taken, Time) {
-  if (departure_ && taken.token == departure_->token) departure_->taken = true;
+  if (!departure_ || taken.token != departure_->token) return;
+  departure_->custody =
+      std::max(departure_->custody, taken.full ? Custody::refused : Custody::taken);
 }
 
 void KvReplica::apply(const ReplyTo& from, const PullStep& step, Time time) {
@@ -694,14 +699,14 @@ void KvReplica::on_pulled(const Source& source, Time time) {
   } else if (!source.invited) {
     send(source.peer, {MapInvitation{summary()}});
   }
-  if (rejected_ == source.rejected_before) {
-    if (source.invited && theirs.token != 0 && !departure_)
-      send(source.peer, {MapTaken{theirs.token}});
-    if (theirs.history != HistoryId::none &&
-        (history_ == HistoryId::none || theirs.history < history_)) {
-      history_ = theirs.history;
-      unsaved_ = true;
-    }
+  const bool has_all = rejected_ == source.rejected_before;
+  const bool full = counters_.entries_refused > source.before.entries_refused;
+  if ((has_all || full) && source.invited && theirs.token != 0 && !departure_)
+    send(source.peer, {MapTaken{theirs.token, full}});
+  if (has_all && theirs.history != HistoryId::none &&
+      (history_ == HistoryId::none || theirs.history < history_)) {
+    history_ = theirs.history;
+    unsaved_ = true;
   }
   if (!loading_) return;
   // Unless the peers and the wall clock agree on the time, the entries may be right.

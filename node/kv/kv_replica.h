@@ -132,6 +132,8 @@ class KvReplica {
   // Compares once with a peer, unless a staying peer has all entries that the replica held at the
   // first call. Returns true in that case. No write may follow the first call.
   bool offer(Instant now);
+  // Returns true if the only peers that have pulled since then were full.
+  bool offer_was_refused() const { return departure_ && departure_->custody == Custody::refused; }
 
   // Whether the file should be rewritten: after a change, and periodically, so that its age shows
   // how long the replica was offline.
@@ -268,9 +270,10 @@ class KvReplica {
   bool broadcast_failed_ = false;              // since the replica was last equal to a peer
   std::size_t broadcasts_ = 0;                 // not yet completed
 
+  enum class Custody : std::uint8_t { offered, refused, taken };  // it only advances
   struct Departure {
     std::uint32_t token = 0;
-    bool taken = false;
+    Custody custody = Custody::offered;
     Instant invited_until{};  // the peers would share the rate limit, so one pulls at a time
   };
   std::optional<Departure> departure_;

@@ -248,8 +248,9 @@ void Member::finish_events(std::function<void(Handover)> done) {
       return done(std::max(logs, data));
     }
     // Only logs are known to have the data, and a restarted member would not load it from them.
-    on_custody_ = [=](Handover custody) {
-      done(custody == Handover::acked ? logs : std::max(logs, data));
+    on_custody_ = [=, this](Handover custody) {
+      const bool refused = std::ranges::count(services_, Handover::refused, &Service::handover) > 0;
+      done(custody == Handover::acked ? logs : refused ? Handover::refused : std::max(logs, data));
     };
     next_offer_.after({});
   });

@@ -46,6 +46,7 @@ enum class Handover : std::uint8_t {
   no_peer,       // no starling peer was there to receive some, and none is listed as failed
   peers_failed,  // likewise, but this member may be cut off from its peers
   unacked,       // live peers have not acked them within the broadcast timeout
+  refused,       // the peers that have responded have no space for them
 };
 
 // An optional protocol on top of a Member; see node/member/services/. Member refers to no

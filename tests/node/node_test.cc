@@ -512,6 +512,18 @@ TEST(NodeLifecycle, PeerThatOnlyStopsDoesNotExcuseALeave) {
   EXPECT_EQ(cluster.exit(0).code, ErrorCode::timeout);
 }
 
+TEST(NodeLifecycle, StopReportsAWriteThatAFullPeerHasRefused) {
+  NodeCluster cluster;
+  const NodeHost& full = cluster.start(0, {.options = {.kv_keys_max = 1}});
+  NodeHost& writer = cluster.start(1);
+  ASSERT_TRUE(cluster.all_ready());
+  for (const char* key : {"a", "b", "c"}) ASSERT_TRUE(writer.store->write({.key = key}));
+  const Error error = cluster.exit(1, Exit::stop);
+  EXPECT_EQ(keys_of(full), 2U);  // remote writes may fill twice the limit
+  EXPECT_NE(error.text.find("the KV stores of its peers are full"), std::string::npos)
+      << error.text;
+}
+
 TEST(NodeLifecycle, LeaveSucceedsAlthoughTheStoreNeverStopsChanging) {
   NodeCluster cluster;
   cluster.world.links().add_rule(0, {.delay = [](sim::NodeId, sim::NodeId) { return 60ms; }});

@@ -154,6 +154,7 @@ void KvService::on_search(ClusterSearch) {
 Handover KvService::handover() const {
   const bool unshared = replica_.has_unshared_writes();
   if (!unshared && !replica_.has_unconfirmed_writes()) return Handover::acked;
+  if (replica_.offer_was_refused()) return Handover::refused;
   if (unshared && context_.fleet != nullptr &&
       context_.fleet->without_remote_ack() == Handover::unacked)
     return Handover::unacked;

@@ -59,7 +59,8 @@ TEST(FieldsJson, DirectMessageShowsItsContent) {
                    ExtensionMessage{.body = DirectMessageFrame{.content = as_bytes(content)}}));
     return datagram_message_json(as_bytes(message)).json["content"].dump();
   };
-  EXPECT_EQ(content_of("\24\0\0\0\7"sv), R"({"bytes":5,"message":"kv","kind":"taken","token":7})");
+  EXPECT_EQ(content_of("\24\0\0\0\7\0"sv),
+            R"({"bytes":6,"message":"kv","kind":"taken","token":7,"full":false})");
   EXPECT_EQ(content_of("\24"), R"({"bytes":1,"hex":"14"})");
 }
 
