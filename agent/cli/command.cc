@@ -16,6 +16,7 @@
 #include "agent/base/listen_socket.h"
 #include "agent/config/setup.h"
 #include "node/member/base/go_text.h"
+#include "node/member/base/tag_expression.h"
 #include "node/member/mirror/tag_text.h"
 
 namespace starling::agent::cli {
@@ -194,6 +195,24 @@ std::expected<Tags, std::string> parse_tag_filters(const std::vector<std::string
   if (tags && tags->size() < pairs.size() && !console.as_serf)
     return std::unexpected("-tag repeats a key; separate its alternatives with '|'");
   return tags;
+}
+
+// Members without RE2 refuse nested groups, so each alternative that they accept has its own
+// anchors.
+std::expected<std::string, std::string> anchored_expression(const std::string& expression) {
+  if (const re2::RE2 compiled(expression, re2::RE2::Quiet); !compiled.ok()) {
+    return std::unexpected(fmt::format("invalid regular expression {}: {}",
+                                       member::go_quote(expression), compiled.error()));
+  }
+  std::string anchored, alternative;
+  for (const char character : expression + '|') {
+    if (character == '|' && member::compile_simple_expression(alternative)) {
+      anchored += "|^" + std::exchange(alternative, {}) + "$";
+    } else {
+      alternative += character;
+    }
+  }
+  return alternative.empty() ? anchored.substr(1) : "^(?:" + expression + ")$";
 }
 
 std::optional<RpcClient> connect(const RpcFlags& rpc, Console& console) {

@@ -183,5 +183,8 @@ int run(std::span<const std::string> arguments, Console& console);
 // Parses the KEY=REGEXP values of -tag. A repeated key is an error, unless the program is `serf`.
 std::expected<Tags, std::string> parse_tag_filters(const std::vector<std::string>& pairs,
                                                    const Console& console);
+// Returns an expression that finds a match only if `expression` matches the whole text. Fails if
+// `expression` is invalid, because anchors would make a pattern such as "*" match everything.
+std::expected<std::string, std::string> anchored_expression(const std::string& expression);
 
 }  // namespace starling::agent::cli

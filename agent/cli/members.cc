@@ -119,6 +119,16 @@ int run_members(std::span<const std::string> arguments, Console& console) {
     console.errors() << "Deprecation warning: 'Role' has been replaced with 'Tags'\n";
     (*tags)["role"] = options.role;
   }
+  std::vector<std::string*> expressions{&options.name, &options.status};
+  for (auto& [key, expression] : *tags) expressions.push_back(&expression);
+  for (std::string* const expression : expressions) {
+    if (console.as_serf) break;
+    const auto anchored = anchored_expression(*expression);
+    if (!anchored) return console.fail("Error: " + anchored.error());
+    // As in Serf, the agent anchors only the start of the first alternative and the end of the
+    // last.
+    if (expression->contains('|')) *expression = *anchored;
+  }
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   const MembersFilteredRequest filter{.name = options.name,

@@ -1,7 +1,5 @@
 #include <map>
 
-#include <re2/re2.h>
-
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/json_text.h"
@@ -96,15 +94,6 @@ class QueryTextPrinter {
   std::size_t acks_ = 0, responses_ = 0;
 };
 
-// Members search the value for a match. Those without RE2 refuse nested groups, so only an
-// outermost alternative gets a group.
-std::string anchored_expression(const std::string& expression) {
-  std::string outermost = expression;
-  re2::RE2::GlobalReplace(&outermost, R"(\\.|\[(\\.|[^\]])+\])", "");
-  re2::RE2::GlobalReplace(&outermost, R"(\([^()]*\))", "");
-  return outermost.contains('|') ? "^(?:" + expression + ")$" : "^" + expression + "$";
-}
-
 int run_query(std::span<const std::string> arguments, Console& console) {
   QueryFlags options;
   FlagSet flags = options.flags();
@@ -118,7 +107,9 @@ int run_query(std::span<const std::string> arguments, Console& console) {
     if (console.as_serf) break;
     if (expression.empty())
       return console.fail("Error: -tag " + key + " is empty; '^$' selects the members without it");
-    expression = anchored_expression(expression);
+    const auto anchored = anchored_expression(expression);
+    if (!anchored) return console.fail("Error: " + anchored.error());
+    expression = *anchored;
   }
   if (positional->empty()) return refuse("A query name must be specified.", query_help(), console);
   if (positional->size() > 2) {

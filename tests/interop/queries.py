@@ -23,6 +23,8 @@ def query_filters_select_members(stage, originator, other):
         expect_responses(one, [*filters, "whoami"], names, names, f"query with {filters}", seconds=0.9, by="serf")
     for role, names in {"web": [], "web|db|back": ["two"], "web-(front|b)": ["one"], "[(]|eb.*|[)]": []}.items():
         expect_responses(one, [f"-tag=role={role}", "whoami"], names, names, role, seconds=0.9, by="starling")
+    listed = one.do("members", "-tag=role=web|db|back", by="starling")
+    expect_equal([line.split()[0] for line in listed.splitlines()], ["two"], "members with a whole alternative")
     expect_responses(one, ["-node=unknown", "whoami"], [], [], "query of an unknown name", seconds=0.9, by="serf")
 
 

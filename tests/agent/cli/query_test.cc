@@ -10,6 +10,12 @@ TEST(QueryCommand, MatchesSerfRecording) {
   expect_as_recorded("cli:query_internal", query_command());
 }
 
+TEST(AnchoredExpression, AddsNoGroupToTheSubsetOfAllMembers) {
+  EXPECT_EQ(anchored_expression("(web|api)-1|db"), "^(web|api)-1$|^db$");
+  EXPECT_EQ(anchored_expression(R"([|]|a\||)"), R"(^[|]$|^a\|$|^$)");
+  EXPECT_EQ(anchored_expression("a|(?i)b|c"), "^(?:a|(?i)b|c)$");
+}
+
 TEST(QueryCommand, RejectsInvalidArguments) {
   const auto first_line = [](const std::vector<std::string>& arguments) {
     const Outcome outcome = run_command(query_command(), arguments);
@@ -23,6 +29,7 @@ TEST(QueryCommand, RejectsInvalidArguments) {
   EXPECT_EQ(first_line({"-relay-factor=-1", "load"}), "Relay factor must be between 0 and 255");
   EXPECT_EQ(first_line({"-tag=broken", "load"}), "Error: Invalid tag: 'broken'");
   EXPECT_TRUE(first_line({"-tag=role=", "load"}).contains("role is empty"));
+  EXPECT_TRUE(first_line({"-tag=role=*", "load"}).contains("invalid regular expression"));
   EXPECT_TRUE(first_line({"-tag=role=a", "-tag=role=b", "load"}).contains("repeats a key"));
   EXPECT_TRUE(first_line({"load", "-no-ack", "false"}).contains("write -no-ack=false"));
   EXPECT_TRUE(first_line({"load", "-rpc-addr="}).contains("-rpc-addr is empty"));
