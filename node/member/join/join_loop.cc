@@ -141,6 +141,12 @@ void JoinLoop::back_off(Candidate& candidate) {
   candidate.jitter = 0.5 + rng_.uniform() / 2;
 }
 
+// A restarted seed waits only this long for the members of its cluster.
+Duration JoinLoop::seed_pause_max(const Candidate& seed) const {
+  const bool is_new = seed.first_contact && peers_.empty() && options_.earlier.empty();
+  return is_new ? options_.retry_interval : missing_seed_interval(options_.retry_interval);
+}
+
 Instant JoinLoop::due(const Candidate& candidate) const {
   const bool is_seed = candidate.endpoint.address.empty();
   if (candidate.first_contact && (!is_seed || candidate.pause == Duration::zero())) return {};
@@ -150,9 +156,7 @@ Instant JoinLoop::due(const Candidate& candidate) const {
   }
   const bool urgent =
       peers_.empty() || (is_seed ? candidate.missing : former_peers_.size() > peers_.size());
-  const Duration urgent_pause = is_seed && (!candidate.first_contact || !peers_.empty())
-                                    ? missing_seed_interval(options_.retry_interval)
-                                    : options_.retry_interval;
+  const Duration urgent_pause = is_seed ? seed_pause_max(candidate) : options_.retry_interval;
   const Duration pause =
       std::min(candidate.pause, urgent ? urgent_pause : partition_check_interval);
   double scale = std::max(
@@ -247,7 +251,7 @@ void JoinLoop::on_retry_result(std::size_t reached, const Error& error) {
     return options_.on_exhausted();
   }
   const Duration pause = options_.auto_rejoin
-                             ? std::min(seeds_.front().pause, options_.retry_interval)
+                             ? std::min(seeds_.front().pause, seed_pause_max(seeds_.front()))
                              : options_.retry_interval;
   context_.log.warn("agent: Join failed: {}, retrying in {}", error.text, format_duration(pause));
 }

@@ -5,7 +5,7 @@
 // which restarts when its last live member departs, and when this member loses its last peer.
 //
 //   candidate                                        longest pause
-//   a seed that has lost its live members            missing_seed_interval()
+//   a seed, unless this member never had a peer      missing_seed_interval()
 //   any other, while this member has no peer         retry_interval
 //   former peers, if they outnumber the live peers   retry_interval, one of them at a time
 //   otherwise                                        five minutes
@@ -98,6 +98,7 @@ class JoinLoop {
   void remove_peer(const Endpoint& at);
   void restart(Candidate& candidate);
   void back_off(Candidate& candidate);
+  Duration seed_pause_max(const Candidate& seed) const;
   Instant due(const Candidate& candidate) const;
   void step();
   void step_former_peers(Instant now);

@@ -43,6 +43,16 @@ TEST_F(JoinLoopTest, GivesUpAfterTheIntervalsOfRetryMax) {
   EXPECT_TRUE(run_until([&] { return exhausted; }, 2s));
 }
 
+TEST_F(JoinLoopTest, RestartedMemberDialsItsSeedEveryTenSeconds) {
+  start({.retry_join = {"n009"}, .earlier = {{.name = "gone", .endpoint = dead()}}});
+  run_for(2min);
+  for (int round = 0; round < 10; ++round) {
+    lines.clear();
+    run_for(10s);
+    EXPECT_GE(logged("Joining cluster"), 1U) << round;
+  }
+}
+
 TEST_F(JoinLoopTest, WithoutAutoRejoinMakesSerfsAttempts) {
   start({.retry_join = {"n009"}, .retries_max = 2, .auto_rejoin = false});
   run_for(10min);
