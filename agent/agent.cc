@@ -358,6 +358,7 @@ bool Agent::start_rpc() {
   auto server = RpcServer::listen(config_, loop_, *backend_);
   if (!server) {
     start_error_ = "Error starting RPC listener: " + server.error();
+    if (has_unusual_rpc_socket(config_)) start_error_ += "; set -rpc-addr to another socket";
     return false;
   }
   rpc_ = std::move(*server);

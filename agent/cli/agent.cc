@@ -1,5 +1,6 @@
 #include "agent/agent.h"
 
+#include <cstdlib>
 #include <filesystem>
 #include <functional>
 #include <iostream>
@@ -123,8 +124,10 @@ int run_agent(std::span<const std::string> arguments, Console& console) {
   if (const std::string warning = setup_warning(loaded->config);
       !warning.empty() && !console.as_serf)
     loaded->warnings.push_back(warning);
-  // Serf does not create these directories. The first write reports a failure.
   const Config& config = loaded->config;
+  // Commands in handlers and checks would otherwise dial a port that any local user can open.
+  if (has_unusual_rpc_socket(config)) setenv("SERF_RPC_ADDR", config.rpc_addr.c_str(), 0);
+  // Serf does not create these directories. The first write reports a failure.
   for (const std::filesystem::path file :
        {config.snapshot_path, config.tags_file, config.kv_file}) {
     if (std::error_code ignored; !console.as_serf)

@@ -159,7 +159,8 @@ inline constexpr auto all_options = std::to_array<Option>({
            &Config::dev,
            {"dev", "",
             "Run on loopback, with the web page on port 7380 and DNS on\n"
-            "port 8600. Nothing is saved or encrypted."}}
+            "port 8600. Nothing is saved or encrypted, and the variable\n"
+            "STARLING_JOIN_TOKEN is ignored."}}
         .common()
         .begins("This member"),
     Option{"bootstrap",
@@ -167,7 +168,7 @@ inline constexpr auto all_options = std::to_array<Option>({
            {"bootstrap", "",
             "Create an encrypted cluster, unless this host has a key or\n"
             "a join token. Both this flag and a token enable -rejoin,\n"
-            "the page and DNS on loopback, and a -data-dir:\n"
+            "the page and DNS on loopback, and a -data-dir with RPC:\n"
             "/var/lib/starling for root, else ~/.local/state/starling."}}
         .common(),
     Option{"join_token_file",

@@ -83,10 +83,14 @@ std::string private_rpc_socket() {
   return rpc_socket_in(default_data_directory());
 }
 
+bool has_unusual_rpc_socket(const Config& config) {
+  return !config.data_dir.empty() && config.rpc_addr == rpc_socket_in(config.data_dir) &&
+         config.rpc_addr != private_rpc_socket();
+}
+
 std::string setup_warning(const Config& config) {
   if (config.bootstrap || !config.join_token.empty()) {
-    if (config.rpc_addr == rpc_socket_in(config.data_dir) &&
-        config.rpc_addr != private_rpc_socket())
+    if (has_unusual_rpc_socket(config))
       return "Commands reach this agent with -rpc-addr or SERF_RPC_ADDR=" + config.rpc_addr;
     if (!unix_path_of(config.rpc_addr).empty() || !config.rpc_auth.empty() ||
         !config.rpc_auth_file.empty())

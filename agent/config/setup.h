@@ -14,6 +14,8 @@ namespace starling::agent {
 // This user's data directory, and the RPC socket in it.
 std::string default_data_directory();
 std::string private_rpc_socket();
+// Returns true if RPC is the socket of a data directory in which commands do not look for it.
+bool has_unusual_rpc_socket(const Config& config);
 // Returns a warning about a setup that is less secure than the user may expect, or "".
 std::string setup_warning(const Config& config);
 

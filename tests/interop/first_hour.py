@@ -516,7 +516,9 @@ def read_only_files_reload_after_changes_that_they_could_not_save(stage):
 def any_data_directory_keeps_the_token_from_local_users(stage):
     [host] = connected_hosts(stage, 1)
     host.environment["SERF_RPC_ADDR"] = f"{host.data}2/rpc"
-    host.start(f"starling agent -bootstrap -data-dir {host.data}2/")
+    handler = f"-event-handler 'member-join=starling members >{host.data}2/seen'"
+    host.start(f"-u SERF_RPC_ADDR starling agent -bootstrap -data-dir {host.data}2/ {handler}")
+    host.expect_output(f"cat {host.data}2/seen", "alive")
     expect(host.run("starling token -rpc-addr 127.0.0.1:7373").returncode == 1, "any user can get a token")
 
 
