@@ -43,7 +43,8 @@ List::Finding List::begin(Incident incident, Duration hold,
   const Finding unrelated{incident, now, now + hold};
   Finding next = unrelated;
   for (const Finding& old : earlier) {
-    if (!share_paths(incident, old.incident) || old.closes_at <= now) continue;
+    // A finding that closes has ended, or only awaits its successor.
+    if (!share_paths(incident, old.incident) || old.closes_at != Instant::max()) continue;
     if (old.is_open(now)) return unrelated;
     next.since = std::min(next.since, old.since);
     if (kind_named(incident.kind) == Kind::paths ||

@@ -70,6 +70,23 @@ TEST(IncidentList, LinkBetweenLossyAndDownStaysListedUntilItHeals) {
   EXPECT_TRUE(site.within(15s, is_clear));
 }
 
+TEST(IncidentList, LinkDownEndsAlthoughItsSuccessorsAlternate) {
+  RackedSite site(2);
+  const auto find = [&](Kind kind, const std::string& subject) {
+    Incident finding = make_incident(kind, subject, "");
+    finding.members = {"a"};
+    site.list_at(0).set(Source::host, {finding});
+    site.run_for(4s);
+  };
+  find(Kind::link_down, "east-west");
+  ASSERT_EQ(site.open_at(0), Titles{"link-down east-west"});
+  for (int round = 0; round < 5; ++round) {
+    find(Kind::link_lossy, "east-west");
+    find(Kind::paths, "cluster");
+  }
+  EXPECT_EQ(site.open_at(0), Titles{"paths cluster"});
+}
+
 TEST(IncidentList, AlternatingExplanationsAreOneIncidentThatBlamesNoHost) {
   RackedSite site(2);
   for (int step = 0; step < 20; ++step) {
