@@ -540,6 +540,7 @@ void View::drain(Feed& feed) {
     const auto row = read_message<FeedRow>(message);
     if (row && row->status == MemberStatus::left) apply_row(feed, *row);
   };
+  draining_->resume();
 }
 
 void View::disconnect(Feed& feed, Duration retry_delay) {
