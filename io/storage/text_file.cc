@@ -53,6 +53,8 @@ bool copy_acl(const std::string& from, int descriptor) {
   constexpr const char* name = "system.posix_acl_access";
   std::array<char, 8192> acl;
   const ssize_t size = getxattr(from.c_str(), name, acl.data(), acl.size());
+  // The new file may have inherited the default ACL of its directory.
+  if (size < 0 && errno == ENODATA) return fremovexattr(descriptor, name) == 0 || errno == ENODATA;
   if (size < 0) return errno != ERANGE;
   return fsetxattr(descriptor, name, acl.data(), static_cast<std::size_t>(size), 0) == 0;
 }

@@ -555,6 +555,11 @@ def render_keeps_an_acl_and_repairs_its_output(stage):
     out.write_text("stale")
     stage.wait("the repair", lambda: ((seen := out.read_text()) == "80", seen), 30)
     expect_equal(os.getxattr(out, name), acl, "the ACL")
+    (plain := stage.directory / "plain").mkdir()
+    (plain / "out").touch()
+    os.setxattr(plain, "system.posix_acl_default", acl)
+    host.run(f"starling render -service web -template {template} -out {plain}/out -once")
+    expect_equal(((plain / "out").read_text(), name in os.listxattr(plain / "out")), ("80", False), "without an ACL")
 
 
 @check(30)
