@@ -1,7 +1,12 @@
 // Channels: reliable, ordered message streams between agents of any cells.
 //
 // A channel is a channel::Connection whose frames travel as direct messages with the fleet label.
-// The channels of one kind and side share their receive windows. Control thread only.
+// The channels of one kind and side share their receive windows.
+//
+// The failure detector keeps a member alive that only some peers reach, so a channel must reach it
+// too. A client whose server is silent probes it through relays, as SWIM does with indirect pings.
+// It takes the first route that responds, and returns to the direct one once that does. The server
+// follows the client's frames. Control thread only.
 #pragma once
 
 #include <map>
@@ -49,6 +54,12 @@ enum class ChannelKind : std::uint32_t {
 
 class Channels;
 
+// How the frames of a channel reach its other end.
+struct Route {
+  SyncCookie cookie{};  // that the other end has issued to the relay, or else to this end
+  std::optional<ReplyTo> relay = {};
+};
+
 // One end of a channel. Its single owner closes it by releasing it, also from its callbacks.
 class Channel : public std::enable_shared_from_this<Channel> {
  public:
@@ -78,12 +89,16 @@ class Channel : public std::enable_shared_from_this<Channel> {
   friend class Channels;
   // Returns false if a callback has released the channel.
   static bool deliver(const std::shared_ptr<Channel>& channel);
+  // Returns when a client begins to search for another route.
+  Instant silent_at() const;
 
   Channels& channels_;
   const Key key_;
   Instant due_ = Instant::max();
   channel::Connection connection_;
   Instant written_at_;
+  Route route_;
+  Instant routed_at_ = Instant::min(), searched_at_ = Instant::min();  // at a client
   bool paused_ = false;
   bool closed_ = false;  // by the peer or a timeout
 };
@@ -105,14 +120,25 @@ class Channels {
   // Passes incoming channels of `kind` to `accept`, which refuses one by releasing it.
   void listen(ChannelKind kind, Accept accept) { listeners_[kind] = std::move(accept); }
 
+  // Returns the gossip addresses of agents that may serve as relays, preferably in all zones.
+  std::function<std::vector<Endpoint>()> relays = [] { return std::vector<Endpoint>(); };
+
  private:
   friend class Channel;
   using Key = Channel::Key;
+  struct Reset {
+    ReplyTo to;
+    Route route;
+    channel::Frame frame;
+  };
   channel::Budget& budget(ChannelKind kind, bool accepted);
   std::shared_ptr<Channel> add(ChannelKind kind, const channel::Connection::Options& options);
-  bool accept(const ReplyTo& from, const channel::Frame& frame);
-  void receive(const ReplyTo& from, const channel::Frame& frame);
-  void send(const ReplyTo& to, const channel::Frame& frame);
+  bool accept(const ReplyTo& from, const Route& route, const channel::Frame& frame);
+  void receive_relayed(const ReplyTo& from, Bytes message);
+  void receive(const ReplyTo& from, const Route& route, const channel::Frame& frame);
+  void consider_route(Instant now, Channel& channel, const Route& route);
+  Instant search_route(Instant now, Channel& channel);
+  void send(ReplyTo to, const Route& route, const channel::Frame& frame);
   void schedule(Channel& channel, Instant due);
   void flush_due();
   void flush(Instant now, Channel& channel);
@@ -124,8 +150,9 @@ class Channels {
   member::Timer flush_;
   std::map<ChannelKind, Accept> listeners_;
   std::map<Key, std::weak_ptr<Channel>> channels_;
-  std::set<std::pair<Instant, Key>> due_;                   // one entry for each channel
-  std::vector<std::pair<ReplyTo, channel::Frame>> resets_;  // of released channels
+  std::set<std::pair<Instant, Key>> due_;  // one entry for each channel
+  std::vector<Reset> resets_;              // of released channels
+  std::optional<Endpoint> last_relay_;     // of the latest search that has found one
 };
 
 }  // namespace starling::fleet

@@ -5,8 +5,10 @@
 #include <string>
 #include <vector>
 
+#include "node/channel/frame.h"
 #include "node/member/mirror/mirror.h"
 #include "node/member/mirror/tag_text.h"
+#include "wire/digest_summary.h"
 #include "wire/direct_message.h"
 #include "wire/log_event.h"
 #include "wire/stamp.h"
@@ -113,6 +115,27 @@ struct RollCallMessage {
 };
 using RollCallPing = RollCallMessage<DirectMessageKind::roll_call>;
 using RollCallAck = RollCallMessage<DirectMessageKind::roll_call_ack>;
+
+// A frame of a channel on its way through a third agent. That relay keeps no state: the ends carry
+// the cookies that they have exchanged with it.
+struct RelayedFrame {
+  bool forwarded = false;  // it comes from the relay
+  bool proven = false;     // if forwarded: its sender has proved its address to the relay
+  bool narrow = false;     // see ReplyTo
+  Endpoint end;            // the recipient; if forwarded, the sender
+  SyncCookie cookie{};     // that `end` has issued to the relay
+  channel::Frame frame;
+
+  static constexpr const char* label = "relayed_frame";
+  static void fields(auto& self, auto&& field) {
+    field("kind", DirectMessageKind::relayed_frame, field::Constant{});
+    field("forwarded|proven|narrow", std::tie(self.forwarded, self.proven, self.narrow),
+          field::Flags{});
+    field("end", self.end);
+    field("cookie", self.cookie);
+    field("frame", self.frame);
+  }
+};
 
 // The first byte of a message on a feed. A name follows the last three kinds.
 enum class RowKind : std::uint8_t {

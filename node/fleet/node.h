@@ -20,6 +20,12 @@ class Node final : member::FleetLink {
   Node(member::Member& cell, const EngineOptions& engine, const FleetOptions& options)
       : topology(cell, engine, options), channels(cell, ~options.seed, engine.delay_ceiling()) {
     cell.context().fleet = this;
+    channels.relays = [this] {
+      std::vector<Endpoint> relays = roster.directories();
+      for (const Contact& contact : topology.current_contacts()) relays.push_back(contact.gossip);
+      std::erase(relays, topology.options().advertise);
+      return relays;
+    };
   }
   ~Node() override { channels.context().fleet = nullptr; }
 

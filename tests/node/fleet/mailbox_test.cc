@@ -76,6 +76,7 @@ TEST_F(MailboxTest, CellsLocateTheRecipientIfNoDirectoryResponds) {
   EXPECT_EQ(send(recipient), ErrorCode::ok);
   EXPECT_EQ(send("unknown"), ErrorCode::not_found);
   cut([](std::size_t one, std::size_t other) { return one == 5 && other / 10 == 2; });
+  cluster.fleet_node(5).channels.relays = [] { return std::vector<Endpoint>(); };
   EXPECT_EQ(send("unknown"), ErrorCode::failed);
 }
 

@@ -39,11 +39,11 @@ TEST(FleetMessages, TruncatedRowIsAnError) {
 
 TEST(FleetMessages, MatchesItsSpecification) {
   EXPECT_EQ(
-      (test::missing_field_table<Contacts, Contact, RollCallPing, RollCallAck, FeedRow, MissingRow,
-                                 CellInfo, CellSummary, PlacementRequest, Placement, NameConflict,
-                                 BackboneState, CellQuery, CellQueryResult, CellKeyRequest,
-                                 CellKeyResult, CellForceLeave, LocateRequest, IndirectRollCall,
-                                 MessagePart>()),
+      (test::missing_field_table<Contacts, Contact, RollCallPing, RollCallAck, RelayedFrame,
+                                 FeedRow, MissingRow, CellInfo, CellSummary, PlacementRequest,
+                                 Placement, NameConflict, BackboneState, CellQuery, CellQueryResult,
+                                 CellKeyRequest, CellKeyResult, CellForceLeave, LocateRequest,
+                                 IndirectRollCall, MessagePart>()),
       "");
 }
 

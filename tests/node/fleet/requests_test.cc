@@ -23,6 +23,15 @@ struct RequestsTest : FleetTest {
   std::string incomplete;
 };
 
+TEST_F(RequestsTest, QueryReachesAZoneThroughAThird) {
+  cut([&](std::size_t a, std::size_t b) { return layout.zone_of(a) + layout.zone_of(b) == 1; });
+  run_for(20s);
+  ping();
+  EXPECT_TRUE(within(10s, [&] { return done; }));
+  EXPECT_EQ(acks, 40);
+  EXPECT_EQ(incomplete, "");
+}
+
 TEST_F(RequestsTest, QueryReachesACellWhoseBridgesHaveJustFailed) {
   const auto bridges = in_last_cell(sim::FleetRole::bridge);
   for (const std::size_t bridge : {bridges[0], bridges[1]}) cluster.power_off(bridge);

@@ -183,6 +183,8 @@ TEST_F(WholeFleetTest, DirectoryThatLagsRevivesNoMemberAtASubscriber) {
   boot(1);
   run_for(20s);
   // The second directory misses the leave, and has yet to detect that it has lost the cell.
+  for (const std::size_t machine : {1, 5})
+    fleet_at(machine).channels.relays = [] { return std::vector<Endpoint>(); };
   block([](std::size_t one, std::size_t other) { return one == 1 && other >= 3 && other < size; });
   begin_exit(5, node::Exit::leave, [](const Error&) {});
   ASSERT_TRUE(within(5s, [&] { return status_at(2, 5) == MemberStatus::left; }));
