@@ -89,8 +89,9 @@ void List::set(Source source, std::vector<Incident> findings, int patience, Dura
     if (heir == current.end() ||
         std::ranges::any_of(current, same_as(old.incident), &Finding::incident))
       continue;
-    const Instant closes_at =
-        old.incident.is_about_paths() ? heir->opens_at : std::min(old.closes_at, heir->opens_at);
+    // Successors may alternate forever. Loss remains true meanwhile, but an outage does not.
+    const bool is_loss = old.incident.is_about_paths() && !old.incident.is_critical();
+    const Instant closes_at = is_loss ? heir->opens_at : std::min(old.closes_at, heir->opens_at);
     current.push_back({old.incident, old.since, old.opens_at, closes_at});
   }
   update();

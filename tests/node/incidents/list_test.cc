@@ -87,6 +87,32 @@ TEST(IncidentList, LinkDownEndsAlthoughItsSuccessorsAlternate) {
   EXPECT_EQ(site.open_at(0), Titles{"paths cluster"});
 }
 
+TEST(IncidentList, LinkDownEndsAlthoughLossyHostsAlternate) {
+  RackedSite site(2);
+  const auto find = [&](Kind kind, const std::string& subject) {
+    Incident finding = make_incident(kind, subject, "");
+    finding.members = {"a", "b"};
+    site.list_at(0).set(Source::host, {finding});
+    site.run_for(4s);
+  };
+  find(Kind::link_down, "east-west");
+  ASSERT_EQ(site.open_at(0), Titles{"link-down east-west"});
+  for (const char* host : {"a", "b", "a"}) find(Kind::host_lossy, host);
+  EXPECT_EQ(site.open_at(0), Titles{});
+}
+
+TEST(IncidentList, HostDownEndsAlthoughRacksAlternate) {
+  RackedSite site(2);
+  site.list_at(0).set(Source::host, {make_incident(Kind::host_down, "a", "")});
+  site.run_for(4s);
+  ASSERT_EQ(site.open_at(0), Titles{"host-down a"});
+  for (int step = 0; step < 10; ++step) {
+    site.list_at(0).set(Source::host, {make_incident(Kind::rack_down, step % 2 ? "r1" : "r2", "")});
+    site.run_for(500ms);
+  }
+  EXPECT_EQ(site.open_at(0), Titles{});
+}
+
 TEST(IncidentList, AlternatingExplanationsAreOneIncidentThatBlamesNoHost) {
   RackedSite site(2);
   for (int step = 0; step < 20; ++step) {
