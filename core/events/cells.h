@@ -15,7 +15,8 @@
 
 namespace starling {
 
-// The branches of a member that is no bridge. Its contacts in other cells only serve repairs.
+// The branches of a member that is no bridge. Its contacts in other cells serve repairs and
+// take custody.
 inline constexpr BranchId own_bridges_branch{own_bridges_level * tree_radix},
     contacts_branch{own_bridges_level * tree_radix + 1};
 
@@ -25,7 +26,7 @@ CommandResult set_cell_branch(LogState& state, Instant now, const commands::SetC
 bool needs_bridge(const LogState& state);
 // On a bridge, returns a random bridge of another cell, if there is one.
 std::optional<Endpoint> random_remote_peer(LogState& state);
-// Returns true if this member can request a repair in another cell.
+// Returns true if this member can request a repair or custody in another cell.
 bool has_remote_source(const LogState& state);
 // Returns a peer for such a request. Requires has_remote_source().
 Endpoint remote_source(LogState& state, std::uint32_t attempt);

@@ -43,9 +43,8 @@ std::optional<Endpoint> choose_custodian(LogState& state) {
     return custodian.at;
   }
   const std::optional<Endpoint> local = state.random_peer();
-  const auto remote =
-      ++custodian.draws % 3 == 0 || !local ? random_remote_peer(state) : std::nullopt;
-  return remote ? remote : local;
+  if ((++custodian.draws % 3 != 0 && local) || !has_remote_source(state)) return local;
+  return remote_source(state, custodian.draws / 3);
 }
 
 }  // namespace

@@ -1,8 +1,8 @@
 // EventRoutes: supplies the cell's engine with the tree of cells (core/events/cells.h).
 //
 // A member of the backbone chooses a few of its live rows for each branch, by a ranking of its own.
-// Any other member names the bridges of its cell. Its contacts serve repairs, and replace those
-// bridges if the whole cell leaves. Control thread only.
+// Any other member names the bridges of its cell. Its contacts serve repairs, take custody, and
+// replace those bridges if the whole cell leaves. Control thread only.
 #pragma once
 
 #include <map>

@@ -68,6 +68,7 @@ class Node final : member::FleetLink {
     const std::optional<Contact> contact = topology.random_contact();
     return contact ? std::optional(contact->gossip) : std::nullopt;
   }
+  std::optional<Endpoint> random_contact() override { return topology.random_remote_agent(); }
   bool elects_on_backbone() override { return topology.options().sequencer; }
 
   PlacementServer placement_{topology, channels, cells, roster, roll_calls};

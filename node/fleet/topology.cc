@@ -916,6 +916,12 @@ std::vector<Endpoint> Topology::remote_agents() const {
   return all;
 }
 
+std::optional<Endpoint> Topology::random_remote_agent() {
+  const std::vector<Endpoint> all = remote_agents();
+  if (all.empty() || has_listed_other_cells()) return std::nullopt;
+  return all[rng_.next() % all.size()];
+}
+
 std::vector<Contact> Topology::current_contacts() {
   if (backbone_ == nullptr) return contacts_;
   std::vector<Contact> contacts;

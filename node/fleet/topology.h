@@ -148,6 +148,8 @@ class Topology final : member::Service {
   const std::vector<Contact>& received_contacts() const { return contacts_; }
   // Returns the gossip addresses of those in other cells, or until it has any, of the seeds.
   std::vector<Endpoint> remote_agents() const;
+  // See member::FleetLink::random_contact().
+  std::optional<Endpoint> random_remote_agent();
 
   // Reports a new backbone member before its first poll, and null before its destruction.
   member::CallbackList<member::Member*> backbone_changes;

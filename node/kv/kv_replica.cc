@@ -498,14 +498,16 @@ Duration KvReplica::pause_after_request() {
   return ask_interval * std::min(1 + failed_requests_ / failed_requests_free, pause_intervals_max);
 }
 
-bool KvReplica::offer(Instant now) {
+bool KvReplica::offer(Instant now, std::optional<Endpoint> contact) {
   advance(now);
   if (!departure_) {
     departure_ = Departure{.token = 1 + rng_.below(UINT32_MAX),
                            .custody = map_.total() == 0 ? Custody::taken : Custody::offered};
   }
   if (departure_->custody == Custody::taken) return true;
-  send({}, {MapOffer{summary(departure_->token)}});
+  std::optional<ReplyTo> to;
+  if (contact && ++departure_->offers % 3 == 0) to = ReplyTo{.at = *contact, .fleet = true};
+  send(to, {MapOffer{summary(departure_->token)}});
   return false;
 }
 

@@ -131,7 +131,9 @@ class KvReplica {
   bool has_unconfirmed_writes() const { return has_unconfirmed_; }
   // Compares once with a peer, unless a staying peer has all entries that the replica held at the
   // first call. Returns true in that case. No write may follow the first call.
-  bool offer(Instant now);
+  // `contact` is an agent of another cell, which every third offer goes to instead of a random
+  // peer.
+  bool offer(Instant now, std::optional<Endpoint> contact = {});
   // Returns true if the only peers that have pulled since then were full.
   bool offer_was_refused() const { return departure_ && departure_->custody == Custody::refused; }
 
@@ -272,7 +274,7 @@ class KvReplica {
 
   enum class Custody : std::uint8_t { offered, refused, taken };  // it only advances
   struct Departure {
-    std::uint32_t token = 0;
+    std::uint32_t token = 0, offers = 0;
     Custody custody = Custody::offered;
     Instant invited_until{};  // the peers would share the rate limit, so one pulls at a time
   };

@@ -516,6 +516,44 @@ TEST(Cell, OrdinaryMemberOfALeavingCellDeliversOrReportsItsEvent) {
   }
 }
 
+TEST(Cell, MembersLeaveWithoutAnErrorAfterAllTheirBridgesHaveLostPower) {
+  for (const Duration delay : {0ms, 500ms, 1'000ms, 1'500ms, 3'000ms, 6'000ms, 20'000ms}) {
+    for (const bool detect : {false, true}) {
+      SCOPED_TRACE(testing::Message() << delay / 1ms << " ms, detect " << detect);
+      NodeCluster cluster;
+      for (std::size_t machine = 0; machine < NodeCluster::size; ++machine) {
+        NodeSetup setup = in_zone(machine == 0 ? "east" : "west", {"n000"});
+        if (detect) setup.options.tags[std::string(detect_tag)] = "1s";
+        cluster.start(machine, std::move(setup));
+      }
+      ASSERT_TRUE(cluster.all_ready());
+      cluster.run_for(30s);
+      std::size_t delivered = 0;
+      cluster.host(0)->event_hook = [&](const Event& event) {
+        const auto* const user = event.as<events::User>();
+        delivered += user != nullptr && user->name == "e";
+      };
+      std::vector<std::size_t> others;
+      for (std::size_t machine = 1; machine < NodeCluster::size; ++machine) {
+        cluster.host(machine)->cell->fleet.topology.bridge_rank() ? cluster.cut_power(machine)
+                                                                  : others.push_back(machine);
+      }
+      cluster.run_for(delay);
+      for (const std::size_t machine : others) {
+        NodeHost& host = *cluster.host(machine);
+        host.member().commands().send(commands::UserEvent{.name = "e", .fleet = true}, {});
+        ASSERT_TRUE(host.store->write({.key = std::to_string(machine)}));
+        cluster.begin_exit(machine, Exit::leave,
+                           [](const Error& error) { EXPECT_EQ(error.text, ""); });
+      }
+      cluster.run_for(30s);
+      EXPECT_EQ(cluster.world.running_nodes().size(), 1U);
+      EXPECT_EQ(delivered, others.size());
+      EXPECT_EQ(keys_of(*cluster.host(0)), others.size());
+    }
+  }
+}
+
 TEST(Cell, FleetOfSendersLeavesWithoutAnError) {
   NodeCluster cluster;
   for (std::size_t machine = 0; machine < NodeCluster::size; ++machine)

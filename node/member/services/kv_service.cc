@@ -163,7 +163,8 @@ Handover KvService::handover() const {
 }
 
 Handover KvService::offer() {
-  if (replica_.offer(context_.host.now())) return Handover::acked;
+  const auto contact = context_.fleet != nullptr ? context_.fleet->random_contact() : std::nullopt;
+  if (replica_.offer(context_.host.now(), contact)) return Handover::acked;
   if (context_.fleet != nullptr && context_.fleet->without_remote_ack() == Handover::unacked)
     return Handover::unacked;
   return member_.without_ack(ability_lacks_kv);
