@@ -1,5 +1,6 @@
 #include "core/events/cells.h"
 
+#include "core/base/endpoint.h"
 #include "core/events/heads.h"
 
 namespace starling {
@@ -54,6 +55,12 @@ std::optional<Endpoint> random_remote_peer(LogState& state) {
       has_remote_branch(state) ? state.cells.random_candidate(state.rng) : std::nullopt;
   if (peer) state.peer(*peer).in_cell = false;
   return peer;
+}
+
+bool is_only_contact(LogState& state, const Endpoint& at) {
+  const auto is_peer = [&](const TreeMember& each) { return same_endpoint(each.at, at); };
+  return state.cells.size(contacts_branch) > 0 && !state.peer(at).in_cell &&
+         std::ranges::any_of(state.cells.get(0, contacts_branch).candidates(), is_peer);
 }
 
 bool has_peers(const LogState& state, const LogId& log) {

@@ -30,6 +30,8 @@ std::optional<Endpoint> random_remote_peer(LogState& state);
 bool has_remote_source(const LogState& state);
 // Returns a peer for such a request. Requires has_remote_source().
 Endpoint remote_source(LogState& state, std::uint32_t attempt);
+// Returns true if this member knows `at` only as a contact, so that no log is pushed there.
+bool is_only_contact(LogState& state, const Endpoint& at);
 // Returns true if this member knows a peer that takes such a log.
 bool has_peers(const LogState& state, const LogId& log);
 

@@ -108,6 +108,10 @@ void apply_log_receipt(LogState& state, const Endpoint& from, const LogReceipt& 
   SenderLog* const log = state.logs.find(receipt.log);
   if (log == nullptr || receipt.cookie != cookie_for(state.shard, from.address)) return;
   OwnLog* const own = state.writer(log->id);
+  // A contact that has just started skips the packets, although older members may need them.
+  if (log->id.is_fleet() && receipt.oldest > std::max(log->oldest, own ? own->acked : 0) &&
+      is_only_contact(state, from))
+    return;
   const std::uint64_t complete = std::min(receipt.complete, log->complete);
   if (own) own->acked = std::max(own->acked, complete);
   CustodySearch& custodian = state.custodian;

@@ -554,6 +554,33 @@ TEST(Cell, MembersLeaveWithoutAnErrorAfterAllTheirBridgesHaveLostPower) {
   }
 }
 
+TEST(Cell, ExitFailsIfItsOnlyContactHasStartedAfterTheLastEvent) {
+  for (const Exit how : {Exit::leave, Exit::stop}) {
+    NodeCluster cluster;
+    for (std::size_t machine = 0; machine < 7; ++machine)
+      cluster.start(machine, in_zone(machine < 3 ? "east" : "west", {"n000", "n001", "n002"}));
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.run_for(30s);
+    std::size_t sender = 0;
+    for (std::size_t machine = 3; machine < 7; ++machine) {
+      if (!cluster.host(machine)->cell->fleet.topology.bridge_rank()) sender = machine;
+    }
+    for (std::size_t machine = 0; machine < 7; ++machine) {
+      if (machine != sender) cluster.cut_power(machine);
+    }
+    cluster.host(sender)->member().commands().send(commands::UserEvent{.name = "e", .fleet = true},
+                                                   {});
+    cluster.run_for(100ms);
+    for (const std::size_t machine : {0, 1}) {
+      NodeSetup setup = in_zone("east", {"n000"});
+      setup.cell->cell = "east-1";
+      cluster.world.start(sim::node_id(machine), std::move(setup));
+    }
+    cluster.run_for(500ms);
+    EXPECT_EQ(cluster.exit(sender, how).code, ErrorCode::timeout) << (how == Exit::leave);
+  }
+}
+
 TEST(Cell, FleetOfSendersLeavesWithoutAnError) {
   NodeCluster cluster;
   for (std::size_t machine = 0; machine < NodeCluster::size; ++machine)
