@@ -29,6 +29,7 @@ core_sources = files(
   'detector/successors.cc',
   'detector/suspicion_timeout.cc',
   'detector/urgent.cc',
+  'detector/verdicts.cc',
   'detector/voter_table.cc',
   'detector/voters.cc',
   'digest/digest_table.cc',

@@ -18,7 +18,10 @@ constexpr std::array<std::string_view, 8> indirect_ping_keys{
 constexpr std::array<std::string_view, 3> ack_keys{"SeqNo", "Payload", "^"};
 constexpr std::array<std::string_view, 1> nack_keys{"SeqNo"};
 constexpr std::array<std::string_view, 1> error_keys{"Error"};
+template <class Accusation>
 constexpr std::array<std::string_view, 3> accusation_keys{"Incarnation", "Node", "From"};
+template <>
+constexpr std::array<std::string_view, 4> accusation_keys<Dead>{"Incarnation", "Node", "From", "^"};
 constexpr std::array<std::string_view, 6> alive_keys{"Incarnation", "Node", "Addr",
                                                      "Port",        "Meta", "Vsn"};
 constexpr std::array<std::string_view, 2> compressed_keys{"Algo", "Buf"};
@@ -65,13 +68,13 @@ bool read_canonical(Bytes body, Accusation& message) {
   return read;
 }
 
-// Suspect and Dead have the same fields.
+// Suspect and Dead have the same fields, apart from Dead::partial.
 template <class Accusation>
 Decoded<Accusation> decode_accusation(Bytes body, Scratch& scratch, const char* layer) {
   if (Accusation message; read_canonical(body, message)) return message;
   Reader in(body, layer);
   Accusation message;
-  msgpack::read_struct<accusation_keys>(in, [&](std::size_t field) {
+  msgpack::read_struct<accusation_keys<Accusation>>(in, [&](std::size_t field) {
     switch (field) {
       case 0:
         message.incarnation = read_incarnation(in);
@@ -79,8 +82,11 @@ Decoded<Accusation> decode_accusation(Bytes body, Scratch& scratch, const char* 
       case 1:
         message.node = msgpack::read_text(in, scratch);
         break;
-      default:
+      case 2:
         message.from = msgpack::read_text(in, scratch);
+        break;
+      default:
+        if constexpr (std::is_same_v<Accusation, Dead>) message.partial = msgpack::read_bool(in);
         break;
     }
   });
@@ -89,9 +95,10 @@ Decoded<Accusation> decode_accusation(Bytes body, Scratch& scratch, const char* 
 }
 
 template <class Accusation>
-void encode_accusation(MessageType type, const Accusation& message, Writer& out) {
+void encode_accusation(MessageType type, std::size_t pairs, const Accusation& message,
+                       Writer& out) {
   out.u8(static_cast<std::uint8_t>(type));
-  msgpack::write_map_header(out, 3);
+  msgpack::write_map_header(out, pairs);
   msgpack::write_key(out, "From");
   msgpack::write_text(out, message.from);
   msgpack::write_key(out, "Incarnation");
@@ -471,11 +478,14 @@ void encode(const Nack& message, Writer& out) {
 }
 
 void encode(const Suspect& message, Writer& out) {
-  encode_accusation(MessageType::suspect, message, out);
+  encode_accusation(MessageType::suspect, 3, message, out);
 }
 
 void encode(const Dead& message, Writer& out) {
-  encode_accusation(MessageType::dead, message, out);
+  encode_accusation(MessageType::dead, message.partial ? 4 : 3, message, out);
+  if (!message.partial) return;
+  msgpack::write_key(out, "^");
+  msgpack::write_bool(out, true);
 }
 
 void encode(const Alive& alive, Writer& out) {

@@ -83,6 +83,7 @@ struct Dead {
   Incarnation incarnation{};
   std::string_view node;
   std::string_view from;
+  bool partial = false;  // some members did not vote on this verdict; false from Go peers
 };
 
 struct Alive {

@@ -52,7 +52,8 @@ void write_repeat(DetectorState& detector, Instant now, const Deaths::Death& dea
   // soon.
   if (!detector.deaths.unconfirmed[index_of(death.slot)] && now - death.at < verdict_lifetime &&
       detect_time(shard, death.slot).is_enforced()) {
-    return encode(Dead{.incarnation = death.incarnation, .node = name, .from = from}, out);
+    return encode(
+        Dead{.incarnation = death.incarnation, .node = name, .from = from, .partial = true}, out);
   }
   encode(Suspect{.incarnation = death.incarnation, .node = name, .from = from}, out);
 }

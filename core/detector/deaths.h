@@ -4,7 +4,7 @@
 // repeats a death to its current successors after 1, 1.8 and 8 s. A repeat is normally a suspect
 // message, because the verdict may come from the other side of a partition that has since healed.
 // It is a dead message only if the member has a detection time, and its death is confirmed and less
-// than 2 s old.
+// than 2 s old. That verdict is partial (verdicts.h).
 #pragma once
 
 #include "core/detector/state.h"

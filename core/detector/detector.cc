@@ -13,6 +13,7 @@
 #include "core/detector/successors.h"
 #include "core/detector/suspicion_timeout.h"
 #include "core/detector/urgent.h"
+#include "core/detector/verdicts.h"
 #include "core/detector/voters.h"
 #include "core/state/route.h"
 #include "core/swim/rules.h"
@@ -92,6 +93,8 @@ void Detector::on_fixed_timer(Instant now, DetectorTimer id) {
       return address_scan_due(state_, now);
     case DetectorTimer::death_repeats:
       return repeat_deaths(state_, now);
+    case DetectorTimer::verdicts:
+      return verdicts_due(state_, now);
     case DetectorTimer::count:
       return;
   }
@@ -123,6 +126,10 @@ void Detector::on_ack(Instant now, const Ack& ack, const Endpoint& from) {
 
 void Detector::on_nack(const Nack& nack) {
   apply_nack(state_, nack);
+}
+
+void Detector::on_dead(Instant now, const Dead& dead) {
+  receive_verdict(state_, now, dead);
 }
 
 bool Detector::on_stream(Instant now, const StreamEvent& event) {

@@ -47,6 +47,8 @@ class Detector final : private ShardListener {
   void on_indirect_ping(Instant now, const IndirectPing& ping, const PingOrigin& origin);
   void on_ack(Instant now, const Ack& ack, const Endpoint& from);
   void on_nack(const Nack& nack);
+  // Handles a peer's dead message about a member that this shard owns.
+  void on_dead(Instant now, const Dead& dead);
   // Shard 0 only.
   void on_progress(Instant now, const ProgressReport& report);
   // Returns false if the stream is not a liveness connection.

@@ -220,10 +220,11 @@ void declare_target_dead(DetectorState& detector, Instant now, HeartbeatTarget& 
     ++shard.counters.heartbeat_failures_dry_run;
     return;
   }
+  const bool exited = outcome.key.reason == QuorumReason::process_exit;
   const Dead dead{.incarnation = shard.members.incarnation(row.slot),
                   .node = shard.members.name(row.slot),
-                  .from = shard.representative_name()};
-  const bool exited = outcome.key.reason == QuorumReason::process_exit;
+                  .from = shard.representative_name(),
+                  .partial = !exited && is_partial(outcome.tally, shard.nodes())};
   ++(exited ? shard.counters.process_exits_detected : shard.counters.heartbeat_failures);
   shard.report.trace(now, exited ? TraceKind::process_ended : TraceKind::heartbeat_failed,
                      {.name = dead.node, .number = outcome.tally.replied}, shard.counters);

@@ -3,6 +3,7 @@
 #include "core/coordinates/coordinates.h"
 #include "core/detector/probe_index.h"
 #include "core/detector/suspicion_timeout.h"
+#include "core/detector/verdicts.h"
 #include "core/event_gossip/event_gossip.h"
 #include "core/membership/membership.h"
 #include "core/state/comparison.h"
@@ -442,8 +443,9 @@ void apply_ack(DetectorState& detector, Instant now, const Ack& ack) {
   }
   ProbeRelay* relay = relay_of(detector, ack.sequence);
   if (relay == nullptr) {
-    ++(apply_late_ack(detector, now, ack.sequence) ? shard.counters.acks_received
-                                                   : shard.counters.acks_unmatched);
+    const bool awaited = apply_late_ack(detector, now, ack.sequence) ||
+                         apply_verdict_ack(detector, now, ack.sequence);
+    ++(awaited ? shard.counters.acks_received : shard.counters.acks_unmatched);
     return;
   }
   ++shard.counters.acks_received;

@@ -43,6 +43,12 @@ constexpr bool may_have_majority(const QuorumTally& tally) {
   return tally.voters == 0 || is_majority(tally, tally.voters - tally.silent);
 }
 
+// Whether some of the `listed` members did not vote. That count includes the observer, the target
+// and recently failed members, which may only be cut off.
+constexpr bool is_partial(const QuorumTally& tally, std::uint32_t listed) {
+  return tally.replied + 2 < listed;
+}
+
 // A probe ends after this many rounds if no voter has replied, if the replies are not a majority,
 // and in any case.
 inline constexpr std::uint32_t rounds_without_reply = 8;

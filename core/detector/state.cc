@@ -33,6 +33,7 @@ std::size_t DetectorState::footprint(const EngineOptions& options) {
   need.add(HeartbeatTable::footprint(capacity.heartbeat_targets_max, capacity.members_max));
   need.make_zeroed<Deaths::Death>(Deaths::recent_max);
   need.make_zeroed<bool>(capacity.members_max);
+  need.make_zeroed<HeldVerdict>(HeldVerdicts::entries_max);
   need.add(LivenessConnections::footprint());
   need.make_zeroed<QuorumProbe>(QuorumProbe::probes_max);
   need.bytes(QuorumProbe::probes_max * capacity.name_bytes_max);
@@ -59,6 +60,7 @@ DetectorState::DetectorState(Arena& arena, ShardState& its_shard, const Detector
                  shard.options.capacity.members_max, shard.options.seed),
       deaths{.recent = arena.make_zeroed<Deaths::Death>(Deaths::recent_max),
              .unconfirmed = arena.make_zeroed<bool>(shard.options.capacity.members_max)},
+      verdicts{.entries = arena.make_zeroed<HeldVerdict>(HeldVerdicts::entries_max)},
       liveness(arena),
       quorum_probes{
           .entries = arena.make_zeroed<QuorumProbe>(QuorumProbe::probes_max),

@@ -228,6 +228,24 @@ struct Deaths {
   Instant unconfirmed_reported{};  // when shard 0 was last notified of one
 };
 
+// A partial verdict that this node checks; see verdicts.h.
+struct HeldVerdict {
+  static constexpr std::size_t from_bytes_max = UINT8_MAX;
+  enum class Phase : std::uint8_t { received, pinged, overruled };
+  NameHash member{};
+  Incarnation incarnation{};
+  SequenceNumber sequence{};
+  Instant due{};  // the end of the phase
+  Phase phase = Phase::received;
+  std::uint8_t from_bytes = 0;
+  std::array<char, from_bytes_max> from{};
+};
+struct HeldVerdicts {
+  static constexpr std::size_t entries_max = 512;  // any minority of 1,024 members
+  std::span<HeldVerdict> entries;
+  std::uint32_t count = 0;
+};
+
 // The detector's timers: first these, then one range per kind (DetectorTimers).
 enum class DetectorTimer : std::uint32_t {
   probe_tick,
@@ -239,6 +257,7 @@ enum class DetectorTimer : std::uint32_t {
   liveness_connections,  // dials a liveness connection, or times out a dial
   address_scan,          // scans the next batch of rows for voters
   death_repeats,         // repeats recent deaths to the ring successors
+  verdicts,              // checks and applies the held verdicts
   count,
 };
 struct DetectorTimers {
@@ -298,6 +317,7 @@ struct DetectorState {
   Successors successors;
   HostFailures host_failures;
   Deaths deaths;
+  HeldVerdicts verdicts;
   LivenessConnections liveness;
   QuorumProbes quorum_probes;
   Voters& voters;

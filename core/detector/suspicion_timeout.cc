@@ -50,7 +50,10 @@ QuorumKey suspicion_key(const ShardState& shard, Slot slot, Instant requested) {
   return {shard.members.hash(slot), QuorumReason::suspicion, requested};
 }
 
-void declare_suspect_dead(DetectorState& detector, Instant now, Slot slot, bool confirmed) {
+enum class Confirmation : std::uint8_t { none, partial, full };
+
+void declare_suspect_dead(DetectorState& detector, Instant now, Slot slot,
+                          Confirmation confirmation) {
   ShardState& shard = detector.shard;
   ++shard.counters.suspicions_timed_out;
   shard.counters.suspicions_unconfirmed +=
@@ -61,9 +64,10 @@ void declare_suspect_dead(DetectorState& detector, Instant now, Slot slot, bool 
       shard.counters);
   const Dead dead{.incarnation = shard.members.incarnation(slot),
                   .node = shard.members.name(slot),
-                  .from = shard.representative_name()};
-  confirmed ? apply_dead(detector.membership, now, dead, 0)
-            : apply_unconfirmed_death(detector.membership, now, dead);
+                  .from = shard.representative_name(),
+                  .partial = confirmation == Confirmation::partial};
+  confirmation != Confirmation::none ? apply_dead(detector.membership, now, dead, 0)
+                                     : apply_unconfirmed_death(detector.membership, now, dead);
 }
 
 void trace_suspicion_result(ShardState& shard, Instant now, Slot slot, QuorumResult result,
@@ -150,7 +154,7 @@ void suspicion_due(DetectorState& detector, Instant now, Slot slot) {
   ShardState& shard = detector.shard;
   if (!shard.suspicions.running(slot) || shard.members.state(slot) != MemberState::suspect) return;
   if (!shard.options.swim.confirm_suspicions)
-    return declare_suspect_dead(detector, now, slot, true);
+    return declare_suspect_dead(detector, now, slot, Confirmation::full);
   // A probe that is still recorded has lost its outcome.
   cancel_suspicion(detector, now, slot);
   const TimerId timer = detector.suspicion_timer(slot);
@@ -159,7 +163,7 @@ void suspicion_due(DetectorState& detector, Instant now, Slot slot) {
     expiry.no_majority = false;
     return shard.wheel.arm(timer, now + suspicion_probe_duration(shard));
   }
-  if (expiry.no_majority) return declare_suspect_dead(detector, now, slot, false);
+  if (expiry.no_majority) return declare_suspect_dead(detector, now, slot, Confirmation::none);
   if (expiry.notified == Instant{}) {
     expiry.notified = now;
     notify_suspect(detector, now, slot);
@@ -189,7 +193,11 @@ void apply_suspicion_outcome(DetectorState& detector, Instant now,
   if (outcome.result == QuorumResult::deferred || !is_keeping_up(shard, now))
     return shard.wheel.arm(timer, now + suspicion_probe_duration(shard));
   trace_suspicion_result(shard, now, *slot, outcome.result, outcome.tally.replied);
-  if (outcome.result == QuorumResult::gone) return declare_suspect_dead(detector, now, *slot, true);
+  if (outcome.result == QuorumResult::gone) {
+    const bool partial = is_partial(outcome.tally, shard.nodes());
+    return declare_suspect_dead(detector, now, *slot,
+                                partial ? Confirmation::partial : Confirmation::full);
+  }
   ++shard.counters.quorum_probes_inconclusive;
   // The result may have come without a probe, so the suspect still gets time to ack.
   expiry.no_majority = true;

@@ -15,7 +15,7 @@ namespace starling {
 
 namespace {
 
-enum class DeathScope : std::uint8_t { cluster, local };
+enum class DeathScope : std::uint8_t { cluster, forwarded, local };
 
 void carry_out(MembershipState& membership, Instant now, Slot slot, const Dead& dead, Ticket ticket,
                DeathScope scope) {
@@ -35,19 +35,21 @@ void carry_out(MembershipState& membership, Instant now, Slot slot, const Dead& 
                      {.name = dead.node, .from = dead.from, .number = to_number(dead.incarnation)},
                      shard.counters);
   if (shard.log_listener != nullptr) shard.log_listener->on_row_changed(slot);
-  shard.listener->on_member_gone(now, slot, scope == DeathScope::cluster);
+  shard.listener->on_member_gone(now, slot, scope != DeathScope::local);
   serf_gone(membership, now, slot);
+}
+
+bool admit_dead(ShardState& shard, Instant now, Slot slot, const Dead& dead) {
+  return dead.from.size() <= shard.options.capacity.name_bytes_max &&
+         (dead.incarnation <= shard.members.incarnation(slot) ||
+          admit_incarnation(shard, now, dead.node, dead.incarnation));
 }
 
 void judge_and_apply(MembershipState& membership, Instant now, const Dead& dead, Ticket ticket,
                      DeathScope scope) {
   ShardState& shard = membership.shard;
-  if (dead.from.size() > shard.options.capacity.name_bytes_max) return;
   const std::optional<Slot> slot = shard.members.find(hash_name(dead.node), dead.node);
-  if (!slot || !shard.members.listed(*slot)) return;
-  if (dead.incarnation > shard.members.incarnation(*slot) &&
-      !admit_incarnation(shard, now, dead.node, dead.incarnation))
-    return;
+  if (!slot || !shard.members.listed(*slot) || !admit_dead(shard, now, *slot, dead)) return;
   Hosted* const self = shard.hosted.of(*slot);
   const Known known{.exists = true,
                     .state = shard.members.state(*slot),
@@ -68,6 +70,17 @@ void judge_and_apply(MembershipState& membership, Instant now, const Dead& dead,
 
 void apply_dead(MembershipState& membership, Instant now, const Dead& dead, Ticket ticket) {
   judge_and_apply(membership, now, dead, ticket, DeathScope::cluster);
+}
+
+bool forward_dead(ShardState& shard, Instant now, Slot slot, const Dead& dead) {
+  if (!admit_dead(shard, now, slot, dead)) return false;
+  broadcast(shard, subject_of(slot), dead);
+  make_urgent(shard, now, subject_of(slot));
+  return true;
+}
+
+void apply_forwarded_death(MembershipState& membership, Instant now, const Dead& dead) {
+  judge_and_apply(membership, now, dead, 0, DeathScope::forwarded);
 }
 
 void apply_unconfirmed_death(MembershipState& membership, Instant now, const Dead& dead) {

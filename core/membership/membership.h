@@ -58,6 +58,10 @@ void end_suspicion(ShardState& shard, Instant now, Slot slot);
 
 // `ticket` identifies the waiter for the broadcast of a hosted member's leave, or is 0.
 void apply_dead(MembershipState& membership, Instant now, const Dead& dead, Ticket ticket);
+// Broadcasts a peer's dead message without applying it. Returns false if it is invalid.
+bool forward_dead(ShardState& shard, Instant now, Slot slot, const Dead& dead);
+// Applies a dead message after forward_dead().
+void apply_forwarded_death(MembershipState& membership, Instant now, const Dead& dead);
 // Marks a member as dead on this node only, without a broadcast. Such an "unconfirmed death" is
 // used when no majority has confirmed the failure.
 void apply_unconfirmed_death(MembershipState& membership, Instant now, const Dead& dead);

@@ -221,9 +221,8 @@ void apply_message(ShardState& shard, Components& components, Instant now,
     case MessageType::alive:
       return apply_alive_message(shard, components, now, routed, from);
     case MessageType::dead:
-      return apply_decoded(shard, now, from, decode_dead(body, scratch), [&](const Dead& dead) {
-        apply_dead(*components.membership, now, dead, 0);
-      });
+      return apply_decoded(shard, now, from, decode_dead(body, scratch),
+                           [&](const Dead& dead) { components.detector.on_dead(now, dead); });
     case MessageType::user:
       if (apply_application_message(*components.messaging, now, body, from)) return;
       return apply_user_message(shard, components, now, body, from);

@@ -44,6 +44,7 @@ core_tests = files(
   'detector/successors_test.cc',
   'detector/suspicion_timeout_test.cc',
   'detector/urgent_test.cc',
+  'detector/verdicts_test.cc',
   'detector/voter_table_test.cc',
   'detector/voters_test.cc',
   'digest/digest_table_test.cc',

@@ -38,5 +38,14 @@ TEST(MatrixScenarios, MemberWithARoundTripOfFourSecondsFailsOnlyOnce) {
     ADD_FAILURE() << miss;
 }
 
+TEST(MatrixScenarios, PartitionOfOneSecondFailsNoMemberWithinItsSide) {
+  const Options options{
+      .scenarios = {"heal-33-1"}, .modes = {Mode::detect}, .sizes = {64}, .seeds = 10};
+  const auto results = run(options);
+  ASSERT_TRUE(results.has_value()) << results.error();
+  for (const std::string& miss : check_goals(*results, options.within).missed)
+    ADD_FAILURE() << miss;
+}
+
 }  // namespace
 }  // namespace starling::sim::matrix
