@@ -287,6 +287,7 @@ struct LogReceipt {
   SyncCookie cookie{};         // that of the offer
   std::uint64_t oldest = 0;    // the peer has skipped or evicted the earlier packets
   std::uint64_t complete = 0;  // the first packet that the peer lacks
+  bool full = false;           // the peer has no space for earlier packets
 
   static constexpr const char* label = "receipt";
   static void fields(auto& self, auto&& field) {
@@ -294,6 +295,7 @@ struct LogReceipt {
     field("cookie", self.cookie);
     field("oldest", self.oldest, field::u48);
     field("complete", self.complete, field::u48);
+    field("full", self.full);
   }
 };
 

@@ -164,6 +164,8 @@ std::string_view to_text(TraceKind kind) {
       return "transfer-stalled";
     case TraceKind::run_reverted:
       return "run-reverted";
+    case TraceKind::backfill_incomplete:
+      return "backfill-incomplete";
     case TraceKind::path_narrow:
       return "path-narrow";
     case TraceKind::payload_dropped:

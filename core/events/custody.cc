@@ -15,8 +15,7 @@ namespace {
 // Per round and shard, so that the receipts fit in a socket buffer.
 constexpr std::uint32_t log_offers_max = 64;
 constexpr std::uint32_t custodian_idle_rounds_max = 10;
-// A peer that joined after some packets never stores them. It is accepted once so many such peers
-// have responded that few older ones can exist.
+// A backfill is expensive, so it begins only after this many peers have lacked the start of a log.
 constexpr std::uint32_t partial_custodians_max = 12;
 
 void set_custody(LogState& state, SenderLog& log, std::uint64_t end) {
@@ -45,6 +44,26 @@ std::optional<Endpoint> choose_custodian(LogState& state) {
   const std::optional<Endpoint> local = state.random_peer();
   if ((++custodian.draws % 3 != 0 && local) || !has_remote_source(state)) return local;
   return remote_source(state, custodian.draws / 3);
+}
+
+// Returns false if the peer cannot take further packets, or the time for backfills has ended.
+bool continues_backfill(LogState& state, Instant now, const Endpoint& from, SenderLog& log,
+                        const LogReceipt& receipt) {
+  ShardState& shard = state.shard;
+  CustodySearch& custodian = state.custodian;
+  const std::uint64_t end = std::min(receipt.oldest, log.complete);
+  // Pairs with the store in SenderLogs::finish().
+  const Instant until = state.shared().backfill_until.load(std::memory_order_relaxed);
+  if (now < until && !receipt.full && receipt.oldest == end) {
+    if (custodian.at != from) return true;
+    custodian.rounds_left = custodian_idle_rounds_max;  // a receipt shows only complete parts
+    backfill_log(state, now, from, log, end);
+    return true;
+  }
+  ++shard.counters.log_backfills_incomplete;
+  shard.report.trace(now, TraceKind::backfill_incomplete,
+                     {.endpoint = from, .number = end - log.oldest}, shard.counters);
+  return false;
 }
 
 }  // namespace
@@ -101,10 +120,12 @@ void apply_log_offer(LogState& state, Instant now, const Endpoint& from, const L
   log.repair.source = from;
   state.peer(from).cookie = offer.cookie;
   if (log.checksum != 0) set_custody(state, log, log.complete);
-  state.send(from, LogReceipt{log.id, offer.cookie, log.oldest, log.complete});
+  state.send(from, LogReceipt{log.id, offer.cookie, log.oldest, log.complete,
+                              log.lacks_space || log.fork.conflict});
 }
 
-void apply_log_receipt(LogState& state, const Endpoint& from, const LogReceipt& receipt) {
+void apply_log_receipt(LogState& state, Instant now, const Endpoint& from,
+                       const LogReceipt& receipt) {
   SenderLog* const log = state.logs.find(receipt.log);
   if (log == nullptr || receipt.cookie != cookie_for(state.shard, from.address)) return;
   OwnLog* const own = state.writer(log->id);
@@ -115,7 +136,8 @@ void apply_log_receipt(LogState& state, const Endpoint& from, const LogReceipt& 
   const std::uint64_t complete = std::min(receipt.complete, log->complete);
   if (own) own->acked = std::max(own->acked, complete);
   CustodySearch& custodian = state.custodian;
-  if (receipt.oldest > log->oldest && custodian.partial_peers < partial_custodians_max) {
+  const std::uint64_t oldest = std::min(receipt.oldest, complete);
+  if (oldest > log->oldest && custodian.partial_peers < partial_custodians_max) {
     if (log != custodian.first_offered || (custodian.rounds_left > 0 && custodian.at != from))
       return;
     ++custodian.partial_peers;
@@ -129,8 +151,14 @@ void apply_log_receipt(LogState& state, const Endpoint& from, const LogReceipt& 
     custodian.progress = complete;
     custodian.rounds_left = custodian_idle_rounds_max;
   }
+  if (own ? !lacks_receipt(state, *own) : log->custody == 0) return;
+  // The later packets go first, because other peers are less likely to have them.
+  const std::uint64_t end = own ? log->complete : log->custody;
+  if (oldest > log->oldest &&
+      (complete < end || continues_backfill(state, now, from, *log, receipt)))
+    return;
   if (own) own->transferred = std::max(own->transferred, complete);
-  if (!own && complete >= log->custody) end_custody(state, *log);
+  if (!own && complete >= end) end_custody(state, *log);
 }
 
 void end_custody(LogState& state, SenderLog& log) {

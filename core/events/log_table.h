@@ -115,6 +115,7 @@ struct SenderLog {
   Instant mark_at = Instant::min();
   std::uint64_t events_accounted = 0;  // delivered, reported as a gap, or older than the join
   bool started = false;                // a packet or a gap has been delivered
+  bool lacks_space = false;            // the store has overwritten or refused one of its packets
   bool resumed = false;                // an earlier run has saved a place
   // Until then, packets from before the join are skipped.
   bool has_start() const { return started || resumed; }

@@ -49,6 +49,14 @@ class PacketStore {
     while (!has_space(bytes.size())) on_evict(evict());
     append(header, bytes);
   }
+  // Returns true if a put() of `bytes` would overwrite a packet that satisfies `matches`.
+  template <std::predicate<const StoredPacket&> Matches>
+  bool would_evict(std::size_t bytes, Matches&& matches) const {
+    for (PacketStore trial = *this; !trial.has_space(bytes);) {
+      if (matches(trial.evict())) return true;
+    }
+    return false;
+  }
   // Returns nullptr if the packet is not stored. The result is valid until the next put().
   const StoredPacket* find(LogKey log, std::uint64_t number) const;
 

@@ -53,21 +53,36 @@ void note_arrival(LogState& state, const Endpoint& from, SenderLog* log, const L
                           link.arrivals.ack(buffer)});
 }
 
+StoredPacket stored_header(Instant now, const SenderLog& log, const LogData& data) {
+  return {.log = log.key,
+          .position = data.position,
+          .appended_at = now - std::chrono::milliseconds(data.age_ms),
+          .starts = data.starts,
+          .first_start = data.first_start,
+          .serf_copies = data.serf_copies,
+          .hops = data.hops,
+          .nonce = data.nonce,
+          .previous_nonce = data.previous_nonce};
+}
+
+// A repair belongs in the store of its neighbors, which is that of busy logs if it is far behind.
+bool belongs_to_busy_store(const SenderLog& log, const LogData& data) {
+  return data.window != 0 || data.position.packet + flow_window_min < log.head.packet;
+}
+
+// See custody.h.
+bool is_backfill(const SenderLog& log, const LogData& data) {
+  return data.repair && data.position.packet < log.oldest && log.custody != 0 && !log.lacks_space &&
+         !log.fork.conflict;
+}
+
 // Returns true if the log has advanced.
 bool store_received(LogState& state, Instant now, SenderLog& log, const LogData& data) {
   if (data.position.packet < log.complete || state.packet(log, data.position.packet) != nullptr) {
     ++state.shard.counters.log_packets_duplicate;
     return false;
   }
-  const StoredPacket header{.log = log.key,
-                            .position = data.position,
-                            .appended_at = now - std::chrono::milliseconds(data.age_ms),
-                            .starts = data.starts,
-                            .first_start = data.first_start,
-                            .serf_copies = data.serf_copies,
-                            .hops = data.hops,
-                            .nonce = data.nonce,
-                            .previous_nonce = data.previous_nonce};
+  const StoredPacket header = stored_header(now, log, data);
   if (!log.has_start() && header.appended_at < state.since()) {
     state.skip_old(log, header.end(), header.appended_at);
   } else if (state.shard.pause_guard.input_is_stale(now)) {
@@ -77,10 +92,7 @@ bool store_received(LogState& state, Instant now, SenderLog& log, const LogData&
     state.extend(log, header.end(), header.appended_at);
     return false;
   } else {
-    // A repair belongs in the store of its neighbors, which is that of busy logs if it is far
-    // behind.
-    const bool busy = data.window != 0 || data.position.packet + flow_window_min < log.head.packet;
-    state.store(log, header, data.bytes, busy);
+    state.store(log, header, data.bytes, belongs_to_busy_store(log, data));
   }
   return true;
 }
@@ -121,6 +133,13 @@ void apply_log_data(LogState& state, Instant now, const Endpoint& from, const Lo
   SenderLog& log = find_or_add_log(state, now, data.log, data.epoch);
   note_origin(state, log, data.origin);
   if (data.previous_run != 0 && !log.started) log.ordering.previous_run = data.previous_run;
+  if (is_backfill(log, data)) {
+    if (shard.pause_guard.input_is_stale(now)) return;  // its age omits the pause
+    state.store_skipped(log, stored_header(now, log, data), data.bytes,
+                        belongs_to_busy_store(log, data));
+    return note_arrival(state, from, &log, {data.log, data.link, data.transmission},
+                        data.wants_ack);
+  }
   if (has_conflict(state, log, data)) {
     // Without an ack, the parent repeats the packet, and this member its report.
     const Endpoint sender = data.hops == 1 ? from : sender_or_origin(state, log).value_or(from);

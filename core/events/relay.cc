@@ -29,6 +29,8 @@ constexpr std::size_t link_run_max = 46, link_run_min = 8;
 constexpr std::size_t link_run_acked_min = 4;
 // Repairs may use half of the links and of the SentPool, and then this many packets each.
 constexpr std::size_t repair_packets_min = 2;
+// A part of a backfill is of no use until all of it has arrived.
+constexpr std::uint64_t backfill_packets_max = 256;
 
 TreeLink& link_at(LogState& state, std::uint32_t link) {
   return state.links[link - 1];
@@ -481,12 +483,29 @@ std::uint64_t serve_packets(LogState& state, Instant now, const Endpoint& to, Se
   return link->next > first ? link->next : 0;
 }
 
+void backfill_log(LogState& state, Instant now, const Endpoint& to, SenderLog& log,
+                  std::uint64_t end) {
+  const auto repairs_peer = [&](const TreeLink& each) {
+    return each.repair && same_endpoint(each.child.at, to);
+  };
+  if (find_link(state, log, repairs_peer) != nullptr || !may_add_repair(state, log, to)) return;
+  TreeLink* const link =
+      add_link(state, now, log, {.child = {.at = to}, .direct = true, .repair = true});
+  if (link == nullptr) return;
+  link->backfill = true;
+  link->next = link->acked = end;
+  while (link->acked > log.oldest && end - link->acked < backfill_packets_max &&
+         state.sent.size < state.sent.entries.size() / 2)
+    link->flight.add_lost(now, --link->acked);
+  state.mark_ready(log);
+}
+
 void apply_log_ack(LogState& state, Instant now, const Endpoint& from, SenderLog& log,
                    const LogAck& ack) {
   TreeLink* const link =
       find_link(state, log, [&](const TreeLink& each) { return each.tag == ack.link; });
   if (link == nullptr) return apply_late_log_ack(state, now, from, ack);
-  const std::uint64_t complete = std::min(ack.complete, log.complete);
+  const std::uint64_t complete = link->backfill ? 0 : std::min(ack.complete, log.complete);
   link->acked = std::max(link->acked, complete);
   if (!link->repair) link->next = std::max(link->next, complete);
   if (OwnLog* const own = state.writer(log.id)) own->acked = std::max(own->acked, complete);

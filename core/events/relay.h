@@ -22,6 +22,10 @@ Instant relay_log(LogState& state, Instant now, SenderLog& log);
 // Returns LogStatus::coming.
 std::uint64_t serve_packets(LogState& state, Instant now, const Endpoint& to, SenderLog& log,
                             const LogRequest& request, std::uint64_t start);
+// Queues the last packets before `end` for a custodian that has skipped them, unless a repair to
+// that peer is running. `end` must not exceed SenderLog::complete.
+void backfill_log(LogState& state, Instant now, const Endpoint& to, SenderLog& log,
+                  std::uint64_t end);
 void apply_log_ack(LogState& state, Instant now, const Endpoint& from, SenderLog& log,
                    const LogAck& ack);
 // Returns the number of packets of this node's log that no peer has acked, or that a current child

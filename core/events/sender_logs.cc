@@ -51,7 +51,7 @@ struct LogMessageVisitor {
   }
   void operator()(const LogConflict& conflict) { apply_log_conflict(state, from, conflict); }
   void operator()(const LogOffer& offer) { apply_log_offer(state, now, from, offer); }
-  void operator()(const LogReceipt& receipt) { apply_log_receipt(state, from, receipt); }
+  void operator()(const LogReceipt& receipt) { apply_log_receipt(state, now, from, receipt); }
 };
 
 }  // namespace
@@ -104,6 +104,8 @@ void SenderLogs::finish(Instant now, std::uint64_t request_id) {
   }
   finish_request_id_ = request_id;
   finish_until_ = now + state_.shard.options.serf.broadcast_timeout;
+  // Pairs with the load in continues_backfill().
+  state_.shared().backfill_until.store(now + (finish_until_ - now) / 2, std::memory_order_relaxed);
   continue_finish(now);
 }
 

@@ -51,6 +51,35 @@ bool is_encrypting(const ShardState& shard) {
   return shard.cipher.enabled() && shard.policy.verify_outgoing;
 }
 
+const StoredPacket* find_stored(const LogState& state, const SenderLog& log, std::uint64_t number) {
+  const bool busy = log.reporting.counted_busy;
+  const StoredPacket* const found =
+      (busy ? state.busy_store : state.quiet_store).find(log.key, number);
+  return found != nullptr ? found
+                          : (busy ? state.quiet_store : state.busy_store).find(log.key, number);
+}
+
+void put_stored(LogState& state, const StoredPacket& header, Bytes bytes, bool busy) {
+  (busy ? state.busy_store : state.quiet_store)
+      .put(header, bytes, [&](const StoredPacket& evicted) {
+        SenderLog* const loser = state.logs.find(evicted.log);
+        if (loser == nullptr) return;
+        loser->lacks_space = true;
+        if (evicted.position.packet < loser->oldest) return;
+        std::uint64_t keep_from = evicted.end().packet;
+        if (keep_from > loser->mark.packet) {
+          loser->mark = evicted.end();
+          loser->mark_at = evicted.appended_at;
+        }
+        if (loser->delivered < keep_from) {
+          // The application is too slow. One larger gap is more useful to it than many small ones.
+          if (loser->complete > keep_from) keep_from += (loser->complete - keep_from) / 8;
+          state.mark_ready(*loser);
+        }
+        state.discard_before(*loser, keep_from);
+      });
+}
+
 }  // namespace
 
 LogState::LogState(Arena& arena, ShardState& its_shard, EventGossipState& its_event_gossip,
@@ -134,25 +163,25 @@ Instant LogState::joined() const {
 
 const StoredPacket* LogState::packet(const SenderLog& log, std::uint64_t number) const {
   if (number < log.oldest || number >= log.received_end) return nullptr;
-  const bool busy = log.reporting.counted_busy;
-  const StoredPacket* const found = (busy ? busy_store : quiet_store).find(log.key, number);
-  return found != nullptr ? found : (busy ? quiet_store : busy_store).find(log.key, number);
+  return find_stored(*this, log, number);
+}
+
+void LogState::store_skipped(SenderLog& log, const StoredPacket& header, Bytes bytes, bool busy) {
+  if (find_stored(*this, log, header.position.packet) == nullptr) {
+    const auto is_needed = [&](const StoredPacket& other) {
+      const SenderLog* const owner = logs.find(other.log);
+      return owner != nullptr && (owner->custody != 0 || other.position.packet >= owner->delivered);
+    };
+    log.lacks_space |= (busy ? busy_store : quiet_store).would_evict(bytes.size(), is_needed);
+    if (log.lacks_space) return;
+    put_stored(*this, header, bytes, busy);
+  }
+  log.copied = std::max(log.copied, log.oldest);
+  while (log.oldest > 0 && find_stored(*this, log, log.oldest - 1) != nullptr) --log.oldest;
 }
 
 void LogState::store(SenderLog& log, const StoredPacket& header, Bytes bytes, bool busy) {
-  (busy ? busy_store : quiet_store).put(header, bytes, [&](const StoredPacket& evicted) {
-    SenderLog* const loser = logs.find(evicted.log);
-    if (loser == nullptr || evicted.position.packet < loser->oldest) return;
-    loser->mark = evicted.end();
-    loser->mark_at = evicted.appended_at;
-    std::uint64_t keep_from = loser->mark.packet;
-    if (loser->delivered < keep_from) {
-      // The application is too slow. One larger gap is more useful to it than many small ones.
-      if (loser->complete > keep_from) keep_from += (loser->complete - keep_from) / 8;
-      mark_ready(*loser);
-    }
-    discard_before(*loser, keep_from);
-  });
+  put_stored(*this, header, bytes, busy);
   log.received_end = std::max(log.received_end, header.position.packet + 1);
   if (header.position.packet >= log.fork.end) {
     log.fork.end = header.position.packet + 1;

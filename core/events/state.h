@@ -21,6 +21,7 @@ struct TreeLink {
   bool of_cells = false;      // `branch` is in the tree of cells
   bool direct = false;        // the child only delivers, so no other member can replace it
   bool repair = false;        // carries only the packets of a LogRequest; implies `direct`
+  bool backfill = false;      // a repair with packets that precede the child's LogAck::complete
   std::uint8_t attempts = 0;  // timeouts since a packet was last acked
   std::uint16_t tag = 0;      // LogData::link; changes with the child
   std::uint32_t next_link = list_end;
@@ -174,6 +175,9 @@ struct LogState {
   const StoredPacket* packet(const SenderLog& log, std::uint64_t number) const;
   // Stores a packet that the log lacks, and advances the log's numbers. `busy` selects the store.
   void store(SenderLog& log, const StoredPacket& header, Bytes bytes, bool busy);
+  // Stores a packet that precedes SenderLog::oldest, for peers only. Ignores a duplicate. Sets
+  // SenderLog::lacks_space rather than overwrite a packet that is undelivered or in custody.
+  void store_skipped(SenderLog& log, const StoredPacket& header, Bytes bytes, bool busy);
   // Discards the log's packets before `number`, delivered or not.
   void discard_before(SenderLog& log, std::uint64_t number);
   // Skips the packets before `position`, because they precede this node's join.

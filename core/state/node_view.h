@@ -82,6 +82,7 @@ struct alignas(cache_line_bytes) SharedLogView {
   // See core/events/custody.h.
   std::array<std::atomic<std::uint32_t>, 2> logs_in_custody{};  // by LogId::is_fleet()
   std::atomic<bool> departing{false};
+  std::atomic<Instant> backfill_until{Instant::max()};               // see core/events/custody.h
   alignas(cache_line_bytes) std::atomic<std::uint64_t> checksum{0};  // of the log heads
   std::atomic<std::uint64_t> fleet_checksum{0};                      // of the fleet logs among them
   std::atomic<std::uint64_t> fleet_clock{0};  // the highest LogOrigin::clock since the last append

@@ -480,6 +480,54 @@ TEST(NodeLifecycle, LeavePrefersACustodianThatIsOlderThanItsEvents) {
   }
 }
 
+TEST(NodeLifecycle, EventsReachACutOffMemberAfterAllItsPeersWereReplacedTwice) {
+  for (std::uint32_t seed = 0; seed < 12; ++seed) {
+    NodeCluster cluster(seed, 1 + seed % 3);
+    ASSERT_TRUE(cluster.start_all());
+    std::array<std::size_t, 3> events{};
+    const auto count_at = [&](std::size_t machine) {
+      cluster.host(machine)->event_hook = [&, machine](const Event& each) {
+        events[machine] += !!each.as<events::User>();
+      };
+    };
+    count_at(2);
+    cluster.isolate(2);
+    const std::size_t sent = seed < 6 ? 1 : 300;
+    for (std::size_t i = 0; i < sent; ++i, cluster.run_for(20ms))
+      cluster.host(0)->member().commands().send(commands::UserEvent{.name = "e", .benchmark = true},
+                                                {});
+    cluster.run_for(30s);
+    for (const std::size_t machine : {1U, 0U, 1U, 0U}) {
+      ASSERT_EQ(cluster.exit(machine).text, "") << seed;
+      if (seed % 2 == 0) cluster.disk(machine).erase();
+      cluster.start(machine, {.options = {.retry_join = {"n000", "n001"}}});
+      count_at(machine);
+      ASSERT_TRUE(cluster.all_ready()) << seed;
+    }
+    cluster.world.links().heal_all();
+    cluster.run_for(3min);
+    EXPECT_EQ(events, (std::array<std::size_t, 3>{0, 0, sent})) << seed;
+  }
+}
+
+TEST(NodeLifecycle, BackfillThatCannotCompleteEndsWithAWarning) {
+  NodeCluster cluster;
+  NodeHost& first = cluster.start(0, {.options = {}});
+  for (int i = 0; i < 200; ++i, cluster.run_for(20ms))
+    first.member().commands().send(commands::UserEvent{.name = "e", .benchmark = true}, {});
+  cluster.run_for(5s);
+  cluster.start(1);
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.world.links().add_rule(0, {.delay = [](sim::NodeId, sim::NodeId) { return 300ms; }});
+  bool warned = false;
+  first.event_hook = [&](const Event& each) {
+    const auto* const trace = each.as<events::Trace>();
+    warned |= trace != nullptr && trace->kind == TraceKind::backfill_incomplete;
+  };
+  EXPECT_EQ(cluster.exit(0).text, "");
+  EXPECT_TRUE(warned);
+}
+
 TEST(NodeLifecycle, SurvivorsThatEachMissOneEventRepairEachOther) {
   for (std::uint64_t seed = 0; seed < 8; ++seed) {
     NodeCluster cluster(seed);

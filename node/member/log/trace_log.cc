@@ -115,7 +115,8 @@ bool is_rejected_input(TraceKind kind) {
          kind == TraceKind::conflict || kind == TraceKind::reply_unmatched ||
          kind == TraceKind::event_dropped || kind == TraceKind::queue_warning ||
          kind == TraceKind::member_refused || kind == TraceKind::payload_dropped ||
-         kind == TraceKind::transfer_stalled || kind == TraceKind::path_narrow;
+         kind == TraceKind::transfer_stalled || kind == TraceKind::path_narrow ||
+         kind == TraceKind::backfill_incomplete;
 }
 
 }  // namespace
@@ -214,6 +215,12 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
     case TraceKind::transfer_stalled:
     case TraceKind::path_narrow:
       return {warn, "memberlist: " + transfer_warning("events", trace.endpoint, trace.text)};
+    case TraceKind::backfill_incomplete:
+      return {warn,
+              format_text("memberlist: Custodian lacks older events: peer={} packets={}; members "
+                          "that missed them may receive a gap; raise broadcast_timeout, or that "
+                          "peer's event_retention",
+                          remote, trace.number)};
     case TraceKind::run_reverted:
       return {warn, format_text("memberlist: Starting a new run, because a peer is ahead of this "
                                 "member: peer={} events_resent={}; its memory was restored from a "
