@@ -217,6 +217,7 @@ void Ordering::Impl::on_batch(const events::User& event) {
   } else if (batch->epoch >= group.head.epoch) {
     group.leader = stamp->leader;
     group.heard_at = state.now.at;
+    group.retired = false;
   } else if (state.now.at >= group.next_notice) {
     group.next_notice = state.now.at + notice_interval;
     std::array<std::byte, message_header_bytes_max> buffer;
@@ -463,8 +464,15 @@ bool Ordering::skip(std::string_view topic) {
   OrderState& state = impl_->state;
   state.request_poll();
   bool skipped = impl_->subscribers.skip_unknown_groups(topic);
-  for (const auto& [id, group] : state.groups) {
-    if (state.directory.may_order(group.topics, topic, state.now.at)) {
+  const std::map<GroupId, TopicList> advertised = state.directory.groups(state.now.at);
+  std::optional<std::size_t> longest;
+  for (const auto& [id, group] : state.groups)
+    longest = std::max(longest, matched_prefix_length(group.topics, topic));
+  for (auto& [id, group] : state.groups) {
+    const bool retires = !advertised.contains(id) && longest &&
+                         matched_prefix_length(group.topics, topic) == longest;
+    if (retires) skipped |= !std::exchange(group.retired, true);
+    if (retires || state.directory.may_order(group.topics, topic, state.now.at)) {
       skipped |= impl_->subscribers.skip(id);
     }
   }

@@ -33,6 +33,7 @@ struct Group {
   std::size_t recent_bytes = 0;
   Instant next_notice{};
   std::uint64_t reverts = 0;  // batches that were dropped because they reuse ids
+  bool retired = false;       // the operator has skipped it after its sequencers had left
 };
 
 struct OrderState {

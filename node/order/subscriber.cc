@@ -321,21 +321,27 @@ void Subscriber::settle_name(GroupId id, Place& place) {
     place.name = Name::settled;
     return;
   }
-  // The sequencers of a group that the directory lacks have left, and may never answer.
-  const auto may_have_name = [&](const auto& group) {
-    if (const auto other = places_.find(group.first); other != places_.end())
-      return places_.size() > 1 && other->second.name == Name::unasked;
-    return !skips_unknown_ && (topic.empty() || matched_prefix_length(group.second, topic));
-  };
-  if (std::ranges::any_of(state_.directory.groups(now), may_have_name)) return;
-  if (places_.size() > 1 && std::ranges::count(places, Name::unasked, &Place::name) > 0) {
-    state_.host.log(Host::Severity::warning, "order-consumers",
-                    "Named consumer starts at the next event, because sequencers that may store it "
-                    "have left: name=" +
-                        in_quotes(subscription_.name) +
-                        "; to read earlier events, delete it and follow with -after oldest");
-  }
+  if (awaited_list()) return;
   for (Place& each : places) each.name = Name::settled;
+}
+
+// Returns the topics of a group that may store the name, and has not responded. Sequencers that
+// have left may only be restarting.
+std::optional<TopicList> Subscriber::awaited_list() const {
+  const std::map<GroupId, TopicList> advertised = state_.directory.groups(state_.now.at);
+  for (const auto& [id, place] : places_) {
+    const Group& group = state_.groups.at(id);
+    if (places_.size() > 1 && place.name == Name::unasked &&
+        (!group.retired || advertised.contains(id)))
+      return group.topics;
+  }
+  const std::string& topic = subscription_.topic;
+  for (const auto& [id, topics] : advertised) {
+    if (!skips_unknown_ && !places_.contains(id) &&
+        (topic.empty() || matched_prefix_length(topics, topic)))
+      return topics;
+  }
+  return std::nullopt;
 }
 
 void Subscriber::start_fetch(GroupId id, Place& place) {
@@ -347,7 +353,8 @@ void Subscriber::start_fetch(GroupId id, Place& place) {
       state_.host.log(Host::Severity::warning, "order-consumers",
                       "Named consumer waits for a sequencer that may know it: name=" +
                           in_quotes(subscription_.name) +
-                          "; see 'starling topics', and its flag -skip");
+                          " topics=" + in_quotes(list_text(*awaited_list())) +
+                          "; start it, or run 'starling topics -skip' with one of its topics");
     }
     wake_at_ = std::min(wake_at_, state_.now.at + registration_retry_interval);
     return;

@@ -101,6 +101,7 @@ class Subscriber final : public Consumer {
   void add_places(bool at_start);
   bool prepare(GroupId id, Place& place);
   void settle_name(GroupId id, Place& place);
+  std::optional<TopicList> awaited_list() const;
   void start_fetch(GroupId id, Place& place);
   void apply_fetched(GroupId id, Place& place, const Fetched& fetched,
                      std::deque<ReceivedBatch> batches);

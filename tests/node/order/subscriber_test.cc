@@ -179,7 +179,30 @@ TEST_F(Subscribing, NamedConsumerReadsAGroupThatBeganWhileItWasAway) {
   EXPECT_EQ(fresh.names, Texts{"t0"});
 }
 
-TEST_F(Subscribing, NewNameStartsAtTheNextEventAfterAGroupHasLeftOrIsSkipped) {
+TEST_F(Subscribing, NameMissesNoEventWhileTheOnlyGroupThatStoresItRestarts) {
+  Node &a = add(), &bills = add(&(separate = {}), {.sequencer_topics = "bill"});
+  run(1s);
+  a.subscribe({.name = "me"});
+  run(1s);
+  a.readers.clear();
+  add_sequencer();
+  run(1s);
+  fill(a, 2, "t");
+  crash(bills);
+  report(bills, MemberStatus::left);
+  TestReader& resumed = a.subscribe({.name = "me"});
+  run(7s);
+  EXPECT_TRUE(a.logged.contains("may know it: name=\"me\" topics=\"bill\"")) << a.logged;
+  a.ordering->skip("t");
+  run(2s);
+  bills.side = a.side;
+  bills.journal->stalled = false;
+  report(bills, MemberStatus::alive);
+  run(5s);
+  EXPECT_EQ(resumed.names, (Texts{"t0", "t1"}));
+}
+
+TEST_F(Subscribing, NewNameStartsAtTheNextEventAfterAGroupIsSkipped) {
   Node &a = add_sequencer(), &bills = add(&(separate = {}), {.sequencer_topics = "bill"});
   run(1s);
   fill(a, 1, "old");
@@ -189,12 +212,12 @@ TEST_F(Subscribing, NewNameStartsAtTheNextEventAfterAGroupHasLeftOrIsSkipped) {
   EXPECT_TRUE(a.ordering->skip("bill"));
   run(2s);
   report(bills, MemberStatus::left);
+  EXPECT_TRUE(a.ordering->skip("bill"));
   TestReader& later = a.subscribe({.name = "later"});
   run(2s);
   fill(a, 1, "t");
   EXPECT_EQ(skipped.names, (Texts{"gap", "t0"}));
   EXPECT_EQ(later.names, Texts{"t0"});
-  EXPECT_TRUE(a.logged.contains("sequencers that may store it have left"));
 }
 
 TEST_F(Subscribing, NewNameAboveTheLimitWaitsUntilAnotherIsDeleted) {
