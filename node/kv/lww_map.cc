@@ -87,6 +87,7 @@ std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock
         Error{ErrorCode::denied, "the signed write is not newer than the entry of " +
                                      quoted(write.key) + "; check the client's clock"});
   }
+  if (is_known) known = aged_timestamp(old->second, clock);
   if (write.deletes) known = std::max(known, to_number(tombstone_floor(clock)));
   const MapEntry entry{
       .key = write.key,
@@ -107,6 +108,20 @@ std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock
   return stored;
 }
 
+// Writes that replace an entry from a fast clock must still be in the order of their times. That
+// timestamp therefore advances from its arrival on, but so slowly that the clock soon overtakes it.
+std::uint64_t LwwMap::aged_timestamp(const Stored& entry, Timestamp clock) const {
+  const std::uint64_t timestamp = to_number(entry.timestamp),
+                      aged = timestamp + stored_for_us(entry) / 64;
+  // A larger lead means that a clock is wrong, or was set back.
+  return aged < to_number(clock) + tolerance_us ? aged : timestamp;
+}
+
+std::uint64_t LwwMap::stored_for_us(const Stored& entry) const {
+  return static_cast<std::uint64_t>((now_ - entry.stored_at.value_or(now_)) /
+                                    std::chrono::microseconds(1));
+}
+
 bool LwwMap::yields(const Stored& entry, Timestamp version) const {
   if (!verified_time_) return false;
   const std::uint64_t clock = to_number(*verified_time_);
@@ -115,9 +130,7 @@ bool LwwMap::yields(const Stored& entry, Timestamp version) const {
   if (entry.timestamp <= limit || version > limit ||
       std::ranges::any_of(entry.past.versions, is_later))
     return false;
-  const auto age_us = static_cast<std::uint64_t>((now_ - entry.stored_at.value_or(now_)) /
-                                                 std::chrono::microseconds(1));
-  return !entry.stored_at || to_number(version) + age_us >= clock;
+  return !entry.stored_at || to_number(version) + stored_for_us(entry) >= clock;
 }
 
 void LwwMap::set_past(std::string_view key, const Past& past) {

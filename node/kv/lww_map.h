@@ -238,6 +238,8 @@ class LwwMap {
   // Returns why `entry` cannot replace `old` within `factor` times the limits, or "".
   std::string space_error(Entries::const_iterator old, const MapEntry& entry,
                           std::size_t factor) const;
+  std::uint64_t stored_for_us(const Stored& entry) const;
+  std::uint64_t aged_timestamp(const Stored& entry, Timestamp clock) const;
   bool yields(const Stored& entry, Timestamp version) const;
   Timestamp tombstone_floor(Timestamp clock) const;
   std::uint64_t corrected_timestamp(const Stored& entry, const Correction& correction) const;

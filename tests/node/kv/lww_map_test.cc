@@ -37,6 +37,21 @@ std::vector<MapEntry> all_of(const LwwMap& map) {
   return all;
 }
 
+TEST(LwwMap, LaterOfTwoConcurrentWritesWinsAfterAnEntryFromAFastClock) {
+  for (std::uint64_t at_us = 30'000; at_us < 4'000'000; at_us += 70'000) {
+    LwwMap first({}), second({});
+    const auto write = [](LwwMap& map, std::string_view writer, std::uint64_t us) {
+      map.merge({.key = "k", .writer = "fast", .timestamp = later(1'500'000)});
+      advance_to(map, std::chrono::microseconds(us));
+      return *map.write({.key = "k", .writer = writer}, later(us));
+    };
+    write(first, "z", at_us - 20'000);
+    const MapEntry earlier = write(first, "z", at_us - 1'000), last = write(second, "a", at_us);
+    EXPECT_TRUE(wins(last, earlier)) << at_us;
+    EXPECT_EQ(last.timestamp == later(at_us), at_us > 1'530'000) << at_us;
+  }
+}
+
 TEST(LwwMap, MergeIsCommutativeAndIdempotent) {
   std::vector<MapEntry> universe;
   for (const Timestamp timestamp : {Timestamp{1}, Timestamp{2}}) {
