@@ -186,6 +186,9 @@ void on_direct_ack(DetectorState& detector, Instant now, HeartbeatTarget& row, b
   ShardState& shard = detector.shard;
   const Duration gap = now - row.silent_since;
   const bool unusual = row.sent >= heartbeat_attempts && gap > 2 * row.round_trip;
+  if (row.silent_since != Instant{} && !first_ping && has_acked(row) && !row.restarts)
+    send_to_shard(detector, now, shard_zero,
+                  detector_messages::HeartbeatGap{row.silent_since, now});
   if (row.silent_since != Instant{}) measure_path(row, now, first_ping);
   if (row.acks < 255) ++row.acks;
   row.measured_at = shard.members.endpoint(row.slot);

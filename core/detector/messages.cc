@@ -31,6 +31,9 @@ struct DetectorMessageVisitor {
   void operator()(const detector_messages::QuorumCancel& cancel) {
     cancel_quorum_probe(detector, cancel.key);
   }
+  void operator()(const detector_messages::HeartbeatGap& gap) {
+    detector.quorum_probes.last_gap = gap;
+  }
   void operator()(const detector_messages::QuorumOutcome& outcome) {
     switch (outcome.key.reason) {
       case QuorumReason::suspicion:

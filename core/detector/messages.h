@@ -55,6 +55,11 @@ struct QuorumRequest {
 struct QuorumCancel {
   QuorumKey key;
 };
+// A member has acked only a retry of a heartbeat, so this node's own link may have been down.
+struct HeartbeatGap {
+  Instant began{}, ended{};
+  static constexpr bool low_priority = true;
+};
 struct QuorumOutcome {
   QuorumKey key;
   QuorumResult result{};
@@ -148,13 +153,15 @@ struct LivenessClosed {
 
 }  // namespace detector_messages
 
-using DetectorMessage = std::variant<
-    detector_messages::QuorumRequest, detector_messages::QuorumCancel,
-    detector_messages::QuorumOutcome, detector_messages::VotersRequest, detector_messages::Voters,
-    detector_messages::UnconfirmedDeath, detector_messages::ObserversLost,
-    detector_messages::Urgent, detector_messages::HostSuspected, detector_messages::RelayRequest,
-    detector_messages::RelaySent, detector_messages::StreamPing, detector_messages::StreamPingAcked,
-    detector_messages::LivenessRequest, detector_messages::LivenessClosed>;
+using DetectorMessage =
+    std::variant<detector_messages::QuorumRequest, detector_messages::QuorumCancel,
+                 detector_messages::HeartbeatGap, detector_messages::QuorumOutcome,
+                 detector_messages::VotersRequest, detector_messages::Voters,
+                 detector_messages::UnconfirmedDeath, detector_messages::ObserversLost,
+                 detector_messages::Urgent, detector_messages::HostSuspected,
+                 detector_messages::RelayRequest, detector_messages::RelaySent,
+                 detector_messages::StreamPing, detector_messages::StreamPingAcked,
+                 detector_messages::LivenessRequest, detector_messages::LivenessClosed>;
 
 struct DetectorState;
 enum class ShardId : std::uint8_t;

@@ -42,7 +42,8 @@ Instant silence_start(const QuorumRequest& request, Instant now) {
 
 std::uint32_t rounds_min(const QuorumProbe& probe) {
   if (probe.checks_exit()) return exit_rounds_min;
-  return probe.lossy && probe.widened ? lossy_rounds_min : quorum_rounds_min;
+  return std::max(probe.rounds_for_gap,
+                  probe.lossy && probe.widened ? lossy_rounds_min : quorum_rounds_min);
 }
 
 Duration round_length(Duration step, Duration step_max, std::uint32_t round) {
@@ -57,6 +58,18 @@ bool shows_loss(const QuorumProbe& probe, Instant now) {
       lost += std::max<int>(probe.repeats_unanswered[round], 0);
   }
   return lost >= lossy_requests_min;
+}
+
+// An outage of this node shows as a gap in another member's acks, or as rounds without any reply.
+void discount_own_outage(const DetectorState& detector, QuorumProbe& probe) {
+  if (probe.key.reason != QuorumReason::missed_heartbeats) return;
+  const auto discount = [&](Instant end) {
+    probe.rounds_for_gap =
+        std::max(probe.rounds_for_gap, rounds_after_gap(end - probe.began, probe.step));
+  };
+  if (const auto& gap = detector.quorum_probes.last_gap; gap.began <= probe.began)
+    discount(gap.ended);
+  if (probe.first_replied_round > 0U) discount(probe.round_sent[*probe.first_replied_round]);
 }
 
 TimerId timer_of(const DetectorState& detector, const QuorumProbe& probe) {
@@ -215,6 +228,7 @@ void record_voter_reply(DetectorState& detector, Instant now, QuorumProbe& probe
     return;
   ++detector.shard.counters.acks_received;
   probe.last_reply = now;
+  probe.first_replied_round = probe.first_replied_round.value_or(sequence.round);
   const Duration round_trip = now - probe.round_sent[sequence.round];
   probe.longest_reply = std::max(probe.longest_reply, round_trip);
   std::int16_t& unanswered = probe.repeats_unanswered[sequence.round];
@@ -336,6 +350,7 @@ void quorum_probe_due(DetectorState& detector, Instant now, std::uint32_t index)
       return shard.wheel.arm(detector.quorum_timer(index), now);
     }
     probe.lossy = probe.lossy || shows_loss(probe, now);
+    discount_own_outage(detector, probe);
     const QuorumFacts facts = facts_of(detector, now, probe);
     note_queued_peer(detector, probe, shard.view->transfers.last_queued());
     std::optional<QuorumResult> result = judge_quorum(facts);

@@ -107,6 +107,14 @@ inline constexpr int steps_per_detect_time = 16;
 inline constexpr std::uint32_t heartbeat_attempts = 3;
 inline constexpr std::uint32_t quorum_rounds_min = 5;
 
+// Returns the rounds that a verdict needs if the observer's own link may have been down until
+// `gap_end`, relative to the start of the probe. Only the silence after that time counts.
+constexpr std::uint32_t rounds_after_gap(Duration gap_end, Duration step) {
+  const Duration needed = gap_end + (heartbeat_attempts + quorum_rounds_min) * step;
+  return static_cast<std::uint32_t>(
+      std::clamp<Duration::rep>((needed + step / 2) / step, 0, quorum_rounds_max));
+}
+
 // The detection time is doubled at most this many times.
 inline constexpr std::uint8_t doublings_max = 3;
 // The detection time is halved after this long without a silence that needs it.

@@ -67,9 +67,10 @@ struct QuorumProbe {
   Instant began{};
   Instant silent_since{};  // later progress of a transfer with the target defers the probe
   std::optional<std::uint32_t>
-      queued_voter{};        // it is alive behind a queue, so its reply is awaited
-  Instant due{};             // start of the next round
-  std::uint32_t rounds = 0;  // rounds sent
+      queued_voter{};                // it is alive behind a queue, so its reply is awaited
+  Instant due{};                     // start of the next round
+  std::uint32_t rounds = 0;          // rounds sent
+  std::uint32_t rounds_for_gap = 0;  // see rounds_after_gap()
   std::array<Instant, quorum_rounds_max> round_sent{};  // by round
   std::uint32_t reserved = 0;   // datagrams of the rate limit that this probe may still send
   bool may_widen = false;       // `reserved` covers a request to every voter
@@ -86,6 +87,7 @@ struct QuorumProbe {
   std::uint32_t cursor = 0;  // the voter that gets the next request outside a wide round
 
   VoterSet asked, replied;
+  std::optional<std::uint32_t> first_replied_round{};
   Instant last_reply{};
   Duration longest_reply{};  // the longest round trip to a voter
   // By round: requests to voters that had already replied, less the replies of such voters.
@@ -108,6 +110,7 @@ struct QuorumProbes {
   std::uint32_t unreachable = 0;  // consecutive probes of suspects that ended without an ack
   Instant unreachable_at{};       // when the last of those probes ended
   std::uint64_t last_relay = 0;   // rank of the voter that last relayed an ack
+  detector_messages::HeartbeatGap last_gap = {};
 };
 
 // The voter table and its refresh. Used on shard 0; see voters.h.

@@ -101,7 +101,7 @@ std::string_view usage() {
          "  --having A,B     Skip the seeds that lack one of these features.\n"
          "\n"
          "Options of --matrix (a LIST is separated by commas):\n"
-         "  --scenarios LIST     Prefixes of scenario names (default: all scenarios).\n"
+         "  --scenarios LIST     Scenario names or their prefixes (default: all).\n"
          "  --sizes LIST         Nodes, 2 to 1024 (default 3,9,18).\n"
          "  --shards LIST        Shards per node (default 1).\n"
          "  --modes LIST         detect: every member has a detection time; off: no member\n"

@@ -79,7 +79,7 @@ struct GoalCheck {
 
   void false_failures() {
     if (is({"loss-0", "loss-10", "loss-20", "loss-30", "zones", "oneway", "broken", "reject",
-            "udp-blocked", "heal", "idle"})) {
+            "udp-blocked", "heal", "idle", "burst"})) {
       at_most("false_failures", static_cast<double>(totals.false_failures), 0);
     }
     constexpr std::string_view slow_one = "slow-one-";

@@ -15,7 +15,7 @@ inline constexpr std::size_t size_max = 1024;
 
 // The matrix runs every combination of scenario, mode, size, shard count and seed.
 struct Options {
-  std::vector<std::string> scenarios;  // prefixes of names; empty selects all scenarios
+  std::vector<std::string> scenarios;  // names or prefixes; empty selects all scenarios
   std::vector<Mode> modes{all_modes.begin(), all_modes.end()};
   std::vector<std::size_t> sizes{3, 9, 18};
   std::vector<std::uint32_t> shards{1};

@@ -53,8 +53,12 @@ std::vector<Setup> all_setups(const Options& options) {
 std::expected<std::vector<Result>, std::string> run(
     const Options& options, const std::function<void(const Result&)>& on_result) {
   std::vector<Scenario> scenarios = all_scenarios();
+  const std::vector<Scenario> all = scenarios;
   std::erase_if(scenarios, [&](const Scenario& scenario) {
-    const auto selects = [&](const std::string& text) { return scenario.name.starts_with(text); };
+    const auto selects = [&](const std::string& text) {
+      const bool is_name = std::ranges::count(all, text, &Scenario::name) > 0;
+      return is_name ? scenario.name == text : scenario.name.starts_with(text);
+    };
     return !options.scenarios.empty() && std::ranges::none_of(options.scenarios, selects);
   });
   for (const std::string& prefix : options.scenarios) {

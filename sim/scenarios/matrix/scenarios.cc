@@ -55,18 +55,27 @@ class Outages {
       return std::chrono::duration_cast<Duration>(mean *
                                                   -std::log(1 - cluster.randomness().unit()));
     };
+    const Duration step = cluster.options().within / 16;
     // The process is memoryless, so a link that was idle for long needs only its recent history.
     end_ = std::max(end_, cluster.now() - 5 * mean_gap);
     while (end_ <= cluster.now()) {
       begin_ = end_ + sample(mean_gap);
+      // An observer pings once per step, so it can miss a shorter gap.
+      if (begin_ - end_ > step) series_begin_ = begin_;
       end_ = begin_ + sample(milliseconds(100));
     }
-    return cluster.now() >= begin_;
+    if (cluster.now() < begin_) return false;
+    if (end_ - series_begin_ >= 7 * step) long_end_ = end_;
+    return true;
   }
+  // Whether an outage above the detector's tolerance lasts, or its verdict may still be spreading.
+  bool was_long(Instant now) const { return now < long_end_ + seconds(3); }
 
  private:
   Instant begin_{};
   Instant end_{};
+  Instant series_begin_{};
+  Instant long_end_ = Instant::min();
 };
 
 void add_stops(Scenarios& all) {
@@ -113,6 +122,7 @@ void add_losses(Scenarios& all) {
       return drop_if(hosts[from].active(cluster, milliseconds(1900)) ||
                      hosts[to].active(cluster, milliseconds(1900)));
     });
+    cluster.set_paths([&](Rank, Rank member) { return !hosts[member].was_long(cluster.now()); });
     run_then_power_off(cluster, loss_length(cluster));
   };
   all.push_back({"burst-host", 2, burst_host});

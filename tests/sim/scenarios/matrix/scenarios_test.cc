@@ -47,5 +47,17 @@ TEST(MatrixScenarios, PartitionOfOneSecondFailsNoMemberWithinItsSide) {
     ADD_FAILURE() << miss;
 }
 
+TEST(MatrixScenarios, OutageOfAnObserverDoesNotShortenTheToleranceForItsTarget) {
+  const Options options{.scenarios = {"burst-host"},
+                        .modes = {Mode::detect},
+                        .sizes = {64},
+                        .seeds = 6,
+                        .member_hours = 0.25};
+  const auto results = run(options);
+  ASSERT_TRUE(results.has_value()) << results.error();
+  for (const std::string& miss : check_goals(*results, options.within).missed)
+    ADD_FAILURE() << miss;
+}
+
 }  // namespace
 }  // namespace starling::sim::matrix
