@@ -249,7 +249,21 @@ void KvReplica::changed(const MapEntry& entry) {
 
 // ---- readiness and the file ---------------------------------------------------------------------
 
+void KvReplica::report_discarded(const MapFile& file, Timestamp clock) {
+  const Duration age = age_of(file, wall_clock(clock));
+  std::size_t count = 0;
+  std::string_view first;
+  file.entries().for_each([&](const MapEntry& entry) {
+    const bool live = !entry.deleted && (entry.lifetime == Duration{} || entry.lifetime > age);
+    const std::optional<MapEntry> loaded = map_.find(entry.key);
+    const bool lacks = loaded ? wins(entry, *loaded) && (live || !loaded->deleted) : live;
+    if (lacks && count++ == 0) first = entry.key;
+  });
+  if (count > 0) delegate_->on_writes_discarded(count, first);
+}
+
 void KvReplica::become_ready(Timestamp clock) {
+  if (discarded_) report_discarded(*std::exchange(discarded_, std::nullopt), clock);
   if (file_) merge_file(clock);
   loading_.reset();
   delegate_->on_ready();
@@ -629,6 +643,7 @@ void KvReplica::pull_from(Source source, Time time) {
   const MapSummary& theirs = source.summary;
   if (file_ && theirs.history != HistoryId::none && theirs.history == file_->header().history) {
     delegate_->on_file_discarded();
+    discarded_ = file_;
     // This peer may have been behind a partition, so equality with another proves nothing.
     const MapFile::Header& header = file_->header();
     const auto equal = header.equal_at.find(token_of_holder(source.peer));

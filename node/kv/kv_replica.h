@@ -69,6 +69,9 @@ class KvReplica {
     virtual void on_ready() {}
     // The next snapshot() lacks entries of the stale file.
     virtual void on_file_discarded() {}
+    // The loaded store lacks `count` writes of that file, such as the one to `key`. Each was either
+    // deleted long ago or never replicated.
+    virtual void on_writes_discarded(std::size_t /*count*/, std::string_view /*key*/) {}
     // The confirmed time shows that a stored entry is from the future, and it cannot be corrected.
     virtual void on_future_entry(const MapEntry&) {}
   };
@@ -178,6 +181,7 @@ class KvReplica {
   void changed(const MapEntry& entry);
   void merge_file(Timestamp clock, Timestamp from = {});
   void note_equal(const ReplyTo& peer, Time time);
+  void report_discarded(const MapFile& file, Timestamp clock);
   void become_ready(Timestamp clock);
   Error not_ready() const;
   bool can_broadcast() const;
@@ -258,7 +262,8 @@ class KvReplica {
   Instant turn_ends_ =
       Instant::max();  // set while a chosen source waits for a pull without progress
 
-  std::optional<MapFile> file_;  // a stale file that awaits the decision
+  std::optional<MapFile> file_;       // a stale file that awaits the decision
+  std::optional<MapFile> discarded_;  // until the replica is loaded
   HistoryId history_ = HistoryId::none;
   Timestamp confirmed_{};         // see MapFile::Header
   bool has_unconfirmed_ = false;  // there was a local write after confirmed_

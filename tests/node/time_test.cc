@@ -499,6 +499,31 @@ TEST(StaleKvFile, KeepsTheWritesOfAPartitionThatOnlyTheOtherSideHasSurvived) {
   EXPECT_EQ(keys_of(*cluster.host(0)), 1U);
 }
 
+TEST(StaleKvFile, ReportsOnlyWritesThatTheStoreOfAnUnknownPeerLacks) {
+  for (const bool writes : {false, true}) {
+    NodeCluster cluster;
+    NodeSetup setup{.options = {.retry_join = {"n000"}}};
+    setup.options.kv_tombstone_timeout = 1min;
+    for (const std::size_t machine : {0, 1, 2}) cluster.start(machine, setup);
+    ASSERT_TRUE(cluster.all_ready());
+    ASSERT_TRUE(cluster.host(0)->store->write({.key = "shared", .value = "v"}));
+    cluster.run_for(1min);
+    cluster.isolate(0);
+    ASSERT_TRUE(!writes || cluster.host(2)->store->write({.key = "cut off", .value = "v"}));
+    cluster.run_for(2min);
+    for (const std::size_t machine : {1, 2}) cluster.crash(machine);
+    cluster.world.links().heal_all();
+    cluster.start(3, setup);
+    cluster.run_for(3min);
+    ASSERT_EQ(cluster.exit(0).text, "");
+    setup.options.retry_join = {"n003"};
+    cluster.start(1, setup);
+    ASSERT_TRUE(cluster.all_ready());
+    EXPECT_EQ(cluster.host(1)->logged("store lacks"), writes ? 1U : 0U);
+    EXPECT_EQ(cluster.host(1)->logged("keys=1 first=\"cut off\""), writes ? 1U : 0U);
+  }
+}
+
 TEST(StaleKvFile, BringsNoDeletedKeyBackAfterAnUnrelatedFailure) {
   NodeCluster cluster;
   NodeSetup setup{.options = {.retry_join = {"n000"}}};

@@ -240,6 +240,14 @@ void KvService::on_future_entry(const kv::MapEntry& entry) {
           go_quote(entry.key), go_quote(writer_text(entry.writer)));
 }
 
+void KvService::on_writes_discarded(std::size_t count, std::string_view key) {
+  context_.log.refused("limit:kv_downtime")
+      .warn(
+          "agent: kv: Stale file has writes that the store lacks: keys={} first={}; unless they "
+          "were deleted, restore them from the file that was set aside",
+          count, go_quote(key));
+}
+
 void KvService::on_file_discarded() {
   if (callbacks_.on_file_discarded) callbacks_.on_file_discarded();
 }

@@ -54,6 +54,7 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   std::optional<kv::KvReplica::Holders> holders(std::size_t local_max) override;
   void on_ready() override;
   void on_file_discarded() override;
+  void on_writes_discarded(std::size_t count, std::string_view key) override;
   void on_future_entry(const kv::MapEntry& entry) override;
   void after_input();  // logs refused entries and arms the timer for the next deadline
 
