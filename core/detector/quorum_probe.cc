@@ -60,7 +60,8 @@ bool shows_loss(const QuorumProbe& probe, Instant now) {
   return lost >= lossy_requests_min;
 }
 
-// An outage of this node shows as a gap in another member's acks, or as rounds without any reply.
+// An outage of this node shows as a gap in another member's acks, and during the probe as rounds
+// without any reply.
 void discount_own_outage(const DetectorState& detector, QuorumProbe& probe) {
   if (probe.key.reason != QuorumReason::missed_heartbeats) return;
   const auto discount = [&](Instant end) {
@@ -68,8 +69,9 @@ void discount_own_outage(const DetectorState& detector, QuorumProbe& probe) {
         std::max(probe.rounds_for_gap, rounds_after_gap(end - probe.began, probe.step));
   };
   if (const auto& gap = detector.quorum_probes.last_gap; gap.began <= probe.began)
-    discount(gap.ended);
-  if (probe.first_replied_round > 0U) discount(probe.round_sent[*probe.first_replied_round]);
+    discount(std::min(gap.ended, probe.began));
+  if (probe.first_replied_round > probe.first_asked_round)
+    discount(probe.round_sent[*probe.first_replied_round]);
 }
 
 TimerId timer_of(const DetectorState& detector, const QuorumProbe& probe) {

@@ -76,6 +76,7 @@ void ask_voter(DetectorState& detector, Instant now, QuorumProbe& probe, std::ui
                   ping);
   }
   probe.asked.insert(voter);
+  probe.first_asked_round = probe.first_asked_round.value_or(probe.rounds);
   if (probe.replied.contains(voter)) ++probe.repeats_unanswered[probe.rounds];
   detector.voters.table.record_request(voter, now);
   count_quorum_datagram(detector, now, probe, planned);

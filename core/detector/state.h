@@ -87,7 +87,7 @@ struct QuorumProbe {
   std::uint32_t cursor = 0;  // the voter that gets the next request outside a wide round
 
   VoterSet asked, replied;
-  std::optional<std::uint32_t> first_replied_round{};
+  std::optional<std::uint32_t> first_asked_round{}, first_replied_round{};
   Instant last_reply{};
   Duration longest_reply{};  // the longest round trip to a voter
   // By round: requests to voters that had already replied, less the replies of such voters.
@@ -234,7 +234,7 @@ struct Deaths {
 // A partial verdict that this node checks; see verdicts.h.
 struct HeldVerdict {
   static constexpr std::size_t from_bytes_max = UINT8_MAX;
-  enum class Phase : std::uint8_t { received, pinged, overruled };
+  enum class Phase : std::uint8_t { received, pinged, retried, overruled };
   NameHash member{};
   Incarnation incarnation{};
   SequenceNumber sequence{};

@@ -10,12 +10,9 @@ namespace starling {
 
 namespace {
 
-// Further copies of an overruled verdict are ignored for this long, unless the member refutes it.
-constexpr Duration overruled_lifetime = std::chrono::seconds(2);
-
-std::span<HeldVerdict> held_verdicts(DetectorState& detector) {
-  return detector.verdicts.entries.first(detector.verdicts.count);
-}
+// Further copies of an overruled verdict are ignored for this long. Its repeats (deaths.h) come
+// later, so they find a member that has failed between its ack and its refutation.
+constexpr Duration overruled_lifetime = std::chrono::milliseconds(500);
 
 bool would_fail(const MemberTable& members, Slot slot, Incarnation incarnation) {
   return members.listed(slot) && is_exposed(members.state(slot)) &&
@@ -25,7 +22,8 @@ bool would_fail(const MemberTable& members, Slot slot, Incarnation incarnation) 
 Duration hold_time(const ShardState& shard, Slot slot) {
   const DetectTime time = detect_time(shard, slot);
   const Duration swim_step = shard.options.swim.probe_timeout / quorum_rounds_min;
-  return time.is_enforced() ? std::min(swim_step, time.within / steps_per_detect_time) : swim_step;
+  return time.is_enforced() ? std::min(swim_step, time.within / (2 * steps_per_detect_time))
+                            : swim_step;
 }
 
 // Returns false if the verdict is to be applied at once.
@@ -37,17 +35,18 @@ bool hold_verdict(DetectorState& detector, Instant now, const Dead& dead) {
   const std::optional<Slot> slot = shard.members.find(member, dead.node);
   if (!slot || shard.is_self(*slot) || !would_fail(shard.members, *slot, dead.incarnation))
     return false;
-  const auto is_copy = [&](const HeldVerdict& held) {
-    return held.member == member && held.incarnation == dead.incarnation;
-  };
-  if (std::ranges::any_of(held_verdicts(detector), is_copy)) return true;
   HeldVerdicts& verdicts = detector.verdicts;
-  if (verdicts.count == verdicts.entries.size() || dead.from.size() > HeldVerdict::from_bytes_max) {
+  std::uint32_t index = 0;
+  while (index < verdicts.count && verdicts.entries[index].member != member) ++index;
+  if (index < verdicts.count && dead.incarnation <= verdicts.entries[index].incarnation)
+    return true;
+  if (index == verdicts.entries.size() || dead.from.size() > HeldVerdict::from_bytes_max) {
     ++shard.counters.verdicts_unchecked;
     return false;
   }
   if (!forward_dead(shard, now, *slot, dead)) return true;
-  HeldVerdict& held = verdicts.entries[verdicts.count++];
+  verdicts.count = std::max(verdicts.count, index + 1);
+  HeldVerdict& held = verdicts.entries[index];
   held = {.member = member,
           .incarnation = dead.incarnation,
           .from_bytes = static_cast<std::uint8_t>(dead.from.size())};
@@ -64,19 +63,24 @@ bool advance_verdict(DetectorState& detector, Instant now, HeldVerdict& held) {
   if (held.phase == HeldVerdict::Phase::overruled || !slot ||
       !would_fail(shard.members, *slot, held.incarnation))
     return false;
-  const Dead dead{.incarnation = held.incarnation,
-                  .node = shard.members.name(*slot),
-                  .from = {held.from.data(), held.from_bytes}};
-  if (held.phase == HeldVerdict::Phase::pinged) {
+  Dead dead{.incarnation = held.incarnation,
+            .node = shard.members.name(*slot),
+            .from = {held.from.data(), held.from_bytes}};
+  const Hosted* const representative = shard.hosted.representative();
+  if (held.phase == HeldVerdict::Phase::retried || representative == nullptr) {
+    dead.partial = true;
     apply_forwarded_death(detector.membership, now, dead);
     return false;
   }
-  held.phase = HeldVerdict::Phase::pinged;
-  held.sequence = shard.next_sequence();
-  held.due = now + hold_time(shard, *slot);
+  const bool first = held.phase == HeldVerdict::Phase::received;
+  if (first) held.sequence = shard.next_sequence();
+  held.phase = first ? HeldVerdict::Phase::pinged : HeldVerdict::Phase::retried;
+  held.due = now + hold_time(shard, *slot) / 2;
   // The ack then carries the refutation.
   send_together(shard, shard.members.endpoint(*slot), dead,
-                Ping{.sequence = held.sequence, .node = dead.node, .source = {}});
+                Ping{.sequence = held.sequence,
+                     .node = dead.node,
+                     .source = own_source(shard, *representative)});
   return true;
 }
 
@@ -87,8 +91,8 @@ void receive_verdict(DetectorState& detector, Instant now, const Dead& dead) {
 }
 
 bool apply_verdict_ack(DetectorState& detector, Instant now, SequenceNumber sequence) {
-  for (HeldVerdict& held : held_verdicts(detector)) {
-    if (held.phase != HeldVerdict::Phase::pinged || held.sequence != sequence) continue;
+  for (HeldVerdict& held : detector.verdicts.entries.first(detector.verdicts.count)) {
+    if (held.phase == HeldVerdict::Phase::received || held.sequence != sequence) continue;
     held.phase = HeldVerdict::Phase::overruled;
     held.due = now + overruled_lifetime;
     return true;

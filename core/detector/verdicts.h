@@ -2,7 +2,7 @@
 //
 // This node may be among the members that did not vote, and still reach the accused: it was on the
 // same side of a short partition, or it is the only link between two zones. It therefore pings the
-// accused, and holds the verdict for one step of a quorum probe. An ack overrules it. The node
+// accused, and holds the verdict for 1/32 of the detection time. An ack overrules it. The node
 // forwards the verdict at once, so that the delays of the gossip's hops do not add up.
 #pragma once
 

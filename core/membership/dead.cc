@@ -22,7 +22,8 @@ void carry_out(MembershipState& membership, Instant now, Slot slot, const Dead& 
   ShardState& shard = membership.shard;
   const RowDigest digest(shard, slot);
   const bool left = dead.node == dead.from;
-  if (scope == DeathScope::cluster) broadcast(shard, subject_of(slot), dead, ticket);
+  // A suspect message may have replaced a forwarded one in the queue.
+  if (scope != DeathScope::local) broadcast(shard, subject_of(slot), dead, ticket);
   shard.members.incarnation(slot) = dead.incarnation;
   {
     const LiveRow live(shard, slot);

@@ -89,7 +89,9 @@ DescribedMessage describe(const Suspect& suspect) {
 }
 
 DescribedMessage describe(const Dead& dead) {
-  return {accusation_json("dead", dead), {}};
+  Json described = accusation_json("dead", dead);
+  if (dead.partial) described["^"] = true;
+  return {std::move(described), {}};
 }
 
 DescribedMessage describe(const Alive& alive) {

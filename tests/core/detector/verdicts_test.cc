@@ -26,14 +26,14 @@ TEST(Verdicts, MemberThatAcksSurvivesEveryCopyOfAPartialVerdict) {
   }
 }
 
-TEST(Verdicts, PartialVerdictIsForwardedAtOnceAndFailsASilentMemberAfterOneStep) {
+TEST(Verdicts, PartialVerdictIsForwardedAtOnceAndFailsASilentMemberAfterTheHold) {
   for (const std::uint32_t shards : {1u, 8u}) {
     ScriptedCluster cluster({.first_detect = "1s", .shards = shards});
     cluster.silence(0);
     cluster.deliver(partial_verdict("p0"));
     cluster.run(5ms);
     EXPECT_FALSE(cluster.deaths_spread(0).empty()) << shards;
-    EXPECT_FALSE(cluster.run_until_failed("p0", 50ms)) << shards;
+    EXPECT_FALSE(cluster.run_until_failed("p0", 20ms)) << shards;
     EXPECT_TRUE(cluster.run_until_failed("p0", 15ms)) << shards;
   }
 }
@@ -46,6 +46,22 @@ TEST(Verdicts, RefutationCancelsAHeldVerdictAndAFullVerdictOvertakesIt) {
   cluster.deliver(dead("p3", 1, "p1"));
   EXPECT_TRUE(cluster.run_until_failed("p3", 2ms));
   EXPECT_FALSE(cluster.run_until_failed("p2", 1s));
+}
+
+TEST(Verdicts, MemberSurvivesTheLossOfOnePing) {
+  ScriptedCluster cluster({});
+  cluster.silence(0);
+  cluster.deliver(partial_verdict("p0"));
+  cluster.run(10ms);
+  cluster.restore(0);
+  EXPECT_FALSE(cluster.run_until_failed("p0", 1s));
+}
+
+TEST(Verdicts, ManyIncarnationsOfOneMemberDoNotFillTheTable) {
+  ScriptedCluster cluster({});
+  for (std::uint32_t i = 1; i < 2 * HeldVerdicts::entries_max; ++i)
+    cluster.deliver(partial_verdict("p0", i));
+  EXPECT_EQ(cluster.counters().verdicts_unchecked, 0u);
 }
 
 TEST(Verdicts, VerdictsBeyondTheLimitAreAppliedAndCounted) {
