@@ -190,13 +190,14 @@ struct LogStatus {
   LogId log;
   std::uint16_t request = 0;
   SyncCookie cookie{};       // issued to the requester; no packets were sent if it differs
-  std::uint64_t oldest = 0;  // the peer will never have an earlier packet
+  std::uint64_t oldest = 0;  // the peer requests no earlier packet
   LogPosition start;         // all earlier packets are older than LogRequest::since_ms
   LogPosition head;          // follows the last packet that the peer knows of
   bool own = false;          // the peer is the run that writes the log, so no later packet exists
   std::uint64_t coming = 0;  // the peer is sending all requested packets before this one
   bool forked = false;       // its sender was reverted, so the log can have two versions
   bool expired = false;      // the packets before `start` are too old to be announced
+  bool empty = false;        // the peer stores no packet of the log
 
   static constexpr const char* label = "status";
   static void fields(auto& self, auto&& field) {
@@ -206,7 +207,8 @@ struct LogStatus {
     field("oldest", self.oldest, field::u48);
     field("start", self.start);
     field("head", self.head);
-    field("own|forked|expired", std::tie(self.own, self.forked, self.expired), field::Flags{});
+    field("own|forked|expired|empty", std::tie(self.own, self.forked, self.expired, self.empty),
+          field::Flags{});
     field("coming", self.coming, field::u48);
   }
 };

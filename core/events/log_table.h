@@ -47,7 +47,8 @@ struct LogRepair {
   std::uint64_t coming = 0;    // of the last LogStatus
   std::uint32_t attempts = 0;  // since the last progress
   std::uint32_t gone_responses = 0;
-  std::uint64_t gone_until = UINT64_MAX;  // lowest LogStatus::oldest among those responses
+  std::uint64_t gone_until = UINT64_MAX;   // lowest LogStatus::oldest among those responses
+  std::uint64_t stored_from = UINT64_MAX;  // the same without the peers that store no packet
   bool pending = false, progressed = false, asked_sender = false;
   std::uint8_t remote_attempts = 0;  // in other cells, after this one has lacked the packets
   // The next request, or the pending one, repeats its predecessor with the right cookie.

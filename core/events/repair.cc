@@ -52,7 +52,7 @@ void await_packets(const LogState& state, Instant now, SenderLog& log) {
 
 void reset_attempts(LogRepair& repair) {
   repair.attempts = repair.gone_responses = repair.remote_attempts = 0;
-  repair.gone_until = UINT64_MAX;
+  repair.gone_until = repair.stored_from = UINT64_MAX;
   repair.sender_lacks = false;
 }
 
@@ -133,13 +133,19 @@ void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t
 std::optional<std::uint64_t> give_up_until(LogState& state, Instant now, const SenderLog& log) {
   const LogRepair& repair = log.repair;
   if (asks_other_cells(state, log)) return std::nullopt;
-  const std::uint64_t retained = std::min(repair.gone_until, log.head.packet);
-  if (repair.sender_lacks && repair.gone_responses >= repair_gone_responses) {
+  // After a power cut, each peer has another place in the log, but no packet. Resuming at each of
+  // those places repeats the search, so that ends with the patience.
+  const bool patient = now - repair.stuck_since < repair_patience;
+  const bool hopeless = !patient && (repair.sender_lacks || !state.sender_endpoint(log));
+  const std::uint64_t retained =
+      std::min(hopeless ? repair.stored_from : repair.gone_until, log.head.packet);
+  if (repair.sender_lacks && repair.gone_responses >= repair_gone_responses &&
+      retained <= repair.gone_until) {
     // While the log is growing, peers keep evicting, so resume a little further on.
     const bool growing = now - log.head_at < repair_timeout_max && retained > log.complete;
     return retained + (growing ? (log.head.packet - retained) / 8 : 0);
   }
-  if (now - repair.stuck_since < repair_patience || repair.attempts < repair_round_attempts ||
+  if (patient || repair.attempts < repair_round_attempts ||
       (!repair.sender_lacks && repair.gone_responses < repair_gone_responses &&
        state.sender_endpoint(log))) {
     return std::nullopt;
@@ -234,6 +240,7 @@ void apply_log_request(LogState& state, Instant now, const Endpoint& from,
                    .cookie = cookie_for(state.shard, from.address)};
   if (SenderLog* const log = state.logs.find(request.log)) {
     status.oldest = log->oldest;
+    status.empty = log->oldest == log->received_end;
     status.head = log->head;
     status.own = state.writer(log->id) != nullptr;
     status.forked = log->fork.reverted || log->fork.conflict;
@@ -294,6 +301,8 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
     // An eviction may have moved the hole beyond the earlier responses.
     if (repair.gone_until <= log.complete) reset_attempts(repair);
     repair.gone_until = std::min(repair.gone_until, status.oldest);
+    if (!status.empty || status.own)
+      repair.stored_from = std::min(repair.stored_from, status.oldest);
     if (repair.asked_sender && !status.own) {
       // A restarted sender retains nothing of its earlier runs, so other peers must confirm. After
       // a partition, they may still be listed as failed.

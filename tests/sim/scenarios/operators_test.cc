@@ -51,6 +51,10 @@ TEST(Operators, CellSeedsThatHaveFoundFaultsPass) {
     EXPECT_TRUE(run_operators(seed, sample_features(seed)).ok()) << seed;
 }
 
+TEST(Operators, GapAfterAPowerCutDoesNotWaitOnceForEachPeersCheckpoint) {
+  EXPECT_TRUE(run_operators(3103333, sample_features(3103333)).ok());
+}
+
 TEST(Operators, LoneReplicaReplacesItsSignedEntryFromTheFuture) {
   EXPECT_TRUE(run_operators(720040, sample_features(720040)).ok());
 }
