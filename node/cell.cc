@@ -80,6 +80,11 @@ Cell::Cell(Node& node, const EngineOptions& engine, const fleet::FleetOptions& o
       fleet.topology.add_seeds({*contact});
   }
   expects_fleet_ = !node_.snapshot()->recovered().contacts.empty();
+  // The only member of a cell has no table to wait for.
+  const auto is_self = [this](const auto& peer) { return peer.name == node_.member().name(); };
+  if (expects_fleet_ && std::ranges::all_of(node_.snapshot()->recovered().nodes, is_self) &&
+      node_.options().start_join.empty() && node_.options().retry_join.empty())
+    fleet.topology.end_start_delay();
   save_contacts_.after({});
 }
 

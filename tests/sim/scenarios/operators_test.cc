@@ -55,6 +55,10 @@ TEST(Operators, GapAfterAPowerCutDoesNotWaitOnceForEachPeersCheckpoint) {
   EXPECT_TRUE(run_operators(3103333, sample_features(3103333)).ok());
 }
 
+TEST(Operators, OnlyMemberOfACellRejoinsWithoutTheStartDelay) {
+  EXPECT_TRUE(run_operators(4200257, sample_features(4200257)).ok());
+}
+
 TEST(Operators, LoneReplicaReplacesItsSignedEntryFromTheFuture) {
   EXPECT_TRUE(run_operators(720040, sample_features(720040)).ok());
 }
