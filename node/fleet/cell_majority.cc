@@ -9,6 +9,8 @@ namespace {
 // The bridges of other cells that one indirect roll call tries. Without the backbone, the caller
 // cannot tell which of them have failed.
 constexpr std::size_t witnesses_max = 16;
+// After a partition, the retained members get this long to refute their failures.
+constexpr Duration refutation_time = std::chrono::seconds(10);
 
 }  // namespace
 
@@ -89,7 +91,7 @@ void CellMajority::check() {
 void CellMajority::judge_minority(const Names& failed, std::vector<Endpoint> present) {
   topology_.set_minority(static_cast<std::uint32_t>(present.size() + 1));
   if (!topology_.leads_minorities(present)) return finish(failed, Verdict::yields);
-  if (!topology_.has_lost_backbone()) return finish(failed, Verdict::confirms);
+  if (!topology_.has_lost_backbone()) return call_backbone(failed);
   const FleetOptions& own = topology_.options();
   member::Host& host = channels_.context().host;
   std::vector<Endpoint> witnesses;
@@ -107,11 +109,8 @@ void CellMajority::judge_minority(const Names& failed, std::vector<Endpoint> pre
         return witnesses.size() == witnesses_max;
       });
   present.push_back(own.advertise);
-  const auto end = [this, failed, &host](std::string_view error) {
-    const bool expired = retains() && host.now() >= retains_since_ + minority_time;
-    finish(failed, error.empty() ? Verdict::yields
-                   : expired     ? Verdict::confirms
-                                 : Verdict::retains);
+  const auto end = [this, failed](std::string_view error) {
+    finish(failed, error.empty() ? Verdict::yields : verdict_when_cut_off());
   };
   const Duration attempts = (std::ssize(witnesses) + 4) * Call::attempt_interval;
   indirect_ = std::make_unique<Call>(
@@ -122,6 +121,25 @@ void CellMajority::judge_minority(const Names& failed, std::vector<Endpoint> pre
                                .accept_timeout = attempts,
                                .response_timeout = 2 * RollCall::rounds * RollCall::fast_interval,
                                .on_end = end});
+}
+
+// A rack that is cut off can have bridges of several cells, and so a backbone of its own.
+void CellMajority::call_backbone(const Names& failed) {
+  std::vector<Endpoint> agents = topology_.remote_members(minority_time);
+  if (agents.empty()) return finish(failed, Verdict::confirms);
+  const std::size_t enough = (std::min(agents.size(), RollCall::agents_max) + 1) / 2;
+  const auto done = [this, enough, failed](const std::vector<Endpoint>& present) {
+    finish(failed, present.size() >= enough ? Verdict::confirms : verdict_when_cut_off());
+  };
+  call_ = std::make_unique<RollCall>(
+      calls_,
+      RollCall::Options{.cell = {}, .agents = std::move(agents), .enough = enough, .done = done});
+}
+
+CellMajority::Verdict CellMajority::verdict_when_cut_off() const {
+  const bool expired =
+      retains() && channels_.context().host.now() >= retains_since_ + minority_time;
+  return expired ? Verdict::confirms : Verdict::retains;
 }
 
 void CellMajority::serve(Bytes message, Reply& reply) {
@@ -145,13 +163,18 @@ void CellMajority::serve(Bytes message, Reply& reply) {
 void CellMajority::finish(const Names& failed, Verdict verdict) {
   call_ = nullptr;
   indirect_ = nullptr;
+  const Instant now = channels_.context().host.now();
+  if (verdict == Verdict::retains) retained_at_ = now;
+  if (verdict == Verdict::confirms && retains() && !unconfirmed_.empty() &&
+      now < retained_at_ + refutation_time)
+    return check_.after(RollCall::fast_interval);
   if (verdict == Verdict::retains && unconfirmed_.empty()) verdict = Verdict::confirms;
   const bool changed = std::exchange(verdict_, verdict) != verdict;
   if (verdict == Verdict::confirms) topology_.set_minority(std::nullopt);
   if (verdict == Verdict::confirms && earlier_ == EarlierFailures::doubted)
     earlier_ = EarlierFailures::confirmed;
   if (changed && retains()) {
-    retains_since_ = topology_.cell().context().host.now();
+    retains_since_ = now;
     for (const std::string& name : unconfirmed_) changes.notify(name);
   } else if (changed && yields()) {
     topology_.cell()

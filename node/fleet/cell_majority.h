@@ -4,7 +4,8 @@
 // A failure in the cell is unconfirmed until a roll call shows that this agent reaches most of the
 // cell, or more of it than any other side that has a member on the backbone. Without the backbone,
 // a bridge of another cell calls the other sides' bridges instead. If none responds, those sides
-// are unknown, so the failed members are retained. Control thread only.
+// are unknown, so the failed members are retained. They also are if most of the backbone ignores a
+// roll call. Control thread only.
 #pragma once
 
 #include "node/fleet/calls.h"
@@ -54,6 +55,8 @@ class CellMajority {
   enum class Verdict : std::uint8_t { confirms, retains, yields };
   void examine_earlier_failures();
   void judge_minority(const Names& failed, std::vector<Endpoint> present);
+  void call_backbone(const Names& failed);
+  Verdict verdict_when_cut_off() const;
   void serve(Bytes message, Reply& reply);
   void finish(const Names& failed, Verdict verdict);
 
@@ -63,7 +66,7 @@ class CellMajority {
   Names unconfirmed_;
   Verdict verdict_ = Verdict::confirms;
   EarlierFailures earlier_ = EarlierFailures::unexamined;
-  Instant retains_since_{};
+  Instant retains_since_{}, retained_at_{};  // the first and the last such verdict
   Instant reached_at_ = Instant::min();
   std::unique_ptr<RollCall> call_;  // set until the verdict
   std::unique_ptr<Call> indirect_;

@@ -8,7 +8,10 @@ RollCalls::RollCalls(Topology& topology) : topology_(topology), rng_(topology.op
   auto& direct = topology.cell().direct();
   direct.read({DirectMessageKind::roll_call}, [this, &direct](const ReplyTo& from, Bytes message) {
     const auto ping = read_message<RollCallPing>(message);
-    if (ping && ping->cell == to_number(hash_name(topology_.options().cell)))
+    const auto names = [&](std::string_view cell) {
+      return ping->cell == to_number(hash_name(cell));
+    };
+    if (ping && (names(topology_.options().cell) || names("")))
       direct.reply(from, as_bytes(encode_fields(RollCallAck{ping->id, ping->index, ping->cell})));
   });
   direct.read({DirectMessageKind::roll_call_ack}, [this](const ReplyTo&, Bytes message) {

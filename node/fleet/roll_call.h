@@ -39,7 +39,7 @@ class RollCall {
   static Duration interval_for(std::string_view tags);
 
   struct Options {
-    std::string cell;
+    std::string cell;  // empty: any cell
     // Gossip addresses. The first `preferred` are called first, and the others in random order, up
     // to agents_max in all.
     std::vector<Endpoint> agents;

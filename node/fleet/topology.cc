@@ -231,6 +231,21 @@ bool Topology::has_lost_backbone() const {
   return !connected() || backbone_->mirror().living() <= siblings_.size();
 }
 
+std::vector<Endpoint> Topology::remote_members(Duration age_max) {
+  std::vector<Endpoint> all;
+  if (backbone_ == nullptr) return all;
+  member::MembersMirror::Walk walk;
+  backbone_->mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
+    const auto failed = failed_at_.find(hash_name(row.name));
+    const bool counts = row.status == MemberStatus::alive ||
+                        (failed != failed_at_.end() && now() < failed->second + age_max &&
+                         !is_inherited(row.versions));
+    const auto contact = counts ? contact_of(row) : std::nullopt;
+    if (contact && contact->cell != options_.cell) all.push_back(contact->gossip);
+  });
+  return all;
+}
+
 std::vector<Endpoint> Topology::bridges() {
   std::vector<Endpoint> all;
   for (const auto& [hash, bridge] : bridges_) all.push_back(bridge);

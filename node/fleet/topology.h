@@ -98,6 +98,9 @@ class Topology final : member::Service {
   bool leads_minorities(const std::vector<Endpoint>& present) const;
   // Returns true if this member of the backbone knows other cells, and reaches none on it.
   bool has_lost_backbone() const;
+  // Returns the gossip addresses of the backbone's members in other cells that are alive, or have
+  // failed within `age_max`.
+  std::vector<Endpoint> remote_members(Duration age_max);
 
   const FleetOptions& options() const { return options_; }
   member::Member& cell() { return cell_; }

@@ -453,7 +453,7 @@ std::strong_ordering View::compare_with_half(Instant since, bool reaches_cell) c
   for (const auto& [cell, feed] : feeds_) {
     const std::size_t members = feed.weight + missing_members(feed);
     all += members;
-    if (feed.heard_at >= since && feed.state == CellState::live) heard += members;
+    if (feed.heard_at >= since && feed.state == CellState::live) heard += members - feed.retained;
   }
   return 2 * heard <=> all;
 }
@@ -841,6 +841,8 @@ void View::set_source(std::uint32_t index, Source source) {
   current.attempt = source.attempt;
   current.unconfirmed = source.unconfirmed;
   current.cell_only = source.cell_only;
+  if (current.feed != nullptr) current.feed->retained -= current.retained;
+  if (source.feed != nullptr) source.feed->retained += source.retained;
   retained_rows_ += source.retained;
   retained_rows_ -= std::exchange(current.retained, source.retained);
   if (std::exchange(current.weighs, source.weighs) && current.feed != nullptr)

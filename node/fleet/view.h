@@ -97,10 +97,11 @@ class View {
     std::unique_ptr<Call> copy;     // see copy_rows()
     std::vector<Endpoint> present;  // at the last roll call; they replace the bridges
     std::size_t weight = 0;         // its live and retained rows
-    bool forgotten = false;         // its last bridge was an inherited row, and has not left
-    bool tied = false;              // exactly half of the fleet responded when it failed
-    bool loaded = false;            // a snapshot has ended at some time
-    bool current = false;           // the snapshot of `channel` has ended
+    std::size_t retained = 0;
+    bool forgotten = false;  // its last bridge was an inherited row, and has not left
+    bool tied = false;       // exactly half of the fleet responded when it failed
+    bool loaded = false;     // a snapshot has ended at some time
+    bool current = false;    // the snapshot of `channel` has ended
     std::map<std::string, std::string> held;  // rows that a leave notice overrules, by name
     bool refused = false;                     // a row of `channel` exceeded FleetOptions::rows_max
     std::vector<std::uint32_t> rows;          // those whose source it is

@@ -24,6 +24,25 @@ TEST_F(FleetTest, BridgeThatIsCutOffFromItsCellExportsNoFailure) {
   }
 }
 
+TEST_F(FleetTest, RackWithADirectoryAndTheBridgesOfAnotherCellRetainsTheirPeers) {
+  std::set<std::size_t> rack{0};
+  for (const std::size_t bridge : in_last_cell(sim::FleetRole::bridge)) rack.insert(bridge);
+  cut([rack](std::size_t one, std::size_t other) {
+    return rack.contains(one) != rack.contains(other);
+  });
+  View& view = cluster.fleet_node(0).view;
+  const auto drops = [&](std::size_t agent) {
+    return status_at(0, agent) != MemberStatus::alive &&
+           !view.retains(*view.members().row_of(layout.name_of(agent)));
+  };
+  const auto peers = in_last_cell(sim::FleetRole::ordinary);
+  EXPECT_FALSE(within(2min, [&] { return std::ranges::any_of(peers, drops); }));
+  for (const std::size_t agent : peers) EXPECT_EQ(status_at(0, agent), MemberStatus::failed);
+  cluster.world().links().heal_all();
+  EXPECT_FALSE(within(1min, [&] { return std::ranges::any_of(peers, drops); }));
+  EXPECT_TRUE(cluster.converged());
+}
+
 TEST_F(FleetTest, LargestOfThreeMinoritiesServesTheCell) {
   std::map<std::size_t, std::size_t> sides;  // of 4, 3 and 3 agents, with one bridge each
   for (const auto role : {sim::FleetRole::bridge, sim::FleetRole::ordinary}) {
