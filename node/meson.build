@@ -110,6 +110,7 @@ fleet_sources = files(
   'fleet/leave_notices.cc',
   'fleet/mailbox.cc',
   'fleet/messages.cc',
+  'fleet/missed_leaves.cc',
   'fleet/name_conflicts.cc',
   'fleet/placement.cc',
   'fleet/request_server.cc',

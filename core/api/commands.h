@@ -50,6 +50,8 @@ struct Leave {};
 struct ForceLeave {
   std::string_view name;
   bool prune = false;  // also remove the member from the member list
+  // The caller knows that the process has left. Also applies to a live member, and sends nothing.
+  bool ended = false;
   static constexpr auto views = std::tuple(&ForceLeave::name);
 };
 // Replaces the metadata (encoded tags, at most 512 bytes) of the hosted member `name`, or of the

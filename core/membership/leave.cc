@@ -110,6 +110,18 @@ void request_leave(ShardState& shard, Instant now) {
                       });
 }
 
+// The lowest possible time and incarnation let any later run of the member prevail.
+void mark_as_left(MembershipState& membership, Instant now, std::string_view name) {
+  ShardState& shard = membership.shard;
+  const std::optional<Slot> slot = shard.members.find(hash_name(name), name);
+  if (!slot || shard.is_self(*slot)) return;
+  const Dead dead{.incarnation = shard.members.incarnation(*slot), .node = name, .from = name};
+  apply_leave_intent(
+      membership, now,
+      {.time = LamportTime{to_number(shard.serf.status_time(*slot)) + 1}, .node = name});
+  apply_unconfirmed_death(membership, now, dead);
+}
+
 }  // namespace
 
 void arm_wait(MembershipState& membership, Instant now, Ticket ticket) {
@@ -232,6 +244,10 @@ void force_leave(MembershipState& membership, Instant now, std::uint64_t request
   if (command.name.size() > shard.options.capacity.name_bytes_max) {
     return shard.report.done(now, request_id, CommandResult::too_large,
                              shard.options.capacity.name_bytes_max, "node name is too long");
+  }
+  if (command.ended) {
+    mark_as_left(membership, now, command.name);
+    return shard.report.done(now, request_id, CommandResult::ok);
   }
   const LeaveIntent intent{
       .time = shard.member_time(), .node = command.name, .prune = command.prune};

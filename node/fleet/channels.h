@@ -50,6 +50,7 @@ enum class ChannelKind : std::uint32_t {
   staying = 27,
   incidents = 28,
   cell_incidents = 29,
+  cell_leaves = 30,
 };
 
 class Channels;

@@ -35,8 +35,9 @@ class LeaveNotices {
   // replacement of the cell's bridges.
   static constexpr Duration lifetime = std::chrono::minutes(1);
 
-  // A feed that lists a silent member as alive for this long overrules its notice.
-  static constexpr Duration inquiry_time = std::chrono::seconds(30);
+  // A feed that lists a silent member as alive for this long overrules its notice. A cell detects a
+  // silent member sooner.
+  static constexpr Duration inquiry_time = std::chrono::seconds(90);
 
   using OnNotice = std::function<void(std::string_view name)>;
   // Accepts only the members of `rows`. The references must outlive this object.

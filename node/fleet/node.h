@@ -4,6 +4,7 @@
 
 #include "node/fleet/event_routes.h"
 #include "node/fleet/events.h"
+#include "node/fleet/missed_leaves.h"
 #include "node/fleet/name_conflicts.h"
 #include "node/fleet/placement.h"
 #include "node/fleet/requests.h"
@@ -73,6 +74,7 @@ class Node final : member::FleetLink {
 
   PlacementServer placement_{topology, channels, cells, roster, roll_calls};
   NameConflicts name_conflicts_{topology, channels};
+  MissedLeaves missed_leaves_{topology, channels, roster, roll_calls};
   TableCheck table_check_{topology, channels, roll_calls};
   RequestServer request_server_{topology, channels, majority, view};
   VoterSample voter_sample_{topology};

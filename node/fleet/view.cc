@@ -135,6 +135,9 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   const auto serve = [this](Bytes cell, const auto& reply) { serve_rows(cell, *reply); };
   rows_server_.emplace(channels,
                        CallServer::Options{.kind = ChannelKind::cell_rows, .handler = serve});
+  const auto list = [this](Bytes cell, const auto& reply) { serve_leaves(cell, *reply); };
+  leaves_server_.emplace(channels,
+                         CallServer::Options{.kind = ChannelKind::cell_leaves, .handler = list});
   backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
     if (backbone == nullptr) return;
     backbone_rows_ = backbone->mirror().changes().add(
@@ -428,6 +431,18 @@ void View::copy_rows(Feed& feed) {
                                                       .on_end = end});
 }
 
+// See MissedLeaves.
+void View::serve_leaves(Bytes cell, Reply& reply) {
+  const auto feed = feeds_.find(as_text(cell));
+  if (feed == feeds_.end() || notices_->empty()) return reply.finish();
+  for (const std::uint32_t index : feed->second.rows) {
+    const member::MemberView row = row_at(index);
+    if (row.status == MemberStatus::left && notices_->has(row.endpoint))
+      reply.send(encode_fields(std::pair(std::string(row.name), row.endpoint)));
+  }
+  reply.finish();
+}
+
 void View::serve_rows(Bytes cell, Reply& reply) {
   const auto feed = feeds_.find(as_text(cell));
   if (feed == feeds_.end() || !feed->second.loaded) return reply.finish(cell_unknown);
@@ -677,14 +692,15 @@ void View::accept_notices(const Feed& feed) {
 }
 
 bool View::yields_to_notice(Feed& feed, const FeedRow& row) {
-  if (!notices_ || (row.status != MemberStatus::failed && !notices_->has(row.endpoint)))
+  if (row.status != MemberStatus::failed && !(notices_ && notices_->has(row.endpoint)))
     return false;
   const auto index = rows_->row_of(row.name);
   if (!index || sources_[*index].feed != &feed) return false;
   // The cell may have missed the leave.
   const member::MemberView listed = row_at(*index);
   if (row.status == MemberStatus::failed)
-    return listed.status == MemberStatus::left && listed.endpoint == row.endpoint;
+    return listed.status == MemberStatus::left && listed.endpoint == row.endpoint &&
+           (notices_ || !row.retained);
   // Handlers must see a leave and a return, also if the feed has skipped the leave.
   if (row.status == MemberStatus::alive && member::is_live_status(listed.status))
     accept_notice(*index);

@@ -146,6 +146,7 @@ class View {
   member::MemberView row_at(std::uint32_t index) const;
   void call_roll(Feed& feed);
   void copy_rows(Feed& feed);
+  void serve_leaves(Bytes cell, Reply& reply);
   void serve_rows(Bytes cell, Reply& reply);
   std::size_t missing_members(const Feed& feed) const;
   void judge_missing(const MissingRow& row, const FeedServer::Respond& respond);
@@ -206,7 +207,7 @@ class View {
   // A call lists cells. It succeeds if a majority has confirmed the loss of each.
   std::optional<CallServer> loss_server_;
   // A call names a cell, and receives its rows. It fails if the directory has never loaded them.
-  std::optional<CallServer> rows_server_;
+  std::optional<CallServer> rows_server_, leaves_server_;
   member::Timer connect_, apply_, probe_, recheck_;
   member::CallbackHandle cell_rows_, backbone_, backbone_rows_, confirmations_, yielded_;
 };
