@@ -336,8 +336,12 @@ bool Cell::is_joined() {
   // A directory that was alone takes the first other cell for a new one, and stays complete.
   const bool loads_rows = fleet.topology.options().directory && fleet.view.complete() &&
                           fleet.view.stale() && fleet.view.unreachable_cells().empty();
+  // A seed that has founded a backbone can meet the fleet before the rest of its own cell.
+  const bool lacks_siblings = node_.member().join_monitor().state() == member::JoinState::alone &&
+                              !fleet.topology.siblings().empty();
   joined_fleet_ = fleet.topology.connected() && fleet.topology.has_cell_table() &&
-                  fleet.channels.context().fleet->has_remote_peers() && !loads_rows;
+                  fleet.channels.context().fleet->has_remote_peers() && !loads_rows &&
+                  !lacks_siblings;
   return joined_fleet_;
 }
 

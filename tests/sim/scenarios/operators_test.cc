@@ -59,6 +59,11 @@ TEST(Operators, OnlyMemberOfACellRejoinsWithoutTheStartDelay) {
   EXPECT_TRUE(run_operators(4200257, sample_features(4200257)).ok());
 }
 
+TEST(Operators, SeedAtANewAddressIsNotReadyBeforeItsCellHasMerged) {
+  for (const std::uint64_t seed : {4300757u, 4301774u})
+    EXPECT_TRUE(run_operators(seed, sample_features(seed)).ok()) << seed;
+}
+
 TEST(Operators, LoneReplicaReplacesItsSignedEntryFromTheFuture) {
   EXPECT_TRUE(run_operators(720040, sample_features(720040)).ok());
 }
