@@ -212,16 +212,18 @@ void Member::keep_offering() {
   context_.commands.send(commands::OfferLogs{}, [this, remote](const events::Done& logs) {
     Handover result = logs.number > 0 ? without_ack() : Handover::acked;
     if (logs.event > 0) result = std::max(result, remote);
-    if (logs.event > 0 && result != Handover::unacked && course_ == Course::leaves &&
-        context_.fleet != nullptr && context_.fleet->bypass_bridges())
-      result = Handover::unacked;
+    bool has_fleet_data = logs.event > 0;
     if (course_ == Course::stops) result = Handover::acked;  // it has awaited the acks instead
     for (Service* service : services_) {
       const Handover custody = service->offer();
+      has_fleet_data |= custody != Handover::acked;
       // Peers that stop too take no custody, but can still confirm the data.
       if (course_ != Course::stops || service->handover() != Handover::acked)
         result = std::max(result, custody);
     }
+    if (has_fleet_data && result != Handover::unacked && course_ == Course::leaves &&
+        context_.fleet != nullptr && context_.fleet->bypass_bridges())
+      result = Handover::unacked;
     if (course_ == Course::ended) return;
     if (!on_custody_ || (result == Handover::unacked && context_.host.now() < custody_until_))
       return next_offer_.after(offer_interval);

@@ -35,9 +35,9 @@ class FleetLink {
   virtual std::optional<std::vector<Endpoint>> remote_peers() = 0;
   // Returns Member::without_ack() of the backbone, or no_peer. Scans the backbone.
   virtual Handover without_remote_ack() = 0;
-  // Called during a leave, while no staying peer can take the member's fleet logs. A member that is
-  // not on the backbone then offers them to its contacts in other cells. Returns true if one of
-  // these may stay.
+  // Called during a leave, while no staying peer can take the member's fleet logs or KV store. A
+  // member that is not on the backbone then offers them to its contacts in other cells. Returns
+  // true if one of these may stay.
   virtual bool bypass_bridges() = 0;
   // Returns a random agent of another cell, for a member that lists none on the backbone. It may
   // have failed. Such an agent can take custody while all bridges of the member's cell are down.

@@ -64,6 +64,10 @@ TEST(Operators, SeedAtANewAddressIsNotReadyBeforeItsCellHasMerged) {
     EXPECT_TRUE(run_operators(seed, sample_features(seed)).ok()) << seed;
 }
 
+TEST(Operators, LastMemberOfALeavingCellWaitsUntilAContactHasItsStore) {
+  EXPECT_TRUE(run_operators(4501744, sample_features(4501744)).ok());
+}
+
 TEST(Operators, LoneReplicaReplacesItsSignedEntryFromTheFuture) {
   EXPECT_TRUE(run_operators(720040, sample_features(720040)).ok());
 }
