@@ -353,12 +353,20 @@ void Node::end(const char* obstacle, member::Handover handover) {
       fleet_ != nullptr && fleet_->is_expected() && !member_.join_monitor().has_table()
           ? !fleet_->is_joined()
           : expects_peers();
+  // A seed founds a cluster after a timeout, which does not show that it had none. A stop may leave
+  // the data to its file.
+  const bool searched = discovers_ || !options_.start_join.empty() || !options_.retry_join.empty();
+  const bool may_miss_cluster = searched && !member_.join_monitor().has_table() &&
+                                !(fleet_ != nullptr && fleet_->is_joined()) &&
+                                (is_leaving() || !kv_file.enabled());
   const char* const cause = obstacle != nullptr        ? obstacle
                             : handover == unacked      ? unacknowledged
                             : handover == refused      ? "the KV stores of its peers are full"
                             : handover == peers_failed ? "its peers have failed, or it is cut off"
                             : handover == no_peer && misses_cluster
                                 ? "it has not joined its cluster"
+                            : handover == no_peer && may_miss_cluster
+                                ? "no peer has reached it since it founded its cluster"
                                 : nullptr;
   if (cause != nullptr) {
     stop_result_ = {ErrorCode::timeout,

@@ -645,6 +645,28 @@ TEST(NodeLifecycle, PeerWithoutAReplicaDoesNotVouchForWrites) {
   EXPECT_EQ(cluster.exit(1).code, ErrorCode::timeout);
 }
 
+TEST(NodeLifecycle, SeedThatHasMissedItsClusterReportsItsWritesAtALeave) {
+  NodeCluster cluster;
+  ASSERT_TRUE(cluster.start_all());
+  cluster.isolate(0);
+  cluster.crash(0);
+  cluster.world.restore(sim::node_id(0), {});
+  const NodeHost& seed = cluster.start(0);
+  ASSERT_TRUE(cluster.all_ready());
+  ASSERT_TRUE(seed.store->write({.key = "k"}));
+  EXPECT_TRUE(cluster.exit(0).text.contains("no peer has reached it"));
+}
+
+TEST(NodeLifecycle, LoneSeedExitsWithoutAnErrorIfItLosesNoData) {
+  for (const Exit how : {Exit::leave, Exit::stop}) {
+    NodeCluster cluster;
+    const NodeHost& seed = cluster.start(0);
+    ASSERT_TRUE(cluster.all_ready());
+    ASSERT_TRUE(how == Exit::leave || seed.store->write({.key = "k"}));
+    EXPECT_EQ(cluster.exit(0, how).text, "");
+  }
+}
+
 TEST(NodeStorage, LastMemberReportsAStoreThatItCannotSave) {
   for (bool sim::Disk::*fault : {&sim::Disk::full, &sim::Disk::frozen}) {
     NodeCluster cluster;
