@@ -1,5 +1,7 @@
 #include "node/fleet/leave_notices.h"
 
+#include <algorithm>
+
 namespace starling::fleet {
 
 namespace {
@@ -90,20 +92,34 @@ void LeaveNotices::expire() {
 
 LeaveWitnesses::LeaveWitnesses(Channels& channels, member::Member& cell)
     : channels_(channels),
+      cell_(cell),
       server_(channels, {.kind = ChannelKind::leave_witness,
                          .handler =
-                             [&cell](Bytes name, const auto& reply) {
-                               const auto row = cell.mirror().find(as_text(name));
-                               reply->finish(row && row->status == MemberStatus::left
-                                                 ? ""
-                                                 : "no leave is known");
+                             [this](Bytes name, const auto& reply) {
+                               reply->finish(has_left(as_text(name)) ? "" : "no leave is known");
                              }}),
       staying_server_(channels, {.kind = ChannelKind::staying,
                                  .available = [&cell] { return cell.stays(); },
                                  .handler =
                                      [&cell](Bytes name, const auto& reply) {
                                        if (as_text(name) == cell.name()) reply->finish();
-                                     }}) {}
+                                     }}),
+      rows_(cell.mirror().changes().add([this](const auto& change) {
+        if (change.event.change == MemberEventKind::reap) on_reap(change.event);
+      })) {}
+
+bool LeaveWitnesses::has_left(std::string_view name) const {
+  const auto row = cell_.mirror().find(name);
+  return row ? row->status == MemberStatus::left : std::ranges::count(reaped_, hash_name(name)) > 0;
+}
+
+void LeaveWitnesses::on_reap(const events::Member& row) {
+  const NameHash name = hash_name(row.name);
+  std::erase(reaped_, name);
+  if (row.status != MemberStatus::left) return;
+  if (reaped_.size() == reaped_max) reaped_.erase(reaped_.begin());
+  reaped_.push_back(name);
+}
 
 void LeaveWitnesses::ask(std::string_view name, std::vector<Endpoint> peers,
                          std::function<void(bool left)> done) {

@@ -74,10 +74,13 @@ class LeaveNotices {
   member::CallbackHandle joins_;
 };
 
-// Finds a leave that has preceded the directory's start, at the members that still list it.
+// Finds a leave that has preceded the directory's start, at the members that have seen it.
 class LeaveWitnesses {
  public:
   static constexpr std::size_t asked_max = 8;
+  // A member remembers this many leaves after it has reaped their rows: one cell of the default
+  // size.
+  static constexpr std::size_t reaped_max = 1024;
 
   // Answers from the table of `cell`, and reports whether that member itself stays. The arguments
   // must outlive this object.
@@ -94,9 +97,15 @@ class LeaveWitnesses {
     std::vector<std::function<void(bool)>> waiting;
   };
 
+  bool has_left(std::string_view name) const;
+  void on_reap(const events::Member& row);
+
   Channels& channels_;
+  member::Member& cell_;
   CallServer server_, staying_server_;
   std::map<std::string, Inquiry> open_;  // by name
+  std::vector<NameHash> reaped_;         // oldest first
+  member::CallbackHandle rows_;
 };
 
 }  // namespace starling::fleet

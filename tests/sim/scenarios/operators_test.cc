@@ -68,6 +68,14 @@ TEST(Operators, LastMemberOfALeavingCellWaitsUntilAContactHasItsStore) {
   EXPECT_TRUE(run_operators(4501744, sample_features(4501744)).ok());
 }
 
+TEST(Operators, SubscriberLearnsOfALeaveThatItsCellHasReaped) {
+  EXPECT_TRUE(run_operators(4604476, sample_features(4604476)).ok());
+}
+
+TEST(Operators, ReinstalledSeedWhosePeerWasPausedReportsItsWritesAtALeave) {
+  EXPECT_TRUE(run_operators(4606167, sample_features(4606167)).ok());
+}
+
 TEST(Operators, LoneReplicaReplacesItsSignedEntryFromTheFuture) {
   EXPECT_TRUE(run_operators(720040, sample_features(720040)).ok());
 }
