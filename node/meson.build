@@ -106,6 +106,7 @@ fleet_sources = files(
   'fleet/event_routes.cc',
   'fleet/events.cc',
   'fleet/feed_server.cc',
+  'fleet/fleet_majority.cc',
   'fleet/incident_exchange.cc',
   'fleet/leave_notices.cc',
   'fleet/mailbox.cc',

@@ -93,10 +93,12 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   loading_ = true;
   rows_ = std::make_unique<member::MembersMirror>(options.directory ? options.rows_max : 0,
                                                   options.seed);
-  cell_rows_ = topology.cell().mirror().changes().add([this](const auto& change) {
-    const std::string_view name = change.event.name;
-    apply({}, topology_.cell().mirror().find(name).value_or(member::MemberView{.name = name}));
-  });
+  failures_ = std::make_unique<FleetMajority>(
+      context_, roll_calls,
+      FleetMajority::Callbacks{.sample = [this] { return sample_voters(); },
+                               .on_verdict = std::bind_front(&View::on_verdict, this)});
+  cell_rows_ = topology.cell().mirror().changes().add(
+      [this](const auto& change) { apply_own_row(change.event.name); });
   connect_.after({});
   if (!options.directory) {
     feeds_.try_emplace("");
@@ -163,8 +165,79 @@ FeedRow View::exported(const member::MemberView& row, bool merged) const {
     result.retained = majority_.retains();
     if (!result.retained) result.status = MemberStatus::alive;
     result.age_ms = FeedRow::age_unknown;
+  } else if (index) {
+    result.retained = row.status == MemberStatus::failed && retains(*index);
+  }
+  // Subscribers would report each brief retention as stale.
+  if (merged && failures_->verdict(row.name) == FleetMajority::Verdict::pending) {
+    result.status = MemberStatus::alive;
+    result.retained = false;
+    result.age_ms = FeedRow::age_unknown;
   }
   return result;
+}
+
+// Samples systematically in the order of the cells, which keeps the share of each zone. A
+// subscriber cannot weigh cells, so it asks the agents that it knows in other cells. Its own cell's
+// failures then need no directory, but its directory overrules the result.
+FleetMajority::Voters View::sample_voters() {
+  FleetMajority::Voters voters;
+  const FleetOptions& options = topology_.options();
+  const auto add = [&](const Endpoint& agent) {
+    if (agent != options.advertise && voters.agents.size() < RollCall::agents_max &&
+        std::ranges::count(voters.agents, agent) == 0)
+      voters.agents.push_back(agent);
+  };
+  std::size_t missing = 0;
+  for (const auto& [cell, feed] : feeds_) missing += options.directory ? missing_members(feed) : 0;
+  const std::size_t all =
+      options.directory ? rows_->living() + retained_rows_ + missing : feeds_.at("").weight;
+  const std::size_t step = all / RollCall::agents_max + 1;
+  voters.unknown = missing / step;
+  std::size_t skip = step / 2;
+  const auto visit = [&](std::uint32_t index) {
+    if (!sources_[index].weighs || skip-- > 0) return;
+    skip = step - 1;
+    const member::MemberView row = row_at(index);
+    if (failures_->verdict(row.name) != FleetMajority::Verdict::confirmed) {
+      ++voters.failed;
+    } else if (!sources_[index].cell_only) {
+      add(row.endpoint);
+    }
+  };
+  for (const auto& [cell, feed] : feeds_) {
+    if (skip >= feed.weight) {
+      skip -= feed.weight;
+    } else {
+      std::ranges::for_each(feed.rows, visit);
+    }
+  }
+  if (!options.directory) {
+    std::ranges::for_each(roster_.directories(), add);
+    for (const Contact& contact : topology_.current_contacts()) {
+      if (contact.cell != options.cell) add(contact.gossip);
+    }
+  }
+  if (!options.directory || skip >= topology_.cell().mirror().size()) return voters;
+  member::MembersMirror::Walk walk;
+  topology_.cell().mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
+    if (const auto index = rows_->row_of(row.name); index && sources_[*index].feed == nullptr)
+      visit(*index);
+  });
+  return voters;
+}
+
+void View::on_verdict(const std::string& name, FleetMajority::Verdict verdict) {
+  const std::uint32_t index = *rows_->row_of(name);
+  if (verdict == FleetMajority::Verdict::confirmed) return apply_verdict(index);
+  if (directory_server_) return directory_server_->send_row(name);
+  outdated_.insert(name);  // the directory's row may have preceded the failure
+}
+
+void View::apply_verdict(std::uint32_t index) {
+  Source source = sources_[index];
+  source.asks_fleet = true;
+  store(source, row_at(index), index);
 }
 
 bool View::is_remote(std::string_view name) const {
@@ -464,11 +537,12 @@ void View::probe_feeds() {
 }
 
 std::strong_ordering View::compare_with_half(Instant since, bool reaches_cell) const {
-  std::size_t all = topology_.cell().mirror().living(), heard = reaches_cell ? all : 1;
+  const std::size_t own = topology_.cell().mirror().living();
+  std::size_t all = own + retained_rows_, heard = reaches_cell ? own : 1;
   for (const auto& [cell, feed] : feeds_) {
-    const std::size_t members = feed.weight + missing_members(feed);
+    const std::size_t members = feed.weight + missing_members(feed) - feed.retained;
     all += members;
-    if (feed.heard_at >= since && feed.state == CellState::live) heard += members - feed.retained;
+    if (feed.heard_at >= since && feed.state == CellState::live) heard += members;
   }
   return 2 * heard <=> all;
 }
@@ -610,8 +684,15 @@ void View::apply_message(Feed& feed, Bytes message) {
 void View::apply_row(Feed& feed, const FeedRow& row) {
   if (!feed.held.empty()) feed.held.erase(std::string(row.name));
   // A directory's copy of this agent's cell is never newer than the agent's own.
-  if (feed.cell.empty() && find_tag(row.tags, cell_tag) == topology_.options().cell)
+  if (feed.cell.empty() && find_tag(row.tags, cell_tag) == topology_.options().cell) {
+    const auto index = rows_->row_of(row.name);
+    if (row.status == MemberStatus::failed && index && sources_[*index].feed == nullptr &&
+        row_at(*index).status == MemberStatus::failed) {
+      row.retained ? failures_->retain(row.name) : failures_->remove(row.name);
+      return apply_verdict(*index);
+    }
     return apply({&feed, feed.attempts}, {.name = row.name});
+  }
   if (row.status != MemberStatus::none && rows_->size() >= topology_.options().rows_max &&
       !rows_->row_of(row.name)) {
     if (std::exchange(feed.refused, true)) return;
@@ -624,7 +705,21 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
     if (feed.cell.empty() && row.status != MemberStatus::failed) outdated_.emplace(row.name);
     return;
   }
-  apply({&feed, feed.attempts, row.retained, row.age_ms == FeedRow::age_unknown}, row);
+  apply({.feed = &feed,
+         .attempt = feed.attempts,
+         .retained = row.retained,
+         .unconfirmed = row.age_ms == FeedRow::age_unknown,
+         .asks_fleet = !feed.cell.empty() && !row.retained},
+        row);
+}
+
+void View::apply_own_row(std::string_view name) {
+  const auto row = topology_.cell().mirror().find(name).value_or(member::MemberView{.name = name});
+  const FleetOptions& options = topology_.options();
+  apply({.asks_fleet = options.directory ||
+                       std::ranges::any_of(options.subscriptions,
+                                           std::bind_front(has_subscribed_tag, row.tags))},
+        row);
 }
 
 bool View::is_outdated(const Feed& feed, const FeedRow& row) const {
@@ -825,13 +920,21 @@ void View::list_rival(const NameConflict& conflict, const Endpoint& loser) {
 
 void View::store(Source source, member::MemberView row, std::optional<std::uint32_t> index) {
   const member::MemberView old = index ? *rows_->find(row.name) : member::MemberView{};
+  bool ends_withholding = false;  // see exported()
+  if (!source.asks_fleet || row.status != MemberStatus::failed) {
+    ends_withholding = failures_->verdict(row.name) == FleetMajority::Verdict::pending;
+    failures_->remove(row.name);
+  } else {
+    if (member::is_live_status(old.status)) failures_->add(row.name);
+    source.retained = failures_->verdict(row.name) != FleetMajority::Verdict::confirmed;
+  }
   source.weighs = source.retained || member::is_live_status(row.status);
   const bool same = old.status == row.status && old.endpoint == row.endpoint &&
                     old.versions == row.versions && old.tags == row.tags;
   if (index) {
     const bool was_retained = retains(*index);
     set_source(*index, source);
-    if (same && was_retained == source.retained) return;
+    if (same && was_retained == source.retained && !ends_withholding) return;
   }
   const auto change = same ? std::nullopt : change_between(old.status, row.status);
   if (change == MemberEventKind::reap) {

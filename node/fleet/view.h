@@ -9,8 +9,8 @@
 #pragma once
 
 #include "node/fleet/bridge_exits.h"
-#include "node/fleet/cell_majority.h"
 #include "node/fleet/feed_server.h"
+#include "node/fleet/fleet_majority.h"
 #include "node/fleet/leave_notices.h"
 #include "node/fleet/name_conflicts.h"
 #include "node/fleet/roster.h"
@@ -21,7 +21,7 @@ class View {
  public:
   // As in a flat cluster, members are retained for this long after contact with a majority has
   // returned, or while only a minority responds.
-  static constexpr Duration recovery_time = std::chrono::seconds(90),
+  static constexpr Duration recovery_time = FleetMajority::recovery_time,
                             minority_time = CellMajority::minority_time;
 
   // The arguments must outlive the view. Create it before the first poll of the cell's member.
@@ -38,7 +38,9 @@ class View {
   // rows no other directory has supplied.
   bool partial() const { return partial_until_.has_value(); }
   // Returns true while a feed is down or reloading, or members are retained or missing.
-  bool stale() const { return stale_ || retained_rows_ > 0 || partial(); }
+  bool stale() const {
+    return stale_ || retained_rows_ > (failures_ ? failures_->pending() : 0) || partial();
+  }
   // Returns true for a row of members() whose failure no majority of the fleet has confirmed.
   // Discovery still serves it. members() reports each change of the result.
   bool retains(std::uint32_t row) const { return row < sources_.size() && sources_[row].retained; }
@@ -116,6 +118,7 @@ class View {
     bool unconfirmed = false;    // it had FeedRow::age_unknown
     bool weighs = false;         // it counts in Feed::weight
     bool cell_only = false;      // the member has no channels, so it sends no leave notice
+    bool asks_fleet = false;     // only its cell vouches for a failure; see FleetMajority
     std::uint32_t position = 0;  // in Feed::rows
   };
 
@@ -134,6 +137,10 @@ class View {
   void resume_feeds();
   void apply_message(Feed& feed, Bytes message);
   void apply_row(Feed& feed, const FeedRow& row);
+  void apply_own_row(std::string_view name);
+  FleetMajority::Voters sample_voters();
+  void on_verdict(const std::string& name, FleetMajority::Verdict verdict);
+  void apply_verdict(std::uint32_t index);
   // Returns true if `row` would overrule a member's departure with evidence that may precede it.
   bool is_outdated(const Feed& feed, const FeedRow& row) const;
   void request_outdated_rows(Feed& feed);
@@ -195,9 +202,10 @@ class View {
   std::size_t retained_rows_ = 0;
   Instant minority_at_{}, alone_at_{};  // when the directory last lacked a majority, or any peer
   std::optional<Instant> partial_until_;
-  std::list<Call> duplicate_checks_;     // since check_duplicates()
-  std::optional<BridgeExits> exits_;     // on a directory
-  std::optional<LeaveNotices> notices_;  // on a directory
+  std::list<Call> duplicate_checks_;         // since check_duplicates()
+  std::optional<BridgeExits> exits_;         // on a directory
+  std::optional<LeaveNotices> notices_;      // on a directory
+  std::unique_ptr<FleetMajority> failures_;  // unless `rows_` is null
   FeedServer cell_server_;
   std::unique_ptr<FeedServer> directory_server_;
   LeaveWitnesses witnesses_{channels_, topology_.cell()};

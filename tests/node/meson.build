@@ -8,6 +8,7 @@ node_tests = files(
   'fleet/channels_test.cc',
   'fleet/events_test.cc',
   'fleet/feed_server_test.cc',
+  'fleet/fleet_majority_test.cc',
   'fleet/incident_exchange_test.cc',
   'fleet/leave_notices_test.cc',
   'fleet/mailbox_test.cc',

@@ -1,0 +1,79 @@
+#include "node/fleet/fleet_majority.h"
+
+#include <algorithm>
+
+namespace starling::fleet {
+
+namespace {
+
+constexpr Duration majority_recheck_interval = std::chrono::seconds(1);
+
+}  // namespace
+
+FleetMajority::FleetMajority(member::Context& context, RollCalls& calls, Callbacks callbacks)
+    : host_(context.host),
+      calls_(calls),
+      callbacks_(std::move(callbacks)),
+      check_(context, [this] { check(); }) {}
+
+void FleetMajority::add(std::string_view name) {
+  pending_ += failures_.emplace(name, Failure{host_.now()}).second;
+  check_.after({});
+}
+
+void FleetMajority::retain(std::string_view name) {
+  remove(name);
+  failures_.emplace(name, Failure{host_.now(), Verdict::retained, true});
+  check_.after(majority_recheck_interval);
+}
+
+void FleetMajority::remove(std::string_view name) {
+  const auto found = failures_.find(name);
+  if (found == failures_.end()) return;
+  pending_ -= found->second.verdict == Verdict::pending;
+  failures_.erase(found);
+}
+
+FleetMajority::Verdict FleetMajority::verdict(std::string_view name) const {
+  const auto found = failures_.find(name);
+  return found == failures_.end() ? Verdict::confirmed : found->second.verdict;
+}
+
+void FleetMajority::check() {
+  if (call_ || failures_.empty()) return;
+  Voters voters = callbacks_.sample();
+  const std::size_t others = voters.agents.size() + voters.unknown;
+  // If nearly all others respond, the failed members are not the majority of any cell, and so not
+  // of the fleet. They may instead be most of a fleet that has crashed in steps.
+  const std::size_t enough = std::min((others + voters.failed + 1) / 2, others - others / 8);
+  const auto done = [this, enough, began = host_.now()](const std::vector<Endpoint>& present) {
+    finish(began, present.size() >= enough);
+  };
+  call_ = std::make_unique<RollCall>(
+      calls_, RollCall::Options{
+                  .cell = {}, .agents = std::move(voters.agents), .enough = enough, .done = done});
+}
+
+void FleetMajority::finish(Instant began, bool has_majority) {
+  call_ = nullptr;
+  const Instant now = host_.now();
+  if (!has_majority) minority_at_ = now;
+  std::vector<std::pair<std::string, Verdict>> verdicts;
+  for (const auto& [name, failure] : failures_) {
+    if (failure.at > began) continue;
+    const Instant recovered_at = minority_at_ + std::min(minority_at_ - failure.at, recovery_time);
+    const bool ends = (has_majority && !failure.by_directory && now >= recovered_at) ||
+                      now >= failure.at + CellMajority::minority_time;
+    const Verdict verdict = ends ? Verdict::confirmed : Verdict::retained;
+    if (verdict != failure.verdict) verdicts.emplace_back(name, verdict);
+  }
+  for (const auto& [name, verdict] : verdicts) {
+    Failure& failure = failures_.at(name);
+    pending_ -= std::exchange(failure.verdict, verdict) == Verdict::pending;
+    if (verdict == Verdict::confirmed) failures_.erase(name);
+    callbacks_.on_verdict(name, verdict);
+  }
+  if (!failures_.empty()) check_.after(pending_ > 0 ? Duration{} : majority_recheck_interval);
+}
+
+}  // namespace starling::fleet

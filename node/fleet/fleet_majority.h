@@ -1,0 +1,67 @@
+// FleetMajority: keeps a directory or subscriber from dropping members on the verdict of a cell
+// that is itself cut off from the fleet.
+//
+// A failure that a cell reports is unconfirmed until most of a sample of the fleet has responded to
+// a later roll call. That normally takes one round trip. Control thread only.
+#pragma once
+
+#include "node/fleet/cell_majority.h"
+
+namespace starling::fleet {
+
+class FleetMajority {
+ public:
+  // After contact has returned, a member gets as long to refute its failure as the outage has
+  // lasted since that failure, but at most this long.
+  static constexpr Duration recovery_time = std::chrono::seconds(90);
+
+  // A sample of the other members of the fleet.
+  struct Voters {
+    std::vector<Endpoint> agents;  // distinct gossip addresses, at most RollCall::agents_max
+    std::size_t unknown = 0;       // voters without a known address, which count as silent
+    std::size_t failed = 0;        // voters whose own failures are unconfirmed
+  };
+  enum class Verdict : std::uint8_t {
+    confirmed,  // or no failure is known
+    pending,    // its first roll call is open
+    retained,   // for at most CellMajority::minority_time
+  };
+  struct Callbacks {
+    std::function<Voters()> sample;
+    // Reports that a roll call has changed a verdict. It may remove() that name.
+    std::function<void(const std::string& name, Verdict)> on_verdict;
+  };
+
+  // `context` and `calls` must outlive this object.
+  FleetMajority(member::Context& context, RollCalls& calls, Callbacks callbacks);
+
+  // Starts to confirm a member's failure. The caller must remove() it before it drops the row.
+  void add(std::string_view name);
+  // Like add(), but no roll call confirms the failure, because a directory has found no majority.
+  void retain(std::string_view name);
+  void remove(std::string_view name);
+  Verdict verdict(std::string_view name) const;
+  // Returns the number of failures with Verdict::pending.
+  std::size_t pending() const { return pending_; }
+
+ private:
+  struct Failure {
+    Instant at;
+    Verdict verdict = Verdict::pending;
+    bool by_directory = false;  // see retain()
+  };
+
+  void check();
+  void finish(Instant began, bool has_majority);
+
+  member::Host& host_;
+  RollCalls& calls_;
+  const Callbacks callbacks_;
+  std::map<std::string, Failure, std::less<>> failures_;
+  std::size_t pending_ = 0;
+  Instant minority_at_{};  // the end of the last roll call without a majority
+  std::unique_ptr<RollCall> call_;
+  member::Timer check_;
+};
+
+}  // namespace starling::fleet

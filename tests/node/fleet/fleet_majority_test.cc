@@ -1,0 +1,102 @@
+#include "tests/node/fleet/fixture.h"
+
+namespace starling::fleet {
+namespace {
+
+struct FleetMajorityTest : FleetTest {
+  bool serves(std::size_t observer, std::size_t subject) {
+    View& view = cluster.fleet_node(observer).view;
+    const auto row = view.members().row_of(layout.name_of(subject));
+    return row && (status_at(observer, subject) == MemberStatus::alive || view.retains(*row));
+  }
+  // Cuts `side` off. Its observers must report the subjects as failed, and never stop serving them.
+  void expect_retention(const std::set<std::size_t>& side, std::vector<std::size_t> observers,
+                        std::vector<std::size_t> subjects) {
+    const auto drops = [&] {
+      for (const std::size_t observer : observers) {
+        if (!std::ranges::all_of(subjects, [&](auto subject) { return serves(observer, subject); }))
+          return true;
+      }
+      return false;
+    };
+    cut([side](std::size_t one, std::size_t other) {
+      return side.contains(one) != side.contains(other);
+    });
+    EXPECT_FALSE(within(3min, drops));
+    for (const std::size_t observer : observers) {
+      EXPECT_TRUE(cluster.fleet_node(observer).view.stale());
+      for (const std::size_t subject : subjects)
+        EXPECT_EQ(status_at(observer, subject), MemberStatus::failed) << observer << " " << subject;
+    }
+    cluster.world().links().heal_all();
+    EXPECT_FALSE(within(2min, drops));
+    EXPECT_TRUE(cluster.converged());
+    for (const std::size_t observer : observers)
+      EXPECT_FALSE(cluster.fleet_node(observer).view.stale());
+  }
+  // Returns the last agent of a cell that subscribers list.
+  std::size_t instance_in(std::size_t cell) {
+    std::size_t agent = 10 * cell + 9;
+    while (!layout.has_service(agent)) --agent;
+    EXPECT_GT(agent, 10 * cell + 1);
+    return agent;
+  }
+  std::set<std::size_t> cell_without(std::size_t agent) {
+    std::set<std::size_t> side;
+    for (std::size_t each = 0; each < 10; ++each) side.insert(agent / 10 * 10 + each);
+    side.erase(agent);
+    return side;
+  }
+};
+
+TEST_F(FleetMajorityTest, DirectoryThatIsCutOffWithMostOfAnotherCellRetainsTheRest) {
+  std::set<std::size_t> side = cell_without(instance_in(3));
+  side.insert({0, 1});
+  expect_retention(side, {0, 1}, {instance_in(3), instance_in(0)});
+}
+
+TEST_F(FleetMajorityTest, DirectoryThatIsCutOffWithMostOfItsCellRetainsTheRest) {
+  expect_retention(cell_without(instance_in(0)), {0, 1}, {instance_in(0)});
+}
+
+TEST_F(FleetMajorityTest, SubscriberThatIsCutOffWithMostOfItsCellRetainsTheRest) {
+  std::set<std::size_t> side = cell_without(instance_in(0));
+  side.erase(0);
+  expect_retention(side, {1}, {instance_in(0)});
+}
+
+TEST_F(FleetMajorityTest, FailureBesideAMajorityIsDroppedAtOnceAndNothingIsStale) {
+  const std::size_t victim = instance_in(0);
+  cluster.power_off(victim);
+  const auto all_of = [](const auto& test) {
+    return std::ranges::all_of(std::array{0, 1, 10, 11}, test);
+  };
+  ASSERT_TRUE(cluster.await(1s, 100us, [&] {
+    EXPECT_TRUE(all_of([&](int agent) { return !cluster.fleet_node(agent).view.stale(); }));
+    return all_of([&](int agent) { return !serves(agent, victim); });
+  }));
+}
+
+TEST_F(FleetMajorityTest, SubscriberNeedsNoDirectoryToDropAFailureOfItsCell) {
+  for (const std::size_t directory : {0, 10, 20}) cluster.power_off(directory);
+  run_for(1min);
+  cluster.power_off(instance_in(0));
+  EXPECT_TRUE(within(1500ms, [&] { return !serves(1, instance_in(0)); }));
+}
+
+TEST_F(FleetMajorityTest, DeadMemberIsDroppedAfterContactReturnsOrAfterTheMinorityTime) {
+  for (const std::size_t victim : {instance_in(0), std::size_t{1}}) {
+    const bool heals = victim != 1;
+    cut([](std::size_t one, std::size_t other) { return one < 10 && other >= 10; });
+    cluster.power_off(victim);
+    run_for(3min);
+    EXPECT_TRUE(serves(0, victim));
+    if (heals) cluster.world().links().heal_all();
+    EXPECT_TRUE(within(heals ? View::recovery_time + 5s : View::minority_time,
+                       [&] { return !serves(0, victim) && (!heals || !serves(1, victim)); }));
+    run_for(1min);
+  }
+}
+
+}  // namespace
+}  // namespace starling::fleet
