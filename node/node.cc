@@ -353,12 +353,13 @@ void Node::end(const char* obstacle, member::Handover handover) {
       fleet_ != nullptr && fleet_->is_expected() && !member_.join_monitor().has_table()
           ? !fleet_->is_joined()
           : expects_peers();
-  // A seed founds a cluster after a timeout, which does not show that it had none. A stop may leave
-  // the data to its file.
+  // A seed founds a cluster after a timeout, which does not show that it had none. One that will
+  // return may leave the data to its file.
   const bool searched = discovers_ || !options_.start_join.empty() || !options_.retry_join.empty();
-  const bool may_miss_cluster = searched && !member_.join_monitor().has_table() &&
-                                !(fleet_ != nullptr && fleet_->is_joined()) &&
-                                (is_leaving() || !kv_file.enabled());
+  const bool may_miss_cluster =
+      searched && !member_.join_monitor().has_table() &&
+      !(fleet_ != nullptr && fleet_->is_joined()) &&
+      (!kv_file.enabled() || (is_leaving() && !options_.rejoin_after_leave));
   const char* const cause = obstacle != nullptr        ? obstacle
                             : handover == unacked      ? unacknowledged
                             : handover == refused      ? "the KV stores of its peers are full"

@@ -667,6 +667,16 @@ TEST(NodeLifecycle, LoneSeedExitsWithoutAnErrorIfItLosesNoData) {
   }
 }
 
+TEST(NodeLifecycle, LoneSeedThatWillRejoinLeavesItsStoreInItsFile) {
+  NodeCluster cluster;
+  NodeSetup setup{.options = {.retry_join = {"n000"}}};
+  setup.options.rejoin_after_leave = true;
+  const NodeHost& seed = cluster.start(0, setup);
+  ASSERT_TRUE(cluster.all_ready());
+  ASSERT_TRUE(seed.store->write({.key = "k"}));
+  EXPECT_EQ(cluster.exit(0).text, "");
+}
+
 TEST(NodeStorage, LastMemberReportsAStoreThatItCannotSave) {
   for (bool sim::Disk::*fault : {&sim::Disk::full, &sim::Disk::frozen}) {
     NodeCluster cluster;
