@@ -7,16 +7,30 @@ namespace starling::fleet {
 namespace {
 
 constexpr Duration majority_recheck_interval = std::chrono::seconds(1);
+// Per roll call, so that lookups wait for at most a few milliseconds.
+constexpr std::size_t verdict_changes_max = 1024;
 
 }  // namespace
 
-FleetMajority::FleetMajority(member::Context& context, RollCalls& calls, Callbacks callbacks)
-    : host_(context.host),
+FleetMajority::FleetMajority(member::Member& cell, RollCalls& calls, Callbacks callbacks)
+    : cell_(cell),
+      host_(cell.context().host),
       calls_(calls),
       callbacks_(std::move(callbacks)),
-      check_(context, [this] { check(); }) {}
+      check_(cell.context(), [this] { check(); }) {
+  cell.attach(*this);
+}
+
+void FleetMajority::on_trace(const events::Trace& trace) {
+  if (trace.kind == TraceKind::process_ended) exited_.emplace(trace.name);
+}
+
+void FleetMajority::on_member(const events::Member& event) {
+  if (!exited_.empty()) exited_.erase(std::string(event.name));
+}
 
 void FleetMajority::add(std::string_view name) {
+  if (exited_.contains(name)) return;
   pending_ += failures_.emplace(name, Failure{host_.now()}).second;
   check_.after({});
 }
@@ -25,6 +39,10 @@ void FleetMajority::retain(std::string_view name) {
   remove(name);
   failures_.emplace(name, Failure{host_.now(), Verdict::retained, true});
   check_.after(majority_recheck_interval);
+}
+
+void FleetMajority::forget_directory() {
+  for (auto& [name, failure] : failures_) failure.by_directory = false;
 }
 
 void FleetMajority::remove(std::string_view name) {
@@ -60,6 +78,7 @@ void FleetMajority::finish(Instant began, bool has_majority) {
   if (!has_majority) minority_at_ = now;
   std::vector<std::pair<std::string, Verdict>> verdicts;
   for (const auto& [name, failure] : failures_) {
+    if (verdicts.size() == verdict_changes_max) break;
     if (failure.at > began) continue;
     const Instant recovered_at = minority_at_ + std::min(minority_at_ - failure.at, recovery_time);
     const bool ends = (has_majority && !failure.by_directory && now >= recovered_at) ||
@@ -73,7 +92,8 @@ void FleetMajority::finish(Instant began, bool has_majority) {
     if (verdict == Verdict::confirmed) failures_.erase(name);
     callbacks_.on_verdict(name, verdict);
   }
-  if (!failures_.empty()) check_.after(pending_ > 0 ? Duration{} : majority_recheck_interval);
+  const bool continues = pending_ > 0 || verdicts.size() == verdict_changes_max;
+  if (!failures_.empty()) check_.after(continues ? Duration{} : majority_recheck_interval);
 }
 
 }  // namespace starling::fleet

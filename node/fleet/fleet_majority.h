@@ -9,7 +9,7 @@
 
 namespace starling::fleet {
 
-class FleetMajority {
+class FleetMajority final : member::Service {
  public:
   // After contact has returned, a member gets as long to refute its failure as the outage has
   // lasted since that failure, but at most this long.
@@ -32,13 +32,17 @@ class FleetMajority {
     std::function<void(const std::string& name, Verdict)> on_verdict;
   };
 
-  // `context` and `calls` must outlive this object.
-  FleetMajority(member::Context& context, RollCalls& calls, Callbacks callbacks);
+  // `cell` and `calls` must outlive this object.
+  FleetMajority(member::Member& cell, RollCalls& calls, Callbacks callbacks);
+  ~FleetMajority() override { cell_.detach(*this); }
 
-  // Starts to confirm a member's failure. The caller must remove() it before it drops the row.
+  // Starts to confirm a member's failure, unless this agent has seen its process exit. The caller
+  // must remove() it before it drops the row.
   void add(std::string_view name);
   // Like add(), but no roll call confirms the failure, because a directory has found no majority.
   void retain(std::string_view name);
+  // Lets roll calls confirm those failures again, because that directory is gone.
+  void forget_directory();
   void remove(std::string_view name);
   Verdict verdict(std::string_view name) const;
   // Returns the number of failures with Verdict::pending.
@@ -51,13 +55,18 @@ class FleetMajority {
     bool by_directory = false;  // see retain()
   };
 
+  void on_member(const events::Member& event) override;
+  void on_trace(const events::Trace& trace) override;
+  bool take(const events::User&) override { return false; }
   void check();
   void finish(Instant began, bool has_majority);
 
+  member::Member& cell_;
   member::Host& host_;
   RollCalls& calls_;
   const Callbacks callbacks_;
   std::map<std::string, Failure, std::less<>> failures_;
+  std::set<std::string, std::less<>> exited_;  // until the next event of each member
   std::size_t pending_ = 0;
   Instant minority_at_{};  // the end of the last roll call without a majority
   std::unique_ptr<RollCall> call_;

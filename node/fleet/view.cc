@@ -94,7 +94,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   rows_ = std::make_unique<member::MembersMirror>(options.directory ? options.rows_max : 0,
                                                   options.seed);
   failures_ = std::make_unique<FleetMajority>(
-      context_, roll_calls,
+      topology.cell(), roll_calls,
       FleetMajority::Callbacks{.sample = [this] { return sample_voters(); },
                                .on_verdict = std::bind_front(&View::on_verdict, this)});
   cell_rows_ = topology.cell().mirror().changes().add(
@@ -188,20 +188,30 @@ FleetMajority::Voters View::sample_voters() {
         std::ranges::count(voters.agents, agent) == 0)
       voters.agents.push_back(agent);
   };
+  if (!options.directory) {
+    std::ranges::for_each(roster_.directories(), add);
+    for (const Contact& contact : topology_.current_contacts()) {
+      if (contact.cell != options.cell) add(contact.gossip);
+    }
+  }
   std::size_t missing = 0;
   for (const auto& [cell, feed] : feeds_) missing += options.directory ? missing_members(feed) : 0;
   const std::size_t all =
       options.directory ? rows_->living() + retained_rows_ + missing : feeds_.at("").weight;
-  const std::size_t step = all / RollCall::agents_max + 1;
+  const std::size_t step =
+      all / std::max<std::size_t>(RollCall::agents_max - voters.agents.size(), 1) + 1;
   voters.unknown = missing / step;
   std::size_t skip = step / 2;
   const auto visit = [&](std::uint32_t index) {
-    if (!sources_[index].weighs || skip-- > 0) return;
-    skip = step - 1;
+    if (!sources_[index].weighs) return;
+    if (skip > 0) return void(--skip);
+    if (sources_[index].cell_only) return;  // it ignores roll calls, so the next agent votes
     const member::MemberView row = row_at(index);
+    if (is_serf_member(row)) return;
+    skip = step - 1;
     if (failures_->verdict(row.name) != FleetMajority::Verdict::confirmed) {
       ++voters.failed;
-    } else if (!sources_[index].cell_only) {
+    } else {
       add(row.endpoint);
     }
   };
@@ -210,12 +220,6 @@ FleetMajority::Voters View::sample_voters() {
       skip -= feed.weight;
     } else {
       std::ranges::for_each(feed.rows, visit);
-    }
-  }
-  if (!options.directory) {
-    std::ranges::for_each(roster_.directories(), add);
-    for (const Contact& contact : topology_.current_contacts()) {
-      if (contact.cell != options.cell) add(contact.gossip);
     }
   }
   if (!options.directory || skip >= topology_.cell().mirror().size()) return voters;
@@ -635,6 +639,7 @@ void View::drain(Feed& feed) {
 void View::disconnect(Feed& feed, Duration retry_delay) {
   feed.channel = nullptr;
   feed.held.clear();
+  if (feed.cell.empty()) failures_->forget_directory();
   std::erase(waiting_, &feed);
   if (std::exchange(feed.current, false)) accept_notices(feed);
   stale_ = true;

@@ -1,4 +1,5 @@
 #include "tests/node/fleet/fixture.h"
+#include "tests/node/fleet/whole_fleet.h"
 
 namespace starling::fleet {
 namespace {
@@ -84,6 +85,16 @@ TEST_F(FleetMajorityTest, SubscriberNeedsNoDirectoryToDropAFailureOfItsCell) {
   EXPECT_TRUE(within(1500ms, [&] { return !serves(1, instance_in(0)); }));
 }
 
+TEST_F(FleetMajorityTest, SubscriberReleasesADeadMemberAlthoughAllDirectoriesHaveFailedSince) {
+  cut([](std::size_t one, std::size_t other) { return one < 10 && other >= 10; });
+  cluster.power_off(instance_in(0));
+  run_for(1min);
+  ASSERT_TRUE(serves(1, instance_in(0)));
+  for (const std::size_t directory : {0, 10, 20}) cluster.power_off(directory);
+  cluster.world().links().heal_all();
+  EXPECT_TRUE(within(View::recovery_time, [&] { return !serves(1, instance_in(0)); }));
+}
+
 TEST_F(FleetMajorityTest, DeadMemberIsDroppedAfterContactReturnsOrAfterTheMinorityTime) {
   for (const std::size_t victim : {instance_in(0), std::size_t{1}}) {
     const bool heals = victim != 1;
@@ -96,6 +107,15 @@ TEST_F(FleetMajorityTest, DeadMemberIsDroppedAfterContactReturnsOrAfterTheMinori
                        [&] { return !serves(0, victim) && (!heals || !serves(1, victim)); }));
     run_for(1min);
   }
+}
+
+TEST_F(WholeFleetTest, CutOffDirectoryDropsAMemberWhoseExitItHasSeen) {
+  ASSERT_TRUE(form("AaaBbbbb"));
+  cut_off(3);
+  run_for(1min);
+  crash(2);
+  ASSERT_TRUE(within(1s, [&] { return status_at(0, 2) == MemberStatus::failed; }));
+  EXPECT_FALSE(retains(0, 2));
 }
 
 }  // namespace
