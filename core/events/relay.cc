@@ -248,6 +248,15 @@ void probe_link(LogState& state, Instant now, const SenderLog& log, TreeLink& li
   state.send(link.child.at, LogProbe{log.id, link.tag, stamp.transmission});
 }
 
+// A child that has failed or left explains the silence only if its branch has no other relay.
+void report_silent_link(LogState& state, Instant now, const SenderLog& log, const TreeLink& link) {
+  if (link.repair || is_candidate(state, link)) {
+    state.report_stall(now, link.child.at, link.heard_at > link.retried_at);
+  } else if (!link.direct && tree_of(state, link).size(link.branch) > 0) {
+    state.report_stall(now, choose_relay(state, now, log, link).at, false);
+  }
+}
+
 // Returns false if the link is to be abandoned.
 bool retry_link(LogState& state, Instant now, const SenderLog& log, TreeLink& link) {
   ++state.shard.counters.log_ack_timeouts;
@@ -255,20 +264,19 @@ bool retry_link(LogState& state, Instant now, const SenderLog& log, TreeLink& li
   if (++link.attempts >= tree_attempts_max ||
       (link.attempts > 1 && now - link.flight.waiting_since() > link_silence_max)) {
     state.shard.counters.log_children_abandoned += !link.repair;
-    if (link.repair || is_candidate(state, link))  // otherwise the child has failed or left
-      state.report_stall(now, link.child.at, link.heard_at > link.retried_at);
+    report_silent_link(state, now, log, link);
     return false;
   }
   // Each new relay restarts the wait, so a silent branch is abandoned much later.
   const Instant stalled_at = link.stalled_since + link_silence_max;
-  if (link.attempts > 1 && link.retried_at <= stalled_at && now > stalled_at &&
-      is_candidate(state, link))
-    state.report_stall(now, link.child.at, link.heard_at > link.retried_at);
+  if (link.attempts > 1 && link.retried_at <= stalled_at && now > stalled_at)
+    report_silent_link(state, now, log, link);
   // A child that has just acked has probably lost a packet.
   const bool responds = link.heard_at > std::exchange(link.retried_at, now);
   if (!responds || link.attempts > tree_attempts_without_backoff + 1) {
     state.peer(link.child.at).avoid_until = now + relay_avoid_time;
-    if (!link.direct && tree_of(state, link).size(link.branch) > 1)
+    const std::size_t tried = is_candidate(state, link) ? 1 : 0;
+    if (!link.direct && tree_of(state, link).size(link.branch) > tried)
       set_child(state, now, link, choose_relay(state, now, log, link));
   }
   return true;

@@ -76,6 +76,10 @@ TEST(Operators, ReinstalledSeedWhosePeerWasPausedReportsItsWritesAtALeave) {
   EXPECT_TRUE(run_operators(4606167, sample_features(4606167)).ok());
 }
 
+TEST(Operators, StallIsReportedAlthoughTheLastRelayHasLeftTheBackbone) {
+  EXPECT_TRUE(run_operators(6000325, sample_features(6000325)).ok());
+}
+
 TEST(Operators, LoneReplicaReplacesItsSignedEntryFromTheFuture) {
   EXPECT_TRUE(run_operators(720040, sample_features(720040)).ok());
 }
