@@ -121,6 +121,8 @@ void Servers::add_routes() {
 }
 
 void Servers::add_lookups(Directories& directories) {
+  confirmed_failures_ = directories.view().confirmed_failures.add(
+      std::bind_front(&Discovery::confirm_failure, discovery_.get()));
   http_forwarder_.emplace(directories, parts_.backend.cell_members(), routes_);
   if (parts_.config.view != "all") {
     dns_forwarder_.emplace(directories, parts_.config);

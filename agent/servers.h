@@ -112,6 +112,7 @@ class Servers {
   AgentPages agent_pages_;
   EventStreams streams_;
   std::unique_ptr<Discovery> discovery_;  // set by open()
+  CallbackHandle confirmed_failures_;
   HttpRoutes routes_;
   std::list<fleet::CallServer> lookup_servers_;  // only on a directory
   std::optional<HttpForwarder> http_forwarder_;

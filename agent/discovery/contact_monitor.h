@@ -36,6 +36,8 @@ class ContactMonitor {
 
   // Call for each engine event, after the mirror has applied it.
   void apply(const Event& event);
+  // Records that a majority or a process exit has confirmed a failure, which may yet be reported.
+  void confirm_failure(Instant now, Row row);
   // Call about once per second. `hosted` counts the live members of this agent, including itself.
   void tick(Instant now, std::size_t hosted);
 
@@ -50,7 +52,6 @@ class ContactMonitor {
 
  private:
   void on_trace(Instant now, const events::Trace& trace);
-  void confirm_failure(Instant now, Row row);
   void evaluate(Instant now, bool periodic);
   bool most_addresses_are_silent() const;
   void release_all();

@@ -47,6 +47,8 @@ class Discovery {
   void collect(MetricSink& sink) const;
   // Call for each engine event, and with the statistics once per second.
   void on_event(const Event& event) { contact_.apply(event); }
+  // See fleet::View::confirmed_failures.
+  void confirm_failure(ContactMonitor::Row row) { contact_.confirm_failure(EventLoop::now(), row); }
   void on_stats(const starling::Stats& stats);
   node::ViewStatus view() const;
   // Appends the services that have no instance up, unless the member list is unreliable.

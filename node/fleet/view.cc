@@ -76,7 +76,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
       recheck_(context_, [this] { check_duplicates(); }) {
   confirmations_ = majority.changes.add([this](std::string_view name) {
     cell_server_.send_row(name);
-    if (directory_server_) directory_server_->send_row(name);
+    if (directory_server_) export_verdict(name);
   });
   yielded_ = majority.yielded.add([this] {
     cell_server_.disconnect_all();
@@ -233,9 +233,31 @@ FleetMajority::Voters View::sample_voters() {
 
 void View::on_verdict(const std::string& name, FleetMajority::Verdict verdict) {
   const std::uint32_t index = *rows_->row_of(name);
-  if (verdict == FleetMajority::Verdict::confirmed) return apply_verdict(index);
-  if (directory_server_) return directory_server_->send_row(name);
-  outdated_.insert(name);  // the directory's row may have preceded the failure
+  const bool confirmed = verdict == FleetMajority::Verdict::confirmed;
+  if (confirmed) apply_verdict(index);
+  if (!directory_server_) {
+    if (!confirmed) outdated_.insert(name);  // the directory's row may have preceded the failure
+  } else if (!confirmed || sources_[index].feed == nullptr) {
+    export_verdict(name);
+  }
+}
+
+void View::export_verdict(std::string_view name) {
+  directory_server_->send_row(name);
+  const auto index = rows_->row_of(name);
+  if (!index || sources_[*index].feed != nullptr) return;
+  const FeedRow row = exported(row_at(*index), true);
+  if (row.status == MemberStatus::failed && !row.retained) confirmed_failures.notify(*index);
+}
+
+void View::apply_directory_verdict(const FeedRow& row) {
+  const auto index = rows_->row_of(row.name);
+  if (!index || sources_[*index].feed != nullptr) return;
+  if (row_at(*index).status == MemberStatus::failed) {
+    row.retained ? failures_->retain(row.name) : failures_->remove(row.name);
+    apply_verdict(*index);
+  }
+  if (!row.retained) confirmed_failures.notify(*index);
 }
 
 void View::apply_verdict(std::uint32_t index) {
@@ -690,12 +712,7 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
   if (!feed.held.empty()) feed.held.erase(std::string(row.name));
   // A directory's copy of this agent's cell is never newer than the agent's own.
   if (feed.cell.empty() && find_tag(row.tags, cell_tag) == topology_.options().cell) {
-    const auto index = rows_->row_of(row.name);
-    if (row.status == MemberStatus::failed && index && sources_[*index].feed == nullptr &&
-        row_at(*index).status == MemberStatus::failed) {
-      row.retained ? failures_->retain(row.name) : failures_->remove(row.name);
-      return apply_verdict(*index);
-    }
+    if (row.status == MemberStatus::failed) apply_directory_verdict(row);
     return apply({&feed, feed.attempts}, {.name = row.name});
   }
   if (row.status != MemberStatus::none && rows_->size() >= topology_.options().rows_max &&

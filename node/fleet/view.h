@@ -59,6 +59,9 @@ class View {
 
   // Reports each change to a member of another cell, with its earlier status.
   member::CallbackList<const events::Member&, MemberStatus> remote_changes;
+  // Reports a row of members() in this agent's cell whose failure the fleet has confirmed, however
+  // little of the cell remains. On a subscriber, the row may fail only afterwards.
+  member::CallbackList<std::uint32_t> confirmed_failures;
   // Reports that failed_in_silent_cell() may have grown.
   member::CallbackList<> cell_expired;
 
@@ -141,6 +144,9 @@ class View {
   FleetMajority::Voters sample_voters();
   void on_verdict(const std::string& name, FleetMajority::Verdict verdict);
   void apply_verdict(std::uint32_t index);
+  void apply_directory_verdict(const FeedRow& row);
+  // On a directory, passes a changed verdict to the subscribers and to confirmed_failures.
+  void export_verdict(std::string_view name);
   // Returns true if `row` would overrule a member's departure with evidence that may precede it.
   bool is_outdated(const Feed& feed, const FeedRow& row) const;
   void request_outdated_rows(Feed& feed);

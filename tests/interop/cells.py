@@ -148,6 +148,20 @@ def cells_serve_lookups_with_and_without_a_directory(stage):
     fleet.expect_formed()
 
 
+@check(120)
+def cells_drop_the_lost_majority_of_a_cell_at_its_survivors(stage):
+    fleet = Fleet(stage)
+    survivors = [fleet.add("directory", "east", "-view=all"), fleet.add("balancer", "east", "-subscribe=svc.web")]
+    lost, west = fleet.add_cell("east", 3, "-service=web:80"), fleet.add_cell("west", 4, "-service=web:80", zone="west")
+    fleet.expect_formed()
+    for agent in lost:
+        agent.pause()
+    fleet.expect("the members fail", lambda: list(statuses(west[0]).values()).count("failed"), 3, 90)
+    for agent in survivors:
+        answer = ("NOERROR", sorted(each.address for each in west))
+        fleet.expect(f"DNS at {agent.name}", lambda: fleet.dig(agent, "web.service.starling"), answer)
+
+
 @check(60)
 def cells_report_a_lost_cell_until_it_is_removed(stage):
     fleet, east, west = two_cells(stage, handle="user")

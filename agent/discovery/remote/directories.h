@@ -18,7 +18,7 @@ class Directories {
   // `node` must outlive this object and its calls.
   explicit Directories(fleet::Node& node) : node_(node) {}
 
-  const fleet::View& view() const { return node_.view; }
+  fleet::View& view() const { return node_.view; }
   fleet::Channels& channels() { return node_.channels; }
   // Returns a random number for this run's order of rows, from 1 to 2^20.
   std::uint64_t table_id() const {
