@@ -27,6 +27,8 @@ constexpr Duration duplicate_check_interval = std::chrono::seconds(10);
 constexpr Duration left_cell_time = std::chrono::minutes(1);
 // Far more than the rows of any cell.
 constexpr std::size_t cell_rows_bytes_max = 64u << 20;
+// Per feed. A server that contradicts more failures is on another side of its cell, and not late.
+constexpr std::size_t held_rows_max = 256;
 // Per feed_retry_delay.
 constexpr std::size_t row_requests_max = 1024;
 // About a quarter of a millisecond with a million rows.
@@ -709,7 +711,7 @@ void View::apply_message(Feed& feed, Bytes message) {
 }
 
 void View::apply_row(Feed& feed, const FeedRow& row) {
-  if (!feed.held.empty()) feed.held.erase(std::string(row.name));
+  const bool was_held = !feed.held.empty() && feed.held.erase(std::string(row.name)) > 0;
   // A directory's copy of this agent's cell is never newer than the agent's own.
   if (feed.cell.empty() && find_tag(row.tags, cell_tag) == topology_.options().cell) {
     if (row.status == MemberStatus::failed) apply_directory_verdict(row);
@@ -721,7 +723,8 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
     return context_.log.refused("limit:directory_rows")
         .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());
   }
-  if (is_outdated(feed, row) || yields_to_notice(feed, row)) {
+  if (is_outdated(feed, row) || yields_to_notice(feed, row) ||
+      ((was_held || !feed.current) && awaits_member(feed, row))) {
     sources_[*rows_->row_of(row.name)].attempt = feed.attempts;
     // A bridge sends the row again by itself, after its roll call.
     if (feed.cell.empty() && row.status != MemberStatus::failed) outdated_.emplace(row.name);
@@ -821,17 +824,39 @@ bool View::yields_to_notice(Feed& feed, const FeedRow& row) {
   // Handlers must see a leave and a return, also if the feed has skipped the leave.
   if (row.status == MemberStatus::alive && member::is_live_status(listed.status))
     accept_notice(*index);
-  const auto release = [this, name = std::string(row.name)] {
-    if (!is_remote(name)) return;
-    Feed& source = *sources_[*rows_->row_of(name)].feed;
-    const auto held = source.held.extract(name);
-    if (!held) return;
-    if (const auto alive = read_message<FeedRow>(as_bytes(held.mapped())))
-      apply({&source, source.attempts}, *alive);
-  };
-  if (!notices_->overrules(row, release)) return false;
-  feed.held.emplace(row.name, encode_row(row));
+  if (!notices_->overrules(row, [this, name = std::string(row.name)] { release_held_row(name); }))
+    return false;
+  feed.held.emplace(row.name, HeldRow{encode_row(row)});
   return true;
+}
+
+bool View::awaits_member(Feed& feed, const FeedRow& row) {
+  if (feed.cell.empty() || row.status != MemberStatus::alive || is_serf_member(row)) return false;
+  const auto index = rows_->row_of(row.name);
+  if (!index || feed.held.size() >= held_rows_max) return false;
+  const Source& source = sources_[*index];
+  const member::MemberView listed = row_at(*index);
+  if (source.feed != &feed || !source.asks_fleet || source.cell_only ||
+      listed.status != MemberStatus::failed || listed.endpoint != row.endpoint)
+    return false;
+  const std::string name(row.name);
+  Call::Options inquiry{.kind = ChannelKind::staying,
+                        .servers = {row.endpoint},
+                        .request = name,
+                        .accept_timeout = LeaveNotices::inquiry_time,
+                        .response_timeout = LeaveNotices::inquiry_time,
+                        .on_end = [this, name](std::string_view) { release_held_row(name); }};
+  feed.held[name] = {encode_row(row), std::make_unique<Call>(channels_, std::move(inquiry))};
+  return true;
+}
+
+void View::release_held_row(const std::string& name) {
+  if (!is_remote(name)) return;
+  Feed& feed = *sources_[*rows_->row_of(name)].feed;
+  const auto held = feed.held.extract(name);
+  if (!held) return;
+  if (const auto alive = read_message<FeedRow>(as_bytes(held.mapped().row)))
+    apply({&feed, feed.attempts}, *alive);
 }
 
 bool View::is_leaving(const member::MemberView& row) const {
@@ -982,6 +1007,7 @@ void View::set_source(std::uint32_t index, Source source) {
   current.attempt = source.attempt;
   current.unconfirmed = source.unconfirmed;
   current.cell_only = source.cell_only;
+  current.asks_fleet = source.asks_fleet;
   if (current.feed != nullptr) current.feed->retained -= current.retained;
   if (source.feed != nullptr) source.feed->retained += source.retained;
   retained_rows_ += source.retained;

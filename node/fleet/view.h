@@ -83,6 +83,11 @@ class View {
     bool live = false;
     std::uint64_t cell_size = 0;  // the live members in its summary
   };
+  // A live row that may precede its member's listed departure.
+  struct HeldRow {
+    std::string row;                     // encode_row()
+    std::unique_ptr<Call> inquiry = {};  // null if a leave notice has the call
+  };
   struct Feed {
     std::map<std::string, Bridge, std::less<>> bridges;
     std::shared_ptr<Channel> channel;
@@ -103,13 +108,13 @@ class View {
     std::vector<Endpoint> present;  // at the last roll call; they replace the bridges
     std::size_t weight = 0;         // its live and retained rows
     std::size_t retained = 0;
-    bool forgotten = false;  // its last bridge was an inherited row, and has not left
-    bool tied = false;       // exactly half of the fleet responded when it failed
-    bool loaded = false;     // a snapshot has ended at some time
-    bool current = false;    // the snapshot of `channel` has ended
-    std::map<std::string, std::string> held;  // rows that a leave notice overrules, by name
-    bool refused = false;                     // a row of `channel` exceeded FleetOptions::rows_max
-    std::vector<std::uint32_t> rows;          // those whose source it is
+    bool forgotten = false;               // its last bridge was an inherited row, and has not left
+    bool tied = false;                    // exactly half of the fleet responded when it failed
+    bool loaded = false;                  // a snapshot has ended at some time
+    bool current = false;                 // the snapshot of `channel` has ended
+    std::map<std::string, HeldRow> held;  // by name
+    bool refused = false;                 // a row of `channel` exceeded FleetOptions::rows_max
+    std::vector<std::uint32_t> rows;      // those whose source it is
 
     std::vector<Endpoint> live_bridges() const;
   };
@@ -179,6 +184,10 @@ class View {
   void accept_notices(const Feed& feed);
   // Returns true if the member's notice overrules `row`, for now or for good.
   bool yields_to_notice(Feed& feed, const FeedRow& row);
+  // Returns true if a new server's row would revive a member that an earlier one has reported as
+  // failed. The row is then held until the member responds, or until a later row.
+  bool awaits_member(Feed& feed, const FeedRow& row);
+  void release_held_row(const std::string& name);
   bool is_leaving(const member::MemberView& row) const;
   void depart(std::uint32_t index, RowKind kind = RowKind::unknown);
   void check_duplicate(const member::MemberView& listed, const member::MemberView& rival);

@@ -57,6 +57,35 @@ TEST_F(FleetTest, SurvivorsOfACellWithoutBridgesStayAlive) {
   EXPECT_EQ(status_at(0, others[0]), MemberStatus::failed);
 }
 
+TEST_F(FleetTest, BridgeThatLagsRevivesNoMemberAtADirectory) {
+  const auto bridges = in_last_cell(sim::FleetRole::bridge);
+  const std::size_t victim = in_last_cell(sim::FleetRole::ordinary).front();
+  for (const std::size_t lagging : bridges) {
+    std::size_t joins = 0;
+    const auto handle =
+        cluster.fleet_node(0).view.remote_changes.add([&](const events::Member& row, MemberStatus) {
+          joins += row.change == MemberEventKind::join && row.name == layout.name_of(victim);
+        });
+    cut([=](std::size_t one, std::size_t other) {
+      return one == lagging && other >= 30 && other != one;
+    });
+    cluster.power_off(victim);
+    if (within(1500ms, [&] { return status_at(0, victim) == MemberStatus::failed; })) {
+      // The directory must now use the bridge that has missed the failure.
+      for (const std::size_t bridge : bridges) {
+        if (bridge != lagging) cluster.power_off(bridge);
+      }
+      run_for(30s);
+      EXPECT_EQ(joins, 0u);
+      return;
+    }
+    cluster.world().links().heal_all();
+    cluster.start(victim);
+    run_for(1min);
+  }
+  FAIL() << "each bridge has served the directory";
+}
+
 TEST_F(FleetTest, HalfOfTheFleetRetainsTheOtherHalfForAWhile) {
   const auto retains = [&](std::size_t observer) {
     View& view = cluster.fleet_node(observer).view;
