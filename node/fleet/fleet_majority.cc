@@ -61,10 +61,12 @@ void FleetMajority::check() {
   if (call_ || failures_.empty()) return;
   Voters voters = callbacks_.sample();
   const std::size_t others = voters.agents.size() + voters.unknown;
-  // If nearly all others respond, the failed members are not the majority of any cell, and so not
-  // of the fleet. They may instead be most of a fleet that has crashed in steps.
-  const std::size_t enough = std::min((others + voters.failed + 1) / 2, others - others / 8);
-  const auto done = [this, enough, began = host_.now()](const std::vector<Endpoint>& present) {
+  const std::size_t majority = (others + voters.failed + 1) / 2;
+  // If nearly all others respond, no further cell is cut off. The failed members may be most of a
+  // fleet that has crashed, and their cells have judged them.
+  const std::size_t enough = std::min(majority, others - others / 8);
+  const auto done = [=, this, began = host_.now()](const std::vector<Endpoint>& present) {
+    has_majority_ = !present.empty() && present.size() >= majority;
     finish(began, present.size() >= enough);
   };
   call_ = std::make_unique<RollCall>(
@@ -72,16 +74,16 @@ void FleetMajority::check() {
                   .cell = {}, .agents = std::move(voters.agents), .enough = enough, .done = done});
 }
 
-void FleetMajority::finish(Instant began, bool has_majority) {
+void FleetMajority::finish(Instant began, bool confirms) {
   call_ = nullptr;
   const Instant now = host_.now();
-  if (!has_majority) minority_at_ = now;
+  if (!confirms) minority_at_ = now;
   std::vector<std::pair<std::string, Verdict>> verdicts;
   for (const auto& [name, failure] : failures_) {
     if (verdicts.size() == verdict_changes_max) break;
     if (failure.at > began) continue;
     const Instant recovered_at = minority_at_ + std::min(minority_at_ - failure.at, recovery_time);
-    const bool ends = (has_majority && !failure.by_directory && now >= recovered_at) ||
+    const bool ends = (confirms && !failure.by_directory && now >= recovered_at) ||
                       now >= failure.at + CellMajority::minority_time;
     const Verdict verdict = ends ? Verdict::confirmed : Verdict::retained;
     if (verdict != failure.verdict) verdicts.emplace_back(name, verdict);

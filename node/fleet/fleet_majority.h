@@ -45,6 +45,9 @@ class FleetMajority final : member::Service {
   void forget_directory();
   void remove(std::string_view name);
   Verdict verdict(std::string_view name) const;
+  // Returns true if most voters, including the failed ones, responded to the last roll call. A
+  // failure can also be confirmed without that, such as by its age.
+  bool has_majority() const { return has_majority_; }
   // Returns the number of failures with Verdict::pending.
   std::size_t pending() const { return pending_; }
 
@@ -59,7 +62,7 @@ class FleetMajority final : member::Service {
   void on_trace(const events::Trace& trace) override;
   bool take(const events::User&) override { return false; }
   void check();
-  void finish(Instant began, bool has_majority);
+  void finish(Instant began, bool confirms);
 
   member::Member& cell_;
   member::Host& host_;
@@ -68,6 +71,7 @@ class FleetMajority final : member::Service {
   std::map<std::string, Failure, std::less<>> failures_;
   std::set<std::string, std::less<>> exited_;  // until the next event of each member
   std::size_t pending_ = 0;
+  bool has_majority_ = false;
   Instant minority_at_{};  // the end of the last roll call without a majority
   std::unique_ptr<RollCall> call_;
   member::Timer check_;

@@ -247,7 +247,7 @@ void View::on_verdict(const std::string& name, FleetMajority::Verdict verdict) {
 void View::export_verdict(std::string_view name) {
   directory_server_->send_row(name);
   const auto index = rows_->row_of(name);
-  if (!index || sources_[*index].feed != nullptr) return;
+  if (!index || sources_[*index].feed != nullptr || !failures_->has_majority()) return;
   const FeedRow row = exported(row_at(*index), true);
   if (row.status == MemberStatus::failed && !row.retained) confirmed_failures.notify(*index);
 }
@@ -259,7 +259,10 @@ void View::apply_directory_verdict(const FeedRow& row) {
     row.retained ? failures_->retain(row.name) : failures_->remove(row.name);
     apply_verdict(*index);
   }
-  if (!row.retained) confirmed_failures.notify(*index);
+  // Without another cell, the directory knows no more than this agent.
+  const Feed& feed = feeds_.at("");
+  if (!row.retained && (feed.weight > feed.retained || topology_.knows_other_cells()))
+    confirmed_failures.notify(*index);
 }
 
 void View::apply_verdict(std::uint32_t index) {
@@ -711,7 +714,9 @@ void View::apply_message(Feed& feed, Bytes message) {
 }
 
 void View::apply_row(Feed& feed, const FeedRow& row) {
-  const bool was_held = !feed.held.empty() && feed.held.erase(std::string(row.name)) > 0;
+  std::optional<HeldRow> earlier;
+  if (const auto held = feed.held.find(row.name); held != feed.held.end())
+    earlier = std::move(feed.held.extract(held).mapped());
   // A directory's copy of this agent's cell is never newer than the agent's own.
   if (feed.cell.empty() && find_tag(row.tags, cell_tag) == topology_.options().cell) {
     if (row.status == MemberStatus::failed) apply_directory_verdict(row);
@@ -724,7 +729,7 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
         .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());
   }
   if (is_outdated(feed, row) || yields_to_notice(feed, row) ||
-      ((was_held || !feed.current) && awaits_member(feed, row))) {
+      awaits_member(feed, row, std::move(earlier))) {
     sources_[*rows_->row_of(row.name)].attempt = feed.attempts;
     // A bridge sends the row again by itself, after its roll call.
     if (feed.cell.empty() && row.status != MemberStatus::failed) outdated_.emplace(row.name);
@@ -830,7 +835,8 @@ bool View::yields_to_notice(Feed& feed, const FeedRow& row) {
   return true;
 }
 
-bool View::awaits_member(Feed& feed, const FeedRow& row) {
+bool View::awaits_member(Feed& feed, const FeedRow& row, std::optional<HeldRow> earlier) {
+  if (feed.current && !earlier) return false;
   if (feed.cell.empty() || row.status != MemberStatus::alive || is_serf_member(row)) return false;
   const auto index = rows_->row_of(row.name);
   if (!index || feed.held.size() >= held_rows_max) return false;
@@ -846,7 +852,9 @@ bool View::awaits_member(Feed& feed, const FeedRow& row) {
                         .accept_timeout = LeaveNotices::inquiry_time,
                         .response_timeout = LeaveNotices::inquiry_time,
                         .on_end = [this, name](std::string_view) { release_held_row(name); }};
-  feed.held[name] = {encode_row(row), std::make_unique<Call>(channels_, std::move(inquiry))};
+  feed.held[name] = {encode_row(row), earlier && earlier->inquiry
+                                          ? std::move(earlier->inquiry)
+                                          : std::make_unique<Call>(channels_, std::move(inquiry))};
   return true;
 }
 

@@ -108,13 +108,13 @@ class View {
     std::vector<Endpoint> present;  // at the last roll call; they replace the bridges
     std::size_t weight = 0;         // its live and retained rows
     std::size_t retained = 0;
-    bool forgotten = false;               // its last bridge was an inherited row, and has not left
-    bool tied = false;                    // exactly half of the fleet responded when it failed
-    bool loaded = false;                  // a snapshot has ended at some time
-    bool current = false;                 // the snapshot of `channel` has ended
-    std::map<std::string, HeldRow> held;  // by name
-    bool refused = false;                 // a row of `channel` exceeded FleetOptions::rows_max
-    std::vector<std::uint32_t> rows;      // those whose source it is
+    bool forgotten = false;  // its last bridge was an inherited row, and has not left
+    bool tied = false;       // exactly half of the fleet responded when it failed
+    bool loaded = false;     // a snapshot has ended at some time
+    bool current = false;    // the snapshot of `channel` has ended
+    std::map<std::string, HeldRow, std::less<>> held;  // by name
+    bool refused = false;             // a row of `channel` exceeded FleetOptions::rows_max
+    std::vector<std::uint32_t> rows;  // those whose source it is
 
     std::vector<Endpoint> live_bridges() const;
   };
@@ -185,8 +185,9 @@ class View {
   // Returns true if the member's notice overrules `row`, for now or for good.
   bool yields_to_notice(Feed& feed, const FeedRow& row);
   // Returns true if a new server's row would revive a member that an earlier one has reported as
-  // failed. The row is then held until the member responds, or until a later row.
-  bool awaits_member(Feed& feed, const FeedRow& row);
+  // failed. The row is then held until the member responds, for at most LeaveNotices::inquiry_time.
+  // `earlier` is the held row that it replaces.
+  bool awaits_member(Feed& feed, const FeedRow& row, std::optional<HeldRow> earlier);
   void release_held_row(const std::string& name);
   bool is_leaving(const member::MemberView& row) const;
   void depart(std::uint32_t index, RowKind kind = RowKind::unknown);

@@ -109,6 +109,25 @@ TEST_F(FleetMajorityTest, DeadMemberIsDroppedAfterContactReturnsOrAfterTheMinori
   }
 }
 
+TEST_F(WholeFleetTest, OnlyAMajorityOfTheFleetConfirmsTheFailuresOfACell) {
+  struct Case {
+    const char* cells;
+    std::size_t side;
+  };
+  for (const Case& each : {Case{"Aaaaaaaa", 1}, Case{"Aaaaaaaa", 3}, Case{"AaaaaBbb", 1}}) {
+    for (std::size_t machine = 0; machine < size; ++machine) cut_power(machine);
+    world.links().heal_all();
+    ASSERT_TRUE(form(each.cells));
+    std::size_t confirmed = 0;
+    const auto count = [&](std::uint32_t) { ++confirmed; };
+    const auto directory = fleet_at(0).view.confirmed_failures.add(count);
+    const auto subscriber = fleet_at(each.side - 1).view.confirmed_failures.add(count);
+    cut_off(each.side);
+    run_for(View::minority_time + 2min);
+    EXPECT_EQ(confirmed, 0u) << each.cells << " " << each.side;
+  }
+}
+
 TEST_F(WholeFleetTest, CutOffDirectoryDropsAMemberWhoseExitItHasSeen) {
   ASSERT_TRUE(form("AaaBbbbb"));
   cut_off(3);
