@@ -2,6 +2,7 @@
 
 #include "core/swim/tree_position.h"
 #include "node/member/mirror/tag_text.h"
+#include "node/order/host.h"
 
 namespace starling::fleet {
 
@@ -11,6 +12,9 @@ namespace {
 constexpr Duration inherited_review_interval = std::chrono::seconds(10);
 // The failed rows of a full backbone.
 constexpr std::size_t inherited_bytes_max = 64u << 20;
+// They fit one message beside the contacts. Further cells are checked only by the number of
+// members.
+constexpr std::size_t required_max = 14'000;
 
 // On an inherited row: encode_fields() of its end in microseconds of the cluster time.
 constexpr const char* expiry_tag = "until";
@@ -27,6 +31,26 @@ std::set<std::string, std::less<>> cells_with_bridges(const member::MembersMirro
     return false;
   });
   return cells;
+}
+
+// Returns BackboneState::required for the members with these statuses, in ascending order.
+std::vector<std::uint32_t> required_of(const member::MembersMirror& table,
+                                       std::initializer_list<MemberStatus> statuses,
+                                       std::string_view except = {}) {
+  std::vector<std::uint32_t> hashes;
+  const auto add = [&](std::string_view name) {
+    hashes.push_back(static_cast<std::uint32_t>(to_number(hash_name(name))));
+  };
+  table.any_of({.statuses = statuses}, [&](const member::MemberView& row) {
+    if (row.name == except) return false;
+    add(cell_in(row));
+    if (find_tag(row.tags, directory_tag) || find_tag(row.tags, order::sequencer_tag))
+      add(row.name);
+    return false;
+  });
+  std::ranges::sort(hashes);
+  hashes.erase(std::ranges::unique(hashes).begin(), hashes.end());
+  return hashes;
 }
 
 }  // namespace
@@ -70,6 +94,8 @@ void TableCheck::serve(Bytes request, Reply& reply) {
     if (holder && holder->cell != caller->cell && holder->gossip != caller->gossip)
       state.rivals = {*holder};
   }
+  state.required = required_of(table(), {MemberStatus::alive}, caller->name);
+  state.required.resize(std::min(state.required.size(), required_max));
   reply.send(encode_fields(state));
   std::set<std::string, std::less<>> served;
   table().any_of({.statuses = {MemberStatus::failed}}, [&](const member::MemberView& row) {
@@ -113,6 +139,11 @@ void TableCheck::on_end(std::string_view error) {
 
 bool TableCheck::confirm() {
   if (!state_ || table().living() <= state_->others || !table().row_of(state_->sender.name))
+    return false;
+  // The count alone can match if the peer has failed members that this one still lists as alive.
+  using enum MemberStatus;
+  if (!std::ranges::includes(required_of(table(), {alive, leaving, left, failed}),
+                             state_->required))
     return false;
   state_.reset();
   const std::vector<std::string> responses = std::exchange(responses_, {});

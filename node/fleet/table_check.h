@@ -1,12 +1,13 @@
 // TableCheck: decides when a new member of the backbone lists the whole fleet.
 //
-// A push/pull proves little: the peer may be as new, and its failed rows are not merged. The member
-// therefore calls an established one on the gossip port, and waits until it lists that peer and as
-// many live members. It also inherits the failed rows of directories and of cells without a live
-// bridge, which may have lost only the backbone. The engine does not know these rows, so it neither
-// reaps them nor applies a forced leave. Each stays in the mirror until a peer no longer lists it
-// and its agents ignore a roll call, or until the reconnect timeout has passed since a member first
-// inherited it. Control thread only.
+// A push/pull proves little: the peer may be as new, and its suspects and failed rows are not
+// merged. The member therefore calls an established one on the gossip port, and waits until it
+// lists that peer, as many live members, and each of the peer's cells, directories and sequencers.
+// It also inherits the failed rows of directories and of cells without a live bridge, which may
+// have lost only the backbone. The engine does not know these rows, so it neither reaps them nor
+// applies a forced leave. Each stays in the mirror until a peer no longer lists it and its agents
+// ignore a roll call, or until the reconnect timeout has passed since a member first inherited it.
+// Control thread only.
 #pragma once
 
 #include "node/fleet/name_conflicts.h"
@@ -19,12 +20,15 @@ struct BackboneState {
   Contact sender;
   std::uint32_t others = 0;     // the live members that do not have the caller's name
   std::vector<Contact> rivals;  // the live member of another cell that has it, if any
+  // The low halves of hash_name() of the cells, directories and sequencers among those members.
+  std::vector<std::uint32_t> required = {};
 
   static constexpr const char* label = "backbone_state";
   static void fields(auto& self, auto&& field) {
     field("sender", self.sender);
     field("others", self.others);
     field("rivals", self.rivals);
+    field("required", self.required);
   }
 };
 

@@ -80,6 +80,10 @@ TEST(Operators, StallIsReportedAlthoughTheLastRelayHasLeftTheBackbone) {
   EXPECT_TRUE(run_operators(6000325, sample_features(6000325)).ok());
 }
 
+TEST(Operators, NewBridgeKeepsTheDirectoryThatItsPeersSuspect) {
+  EXPECT_TRUE(run_operators(6004682, sample_features(6004682)).ok());
+}
+
 TEST(Operators, LoneReplicaReplacesItsSignedEntryFromTheFuture) {
   EXPECT_TRUE(run_operators(720040, sample_features(720040)).ok());
 }
