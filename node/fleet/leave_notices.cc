@@ -100,13 +100,22 @@ LeaveWitnesses::LeaveWitnesses(Channels& channels, member::Member& cell)
                              }}),
       staying_server_(channels, {.kind = ChannelKind::staying,
                                  .available = [&cell] { return cell.stays(); },
-                                 .handler =
-                                     [&cell](Bytes name, const auto& reply) {
-                                       if (as_text(name) == cell.name()) reply->finish();
-                                     }}),
+                                 .handler = std::bind_front(&LeaveWitnesses::serve_staying, this)}),
       rows_(cell.mirror().changes().add([this](const auto& change) {
         if (change.event.change == MemberEventKind::reap) on_reap(change.event);
       })) {}
+
+// The caller takes any end of the call for a return, so a silent member gets no response.
+void LeaveWitnesses::serve_staying(Bytes name, const std::shared_ptr<Reply>& reply) {
+  if (as_text(name) == cell_.name()) return reply->finish();
+  const auto row = cell_.mirror().find(as_text(name));
+  if (!row || row->status != MemberStatus::alive) return;
+  const auto done = [weak = std::weak_ptr(reply)](const events::Done& ping) {
+    const bool ends = ping.result == CommandResult::ok || ping.result == CommandResult::no_capacity;
+    if (const auto open = weak.lock(); open && ends) open->finish();
+  };
+  cell_.commands().send(commands::PingMember{.at = row->endpoint, .name = row->name}, done);
+}
 
 bool LeaveWitnesses::has_left(std::string_view name) const {
   const auto row = cell_.mirror().find(name);

@@ -82,8 +82,8 @@ class LeaveWitnesses {
   // size.
   static constexpr std::size_t reaped_max = 1024;
 
-  // Answers from the table of `cell`, and reports whether that member itself stays. The arguments
-  // must outlive this object.
+  // Answers from the table of `cell`, and reports whether that member, or one that it pings, stays.
+  // The arguments must outlive this object.
   LeaveWitnesses(Channels& channels, member::Member& cell);
 
   // Asks the first of these gossip addresses in turn whether the member has left. Concurrent
@@ -97,6 +97,7 @@ class LeaveWitnesses {
     std::vector<std::function<void(bool)>> waiting;
   };
 
+  void serve_staying(Bytes name, const std::shared_ptr<Reply>& reply);
   bool has_left(std::string_view name) const;
   void on_reap(const events::Member& row);
 

@@ -837,17 +837,23 @@ bool View::yields_to_notice(Feed& feed, const FeedRow& row) {
 
 bool View::awaits_member(Feed& feed, const FeedRow& row, std::optional<HeldRow> earlier) {
   if (feed.current && !earlier) return false;
-  if (feed.cell.empty() || row.status != MemberStatus::alive || is_serf_member(row)) return false;
+  if (feed.cell.empty() || row.status != MemberStatus::alive) return false;
   const auto index = rows_->row_of(row.name);
-  if (!index || feed.held.size() >= held_rows_max) return false;
+  if (!index) return false;
   const Source& source = sources_[*index];
   const member::MemberView listed = row_at(*index);
-  if (source.feed != &feed || !source.asks_fleet || source.cell_only ||
-      listed.status != MemberStatus::failed || listed.endpoint != row.endpoint)
+  if (source.feed != &feed || !source.asks_fleet || listed.status != MemberStatus::failed ||
+      listed.endpoint != row.endpoint)
     return false;
+  if (feed.held.size() >= held_rows_max) {
+    context_.log.refused("limit:returning_members")
+        .warn("fleet: Too many members have returned to check each: cell={}", feed.cell);
+    return false;
+  }
+  const bool has_channels = !source.cell_only && !is_serf_member(row);
   const std::string name(row.name);
   Call::Options inquiry{.kind = ChannelKind::staying,
-                        .servers = {row.endpoint},
+                        .servers = {has_channels ? row.endpoint : feed.server},
                         .request = name,
                         .accept_timeout = LeaveNotices::inquiry_time,
                         .response_timeout = LeaveNotices::inquiry_time,

@@ -64,6 +64,40 @@ TEST_F(WholeFleetTest, InheritedCellExpiresAlthoughItsHeirsKeepRestarting) {
     EXPECT_EQ(fleet_at(machine).topology.cells().size(), 1U) << machine;
 }
 
+TEST_F(WholeFleetTest, BridgeThatLagsRevivesNoMemberWithoutChannels) {
+  constexpr std::size_t victim = 7;
+  serf_cell = 'b';
+  ASSERT_TRUE(form("Abbbaaa"));
+  const auto start_victim = [&] {
+    world.start(sim::node_id(victim), {.options = {.retry_join = {"n001"}}, .kv = false});
+    return within(1min, [&] { return status_at(0, victim) == MemberStatus::alive; });
+  };
+  std::size_t joins = 0;
+  const auto handle = fleet_at(0).view.remote_changes.add([&](const events::Member& row, auto) {
+    joins += row.change == MemberEventKind::join && row.name == "n007";
+  });
+  for (const std::size_t lagging : {1, 2, 3}) {
+    ASSERT_TRUE(start_victim());
+    run_for(2min);
+    cut_power(victim);
+    block([=](std::size_t one, std::size_t other) {
+      return one == lagging && other >= 1 && other <= 3;
+    });
+    joins = 0;
+    ASSERT_TRUE(within(1min, [&] { return status_at(0, victim) == MemberStatus::failed; }));
+    for (const std::size_t bridge : {1, 2, 3}) {
+      if (bridge != lagging) cut_power(bridge);
+    }
+    run_for(1min);
+    EXPECT_EQ(joins, 0u) << lagging;
+    world.links().heal_all();
+    for (const std::size_t bridge : {1, 2, 3}) {
+      if (bridge != lagging) boot(bridge);
+    }
+    run_for(1min);
+  }
+}
+
 TEST_F(WholeFleetTest, RestartedBridgesExportTheirWholeCell) {
   ASSERT_TRUE(form("Abbbbbbb"));
   std::set<std::size_t> bridges;

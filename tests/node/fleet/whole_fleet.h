@@ -21,7 +21,8 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
     node::NodeSetup setup{
         .options = {.tags = {{"svc.web", "80"}}},
         .cell = FleetOptions{.cell = std::string(1, static_cast<char>(cells[machine] | ' ')),
-                             .directory = cells[machine] < 'a'},
+                             .directory = cells[machine] < 'a',
+                             .serf = cells[machine] == serf_cell},
         .kv = false};
     setup.options.reconnect_timeout = reconnect_timeout;
     if (!setup.cell->directory) setup.cell->subscriptions = {"svc.web"};
@@ -78,6 +79,7 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
   }
 
   std::string cells;
+  char serf_cell = 0;  // the letter of the cell without a label
   Duration reconnect_timeout = 24h;
   std::uint32_t rules = 0;
 };
