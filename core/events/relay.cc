@@ -20,6 +20,11 @@ constexpr Duration relay_avoid_time = std::chrono::seconds(1);
 // minority. Its successor has some time to catch up.
 constexpr std::uint64_t relay_lag_max = 2 * flow_window_total;
 constexpr Duration relay_trial_time = milliseconds(500);
+// At any rate, it is replaced if it takes this long to ack a backlog. The round trips keep the slow
+// start of its successor short in comparison.
+constexpr Duration relay_lag_time = std::chrono::seconds(1);
+constexpr int relay_lag_round_trips = 32;
+constexpr std::uint8_t relay_lags_max = 5;
 constexpr Duration lagging_relay_avoid_time = std::chrono::seconds(10);
 // How long a member keeps a duty after the last packet that assigned it.
 constexpr Duration relay_depth_time = std::chrono::seconds(1);
@@ -113,6 +118,7 @@ void set_child(LogState& state, Instant now, TreeLink& link, const TreeMember& c
           .direct = link.direct,
           .repair = link.repair,
           .attempts = link.attempts,
+          .lags = link.lags,
           .tag = ++state.last_tag,
           .next_link = link.next_link,
           .next = link.acked,
@@ -317,14 +323,27 @@ void report_path_changes(ShardState& shard, Instant now, LogPeer& peer) {
     shard.report.trace(now, TraceKind::path_narrow, {.endpoint = peer.at}, shard.counters);
 }
 
+// Each relay that lags doubles the time of the next one, because all may share the slow link.
+bool relay_lags(LogState& state, Instant now, const SenderLog& log, const TreeLink& link) {
+  if (log.complete - link.acked > relay_lag_max) return now >= link.chosen_at + relay_trial_time;
+  if (link.attempts > 0) return false;  // retry_link() replaces a silent one
+  const Duration first =
+      std::max(relay_lag_time, relay_lag_round_trips * state.peer(link.child.at).path.base());
+  return now - link.owed_since >= Backoff{first}.delay(link.lags);
+}
+
 // A relay behind a slow link would make its whole branch slow.
 void replace_lagging_relay(LogState& state, Instant now, const SenderLog& log, TreeLink& link) {
-  if (link.direct || log.complete - link.acked <= relay_lag_max ||
-      now < link.chosen_at + relay_trial_time || tree_of(state, link).size(link.branch) < 2) {
-    return;
+  if (link.direct) return;
+  if (link.acked == log.complete) link.lags = 0;
+  if (link.acked >= link.owed) {
+    link.owed = log.complete;
+    link.owed_since = now;
   }
+  if (!relay_lags(state, now, log, link) || tree_of(state, link).size(link.branch) < 2) return;
   state.peer(link.child.at).avoid_until = now + lagging_relay_avoid_time;
-  link.chosen_at = now;
+  link.chosen_at = link.owed_since = now;
+  link.lags = std::min<std::uint8_t>(link.lags + 1, relay_lags_max);
   // If all candidates have lagged, they share the slow link, and a change would only resend
   // packets.
   const TreeMember other = choose_relay(state, now, log, link);

@@ -146,6 +146,43 @@ TEST_F(SenderLogCluster, LongLinkIsUsedWellWithoutFalseFailures) {
   expect_no_violation();
 }
 
+TEST_F(SenderLogCluster, RelaysWithSlowLinksDelayNoOtherMember) {
+  for (const std::size_t queue_bytes : {5'000u, 200'000u}) {
+    SCOPED_TRACE(queue_bytes);
+    WorldOptions options = cluster(40);
+    options.zones = 3;
+    options.compress = false;
+    start(options);
+    std::vector<std::size_t> relayed(options.nodes);
+    world_->set_packet_hook([&](NodeId from, const Endpoint&, Bytes bytes) {
+      relayed[index_of(from)] += from != a && bytes.size() > kilobyte;
+    });
+    rate_at(b, 1);
+    world_->run_until(world_->now() + seconds(1));
+    world_->set_packet_hook({});
+    std::vector<NodeId> nodes = world_->all_nodes();
+    std::ranges::stable_sort(nodes, std::greater(),
+                             [&](NodeId node) { return relayed[index_of(node)]; });
+    for (const NodeId slow : std::span(nodes).first(3)) {
+      ASSERT_GT(relayed[index_of(slow)], 0u);
+      world_->network().add_bottleneck({.carries = [slow](NodeId, NodeId to) { return to == slow; },
+                                        .bytes_per_second = 32'000,
+                                        .queue_bytes = queue_bytes});
+    }
+    constexpr std::size_t per_second = 100;
+    std::size_t behind_max = 0;
+    for (std::size_t sent = 2; sent < 30 * per_second; ++sent) {
+      workload_->send(a, {.payload_bytes = kilobyte});
+      world_->run_until(world_->now() + milliseconds(1'000) / per_second);
+      for (const NodeId healthy : std::span(nodes).subspan(3))
+        behind_max = std::max(behind_max, sent - delivered_[index_of(healthy)]);
+    }
+    RecordProperty("events_behind_max", std::to_string(behind_max));
+    EXPECT_LT(behind_max, 5 * per_second);
+    expect_no_violation();
+  }
+}
+
 TEST_F(SenderLogCluster, MemberWithHalfTheMedianSpeedLosesNothing) {
   WorldOptions options = cluster(5);
   options.log_store_bytes = 4u << 20;
