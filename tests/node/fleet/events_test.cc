@@ -74,6 +74,25 @@ TEST_F(FleetEventsTest, RestartedBridgeDeliversOnlyLaterEvents) {
   EXPECT_EQ(delivered[bridge], "after");
 }
 
+TEST_F(FleetEventsTest, PausedBridgePassesNoOldEventToARestartedMember) {
+  const std::size_t inside = in_last_cell(sim::FleetRole::ordinary).front();
+  const auto bridges = in_last_cell(sim::FleetRole::bridge);
+  for (const std::size_t paused : bridges) {
+    const auto ports = {sim::node_id(paused), sim::node_id(layout.agents() + paused)};
+    record(inside);
+    for (const sim::NodeId port : ports) cluster.world().pause(port);
+    sim::send_fleet_event(cluster.host(15).member(), "e", "deploy");
+    run_for(5s);
+    cluster.power_off(inside);
+    cluster.start(inside);
+    record(inside);
+    run_for(3s);
+    for (const sim::NodeId port : ports) cluster.world().resume(port);
+    run_for(30s);
+    EXPECT_EQ(std::exchange(delivered[inside], {}), "deploy") << paused;
+  }
+}
+
 TEST_F(FleetEventsTest, SendersShareTheRateLimit) {
   record(35);
   for (int i = 0; i < 100; ++i) {
@@ -132,6 +151,46 @@ TEST_F(FleetEventsTest, EventPassesBridgesThatStartedAfterIt) {
   run_for(1min);
   EXPECT_EQ(delivered[inside], "deploy");
   for (const std::size_t bridge : bridges) EXPECT_EQ(delivered[bridge], "");
+}
+
+TEST_F(FleetEventsTest, EachOfManyEventsBeyondTheStoreIsDeliveredOrCountedInAGap) {
+  std::map<std::size_t, std::uint64_t> accounted;
+  for (std::size_t agent = 0; agent < 40; ++agent) {
+    cluster.host(agent).event_hook = [&, agent](const Event& event) {
+      accounted[agent] += event.as<events::User>() != nullptr;
+      if (const auto* gap = event.as<events::Gap>()) accounted[agent] += gap->count;
+    };
+  }
+  for (std::size_t sender = 0; sender < 19; ++sender)
+    sim::send_fleet_event(cluster.host(sender).member(), "e", std::string(100'000, 'x'));
+  run_for(90s);
+  for (std::size_t agent = 0; agent < 40; ++agent) EXPECT_EQ(accounted[agent], 19u) << agent;
+}
+
+TEST(FleetEvents, LargestEventArrivesAlthoughTheBridgesFailDuringIt) {
+  const sim::FleetLayout layout{
+      .cells = 2, .cell_size = 8, .compress = false, .default_logs = true};
+  sim::FleetCluster cluster(layout, 1);
+  ASSERT_TRUE(cluster.form());
+  std::vector<std::size_t> bridges, others;
+  std::size_t deliveries = 0;
+  for (std::size_t agent = 0; agent < layout.agents(); ++agent) {
+    (cluster.bridge_rank(agent) ? bridges : others).push_back(agent);
+    cluster.host(agent).event_hook = [&](const Event& event) {
+      deliveries += event.as<events::User>() != nullptr && event.as<events::User>()->fleet;
+    };
+  }
+  const std::size_t sender = others.back();
+  sim::send_fleet_event(cluster.host(sender).member(), "e",
+                        std::string(event_bytes_upper - 1, 'x'));
+  const auto has_forwarded = [&](std::size_t agent) {
+    return layout.cell_of(agent) == 0 && cluster.usage(agent).bytes > 8'000'000;
+  };
+  ASSERT_TRUE(cluster.await(5s, 1ms, [&] { return std::ranges::any_of(bridges, has_forwarded); }));
+  ASSERT_EQ(deliveries, 0u);
+  for (const std::size_t bridge : bridges) cluster.power_off(bridge);
+  cluster.await(90s, 100ms, [&] { return deliveries == others.size(); });
+  EXPECT_EQ(deliveries, others.size());
 }
 
 TEST_F(FleetEventsTest, EventForTheCellStaysInIt) {

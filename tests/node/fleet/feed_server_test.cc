@@ -40,6 +40,18 @@ TEST_F(FleetTest, PausedFeedHoldsItsSnapshotAndChanges) {
   EXPECT_EQ(client.statuses.size(), 41u);
 }
 
+TEST_F(FleetTest, FeedServerRefusesAClientBeyondItsLimit) {
+  Node& directory = cluster.fleet_node(0);
+  FeedServer server(directory.channels.context(), directory.view.members(),
+                    [](const member::MemberView& row) { return FeedRow{row}; });
+  directory.channels.listen(ChannelKind::subscription,
+                            [&](const auto& channel) { server.accept(channel, 1); });
+  FeedClient first(*this, {}), second(*this, {});
+  EXPECT_EQ(first.statuses.size(), 40u);
+  EXPECT_EQ(second.statuses.size(), 0u);
+  EXPECT_EQ(cluster.host(0).logged("Refused a feed client"), 1u);
+}
+
 TEST_F(FleetTest, ChangeIsSentOnceToEachMatchingSubscriber) {
   FeedClient parent(*this, {"a.b"}), value(*this, {"a.b.c=Xy"}), both(*this, {"a", "a.b.c"}),
       other(*this, {"a.b=xy", "a.b.c=z", "a.", "a.b.c.d"});

@@ -95,6 +95,22 @@ TEST_F(DnsLeaseTest, AnswerOutlivesItsLeaseWithALongerTtl) {
   EXPECT_TRUE(ask());
 }
 
+TEST_F(DnsLeaseTest, LookupBeyondTheLimitFailsAtOnceWithAWarning) {
+  start();
+  std::vector<DnsOutcome> outcomes;
+  for (std::size_t i = 0; i <= DnsForwarder::lookups_max; ++i) {
+    forwarder->answer(cell->answers, question_of({.name = "pg.service.starling"}),
+                      {.bytes_max = 512 + i}, [&](auto given) {
+                        outcomes.push_back(static_cast<DnsOutcome>(given.at(3) & std::byte{0xf}));
+                      });
+  }
+  EXPECT_EQ(outcomes, std::vector{DnsOutcome::server_failure});
+  EXPECT_EQ(cluster.host(5).logged("Too many lookups in progress"), 1U);
+  run_for(5s);
+  EXPECT_EQ(std::ranges::count(outcomes, DnsOutcome::fine), std::ssize(outcomes) - 1);
+  EXPECT_EQ(outcomes.size(), DnsForwarder::lookups_max + 1);
+}
+
 TEST_F(DnsLeaseTest, DirectoryAnswersBeyondItsLeasesAndRecovers) {
   start();
   std::list<Directories> clients;
