@@ -42,7 +42,6 @@ void Histogram::record(Duration value, std::uint64_t times) {
   buckets_[bucket_of(us)] += times;
   min_us_ = count_ == 0 ? us : std::min(min_us_, us);
   max_us_ = std::max(max_us_, us);
-  sum_us_ += us * times;
   count_ += times;
 }
 
@@ -52,10 +51,6 @@ Duration Histogram::min() const {
 
 Duration Histogram::max() const {
   return from_us(max_us_);
-}
-
-Duration Histogram::mean() const {
-  return count_ == 0 ? Duration::zero() : from_us(sum_us_ / count_);
 }
 
 Duration Histogram::percentile(double share) const {
@@ -68,25 +63,6 @@ Duration Histogram::percentile(double share) const {
     if (seen >= rank) return from_us(std::min(end_of(i), max_us_));
   }
   return max();
-}
-
-std::vector<Histogram::Point> Histogram::distribution(std::size_t points_max) const {
-  std::vector<Point> points;
-  if (count_ == 0 || points_max == 0) return points;
-  // Emit a point only once more than 1/points_max of all values lie between it and the previous
-  // one.
-  const std::uint64_t step = count_ / points_max + 1;
-  std::uint64_t seen = 0;
-  std::uint64_t shown = 0;
-  for (std::size_t i = 0; i < buckets_.size() && seen < count_; ++i) {
-    if (buckets_[i] == 0) continue;
-    seen += buckets_[i];
-    if (seen < count_ && seen - shown < step) continue;
-    shown = seen;
-    points.push_back({from_us(std::min(end_of(i), max_us_)),
-                      static_cast<double>(seen) / static_cast<double>(count_)});
-  }
-  return points;
 }
 
 }  // namespace starling::agent

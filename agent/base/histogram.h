@@ -23,25 +23,15 @@ class Histogram {
   void record(Duration value, std::uint64_t times = 1);
 
   std::uint64_t count() const { return count_; }
-  // min(), max() and mean() return zero for an empty histogram.
+  // min() and max() return zero for an empty histogram.
   Duration min() const;
   Duration max() const;
-  Duration mean() const;
   // Returns the upper bound of the bucket that holds the `share` (0..1) quantile, capped at max().
   Duration percentile(double share) const;
-
-  struct Point {
-    Duration value;  // the upper bound of a bucket
-    double share;    // the share of values that are at most `value`
-  };
-  // Returns the cumulative distribution as at most `points_max` points, the last with share 1.
-  // Returns no points for an empty histogram.
-  std::vector<Point> distribution(std::size_t points_max) const;
 
  private:
   std::vector<std::uint64_t> buckets_;
   std::uint64_t count_ = 0;
-  std::uint64_t sum_us_ = 0;
   std::uint64_t min_us_ = 0;
   std::uint64_t max_us_ = 0;
 };

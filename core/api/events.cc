@@ -36,8 +36,6 @@ std::string_view to_text(CommandResult result) {
       return "not possible after leave or shutdown";
     case CommandResult::leave_in_progress:
       return "leave already in progress";
-    case CommandResult::already_left:
-      return "already left";
     case CommandResult::broadcast_timeout:
       return "timeout while waiting for the broadcast";
     case CommandResult::too_large:

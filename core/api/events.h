@@ -44,7 +44,6 @@ enum class CommandResult : std::uint8_t {
   versions,      // protocol versions do not overlap
   not_alive,     // the node is leaving or has left
   leave_in_progress,  // a leave has already started
-  already_left,       // unused; a second leave completes with `ok`
   broadcast_timeout,  // the broadcast was not sent within SerfOptions::broadcast_timeout
   too_large,          // `text` is the error message; `number`, if not 0, the limit in bytes
   not_hosted,         // no hosted member has this name

@@ -48,7 +48,6 @@ class QueryBuffer {
   void join_clock(LamportTime remote) { clock_.join_clock(remote); }
   // Witnesses a time from the snapshot.
   void witness(LamportTime seen) { clock_.witness(seen); }
-  LamportTime minimum() const { return minimum_; }
   // Rejects queries before `minimum` from now on. Ignores a lower or implausible value.
   void raise_minimum(LamportTime minimum);
 

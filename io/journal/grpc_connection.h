@@ -44,7 +44,6 @@ class GrpcConnection {
   ~GrpcConnection();
   GrpcConnection(GrpcConnection&&) noexcept;
 
-  const ServerUrl& server() const { return server_; }
   // `done` runs once, in a later drive(). It must not call this object.
   void send(const Request& request, Done done);
   // What to wait for before the next drive().

@@ -57,10 +57,7 @@ Directory::Change Directory::learn(const events::Member& member, Instant now) {
     if (list) {
       entry.topics = parse_topic_list(*list);
       entry.group = group_of(list_text(entry.topics));
-      const Change change{.is_sequencer = here,
-                          .added = here && !was,
-                          .removed = was && !here,
-                          .topics = entry.topics};
+      const Change change{.added = here && !was, .removed = was && !here, .topics = entry.topics};
       all_.insert_or_assign(std::string(member.name), std::move(entry));
       return change;
     }

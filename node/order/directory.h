@@ -37,10 +37,9 @@ class Directory {
   static constexpr Duration tag_grace_time = std::chrono::seconds(10);
 
   struct Change {
-    bool is_sequencer = false;  // the member is alive and has the tag
-    bool added = false;         // the member has just become a live sequencer
-    bool removed = false;       // the sequencer failed, left or lost the tag
-    TopicList topics = {};      // the member's topic prefixes
+    bool added = false;     // the member has just become a live sequencer
+    bool removed = false;   // the sequencer failed, left or lost the tag
+    TopicList topics = {};  // the member's topic prefixes
   };
   Change learn(const events::Member& member, Instant now);
 

@@ -34,7 +34,6 @@ class StreamCable {
   }
   // Returns the bytes transferred in both directions.
   std::size_t bytes() const { return bytes_; }
-  std::size_t streams() const { return streams_.size(); }
 
  private:
   struct End {

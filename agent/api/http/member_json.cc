@@ -73,10 +73,6 @@ void append_json_bytes(std::string& out, std::string_view key, std::string_view 
   out.append("\"").append(key).append("_base64\": \"").append(base64_encode(bytes)).append("\"");
 }
 
-void append_json_tags(std::string& out, std::string_view encoded) {
-  append_tags_object(out, encoded, {});
-}
-
 void append_json(std::string& out, const MemberView& member) {
   append_member_object(out, member, to_text(member.status), false);
 }

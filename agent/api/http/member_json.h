@@ -17,8 +17,6 @@ namespace starling::agent {
 void append_json(std::string& out, std::string_view text);
 // Appends `"KEY": "TEXT"`, or `"KEY_base64": "BASE64"` if `bytes` is not valid UTF-8.
 void append_json_bytes(std::string& out, std::string_view key, std::string_view bytes);
-// Appends an object such as {"role": "web"}. `encoded` has the format of MemberView::tags.
-void append_json_tags(std::string& out, std::string_view encoded);
 // {"name": ..., "addr": ..., "port": ..., "tags": {...}, "status": ..., "protocol": {...}}
 void append_json(std::string& out, const MemberView& member);
 // The same object. If `indented`, it has the layout of an element of Serf's member list.

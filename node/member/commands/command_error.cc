@@ -29,7 +29,6 @@ ErrorCode error_code_of(CommandResult result) {
 Error command_error(const events::Done& answer, std::string_view on_timeout) {
   switch (answer.result) {
     case CommandResult::ok:
-    case CommandResult::already_left:
       return {};
     case CommandResult::broadcast_timeout:
       return {ErrorCode::timeout, std::string(on_timeout)};

@@ -19,8 +19,6 @@ TEST(Histogram, EmptyHistogramReturnsZero) {
   const Histogram empty;
   EXPECT_EQ(empty.count(), 0u);
   EXPECT_EQ(empty.percentile(0.5), Duration::zero());
-  EXPECT_EQ(empty.mean(), Duration::zero());
-  EXPECT_TRUE(empty.distribution(10).empty());
 }
 
 TEST(Histogram, RepeatedValueCountsOncePerRepetition) {
@@ -30,7 +28,6 @@ TEST(Histogram, RepeatedValueCountsOncePerRepetition) {
   histogram.record(us(90), 0);
   EXPECT_EQ(histogram.count(), 4u);
   EXPECT_EQ(histogram.percentile(0.75), us(10));
-  EXPECT_EQ(histogram.mean(), us(20));
   EXPECT_EQ(histogram.max(), us(50));
 }
 
@@ -83,20 +80,6 @@ TEST(Histogram, PercentilesMatchASortedList) {
     EXPECT_LE(histogram.percentile(share), exact + exact / 128);
   }
   EXPECT_EQ(histogram.max(), all.back());
-}
-
-TEST(Histogram, DistributionRisesToOne) {
-  Histogram histogram;
-  for (std::uint64_t i = 0; i < 10'000; ++i) histogram.record(us(i * 37));
-  const auto points = histogram.distribution(50);
-  ASSERT_GT(points.size(), 10u);
-  EXPECT_LE(points.size(), 50u);
-  for (std::size_t i = 1; i < points.size(); ++i) {
-    EXPECT_GT(points[i].value, points[i - 1].value);
-    EXPECT_GT(points[i].share, points[i - 1].share);
-  }
-  EXPECT_EQ(points.back().share, 1.0);
-  EXPECT_EQ(points.back().value, histogram.max());
 }
 
 }  // namespace

@@ -32,9 +32,10 @@ TEST(MemberJson, EscapesHostileStrings) {
     if (text[0] != '\xff') {
       EXPECT_EQ(parsed.get<std::string>(), text);
     }
-    std::string tags;
-    append_json_tags(tags, encode_tags({{std::string(text), std::string(text)}}));
-    EXPECT_TRUE(nlohmann::json::parse(tags, nullptr, false).is_object()) << tags;
+    const std::string tags = encode_tags({{std::string(text), std::string(text)}});
+    std::string member;
+    append_json(member, MemberView{.tags = tags});
+    EXPECT_EQ(nlohmann::json::parse(member).at("tags").size(), 1u) << member;
   }
 }
 

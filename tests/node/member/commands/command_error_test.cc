@@ -11,7 +11,6 @@ std::string error_of(CommandResult result, std::string_view text = "") {
 
 TEST(CommandError, EmptyOnSuccess) {
   EXPECT_EQ(error_of(CommandResult::ok), "");
-  EXPECT_EQ(error_of(CommandResult::already_left), "");
 }
 
 TEST(CommandError, EveryFailureHasAMessage) {
@@ -20,7 +19,7 @@ TEST(CommandError, EveryFailureHasAMessage) {
   EXPECT_EQ(error_of(CommandResult::name_taken, "in words"), "in words");
   for (int i = 0; i <= static_cast<int>(CommandResult::no_capacity); ++i) {
     const auto result = static_cast<CommandResult>(i);
-    if (result == CommandResult::ok || result == CommandResult::already_left) continue;
+    if (result == CommandResult::ok) continue;
     EXPECT_NE(error_of(result), "") << i;
   }
 }
