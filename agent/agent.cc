@@ -133,7 +133,7 @@ bool Agent::start_syslog() {
   }
   syslog_ = std::move(*opened);
   log_.listen([this](const LogLine& line) {
-    if (line.level >= log_.threshold()) syslog_->write(line);
+    if (line.level >= log_.threshold() && !syslog_->write(line)) log_.count_limit("syslog_socket");
   });
   return true;
 }

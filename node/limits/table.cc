@@ -220,6 +220,9 @@ std::span<const LimitRow> limit_table() {
        .policy = "Further Serf metrics are not recorded",
        .counter = &LimitInputs::metric_names_dropped},
       {.name = "statsd_buffer", .bound = "256 KiB", .policy = "The line is dropped"},
+      {.name = "syslog_socket",
+       .bound = "The daemon's queue",
+       .policy = "The line is not sent to syslog, as while the daemon is down"},
   };
   return rows;
 }

@@ -352,7 +352,7 @@ class SystemLog:
         done = stage.run([*self.prefix, "true"])
         if done.returncode != 0:
             raise Skip(f"no mount namespaces here: {done.stderr.strip()}")
-        stage.spawn([*self.prefix, busybox, "syslogd", "-n", "-O", str(self.file)], "syslogd")
+        self.daemon = stage.spawn([*self.prefix, busybox, "syslogd", "-n", "-O", str(self.file)], "syslogd")
         stage.wait("the daemon listens", lambda: ((self.devices / "log").is_socket(), os.listdir(self.devices)), 10)
 
     def lines(self, agent):
@@ -405,6 +405,18 @@ def syslog_receives_lines_by_level(stage, kind):
         return seen("info", "memberlist: Failed to join")()
 
     stage.wait("a line of level DEBUG after the reload", debug_line_logged, 20)
+
+
+@check(30)
+def syslog_line_that_is_lost_is_reported(stage):
+    """The agent's own log reports the lines that the syslog daemon has not received."""
+    log = SystemLog(stage)
+    one = stage.agent("starling", "one", prefix=log.prefix, handle=None, args=["-syslog"])
+    one.start()
+    log.daemon.kill()
+    log.daemon.wait()
+    one.do("event", "deploy")
+    one.expect_logged("Limit reached: limit=syslog_socket")
 
 
 @check(30, EACH_KIND)

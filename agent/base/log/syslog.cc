@@ -91,7 +91,7 @@ bool Syslog::connect() {
   return false;
 }
 
-void Syslog::write(const LogLine& line) {
+bool Syslog::write(const LogLine& line) {
   std::string message =
       fmt::format("<{}>{} serf[{}]: {}", facility_ * 8 + syslog_severity(line.level), stamp(),
                   getpid(), line.message());
@@ -100,9 +100,9 @@ void Syslog::write(const LogLine& line) {
     return socket_.open() && send(socket_.descriptor(), message.data(), message.size(),
                                   MSG_NOSIGNAL) == static_cast<ssize_t>(message.size());
   };
-  if (send_once()) return;
+  if (send_once()) return true;
   // Reconnect in case the daemon has restarted. If the socket is full, drop the message.
-  if (errno == EAGAIN || !connect() || !send_once()) ++lost_;
+  return errno != EAGAIN && connect() && send_once();
 }
 
 }  // namespace starling::agent

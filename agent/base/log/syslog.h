@@ -1,11 +1,10 @@
 // Sends log lines to syslog. protocol/serf section 16.6.
 //
 // Implements the local syslog protocol directly, to control the tag and facility and to report a
-// missing daemon at startup. Sends never block. A message that the daemon does not accept is
-// counted as lost, and a broken connection is reopened. Owned by the agent; control thread only.
+// missing daemon at startup. Sends never block. A broken connection is reopened. Owned by the
+// agent; control thread only.
 #pragma once
 
-#include <cstdint>
 #include <expected>
 #include <optional>
 #include <string>
@@ -31,9 +30,9 @@ class Syslog {
                                                      "/dev/log", "/var/run/syslog",
                                                      "/var/run/log"});
 
-  // Sends `line` without its time and level prefix.
-  void write(const LogLine& line);
-  std::uint64_t lost() const { return lost_; }
+  // Sends `line` without its time and level prefix. Returns false if the daemon has not accepted
+  // it.
+  [[nodiscard]] bool write(const LogLine& line);
 
  private:
   Syslog(int facility, std::vector<std::string> sockets)
@@ -44,7 +43,6 @@ class Syslog {
   std::vector<std::string> sockets_;
   io::File socket_;
   bool stream_ = false;
-  std::uint64_t lost_ = 0;
 };
 
 }  // namespace starling::agent

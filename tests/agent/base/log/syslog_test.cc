@@ -46,13 +46,12 @@ TEST(Syslog, LinesArriveWithTagAndPriority) {
   Daemon daemon(directory.path("log"));
   auto syslog = Syslog::open("LOCAL3", {directory.path("nothing"), directory.path("log")});
   ASSERT_TRUE(syslog) << syslog.error();
-  syslog->write({LogLevel::warn, "2026/01/02 03:04:05 [WARN] agent: [x] y"});
+  EXPECT_TRUE(syslog->write({LogLevel::warn, "2026/01/02 03:04:05 [WARN] agent: [x] y"}));
   const std::string got = daemon.take();
   EXPECT_TRUE(std::regex_match(
       got,
       std::regex("<156>[A-Z][a-z]{2} [ 0-9][0-9] [0-9:]{8} serf\\[[0-9]+\\]: agent: \\[x\\] y")))
       << got;
-  EXPECT_EQ(syslog->lost(), 0U);
 }
 
 TEST(Syslog, ReconnectsAfterDaemonRestart) {
@@ -62,12 +61,10 @@ TEST(Syslog, ReconnectsAfterDaemonRestart) {
   ASSERT_TRUE(syslog);
   daemon.reset();
   std::filesystem::remove(directory.path("log"));
-  syslog->write({LogLevel::info, "t [INFO] one"});
-  EXPECT_EQ(syslog->lost(), 1U);
+  EXPECT_FALSE(syslog->write({LogLevel::info, "t [INFO] one"}));
   Daemon again(directory.path("log"));
-  syslog->write({LogLevel::info, "t [INFO] two"});
+  EXPECT_TRUE(syslog->write({LogLevel::info, "t [INFO] two"}));
   EXPECT_TRUE(again.take().ends_with(": two"));
-  EXPECT_EQ(syslog->lost(), 1U);
 }
 
 TEST(Syslog, OpenFailsWithoutDaemonOrValidFacility) {
