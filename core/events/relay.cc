@@ -20,7 +20,7 @@ constexpr Duration relay_avoid_time = std::chrono::seconds(1);
 // minority. Its successor has some time to catch up.
 constexpr std::uint64_t relay_lag_max = 2 * flow_window_total;
 constexpr Duration relay_trial_time = milliseconds(500);
-// At any rate, it is replaced if it takes this long to ack a backlog. The round trips keep the slow
+// It is also replaced if it takes this long to ack a smaller backlog. The round trips keep the slow
 // start of its successor short in comparison.
 constexpr Duration relay_lag_time = std::chrono::seconds(1);
 constexpr int relay_lag_round_trips = 32;
@@ -323,25 +323,25 @@ void report_path_changes(ShardState& shard, Instant now, LogPeer& peer) {
     shard.report.trace(now, TraceKind::path_narrow, {.endpoint = peer.at}, shard.counters);
 }
 
-// Each relay that lags doubles the time of the next one, because all may share the slow link.
-bool relay_lags(LogState& state, Instant now, const SenderLog& log, const TreeLink& link) {
-  if (log.complete - link.acked > relay_lag_max) return now >= link.chosen_at + relay_trial_time;
-  if (link.attempts > 0) return false;  // retry_link() replaces a silent one
-  const Duration first =
-      std::max(relay_lag_time, relay_lag_round_trips * state.peer(link.child.at).path.base());
-  return now - link.owed_since >= Backoff{first}.delay(link.lags);
-}
-
-// A relay behind a slow link would make its whole branch slow.
+// A relay behind a slow link would make its whole branch slow. Each one that lags doubles the time
+// of the next, because all may share that link.
 void replace_lagging_relay(LogState& state, Instant now, const SenderLog& log, TreeLink& link) {
   if (link.direct) return;
-  if (link.acked == log.complete) link.lags = 0;
+  const Backoff lag_time{
+      std::max(relay_lag_time, relay_lag_round_trips * state.peer(link.child.at).path.base())};
   if (link.acked >= link.owed) {
+    if (link.owed != 0 && now - link.owed_since < lag_time.first) link.lags = 0;
     link.owed = log.complete;
     link.owed_since = now;
   }
-  if (!relay_lags(state, now, log, link) || tree_of(state, link).size(link.branch) < 2) return;
+  // retry_link() replaces a silent relay. After a pause, the ack may be among the unread datagrams.
+  const bool lags = log.complete - link.acked > relay_lag_max
+                        ? now >= link.chosen_at + relay_trial_time
+                        : now - link.owed_since >= lag_time.delay(link.lags) &&
+                              link.attempts == 0 && !state.shard.pause_guard.waits(now);
+  if (!lags || tree_of(state, link).size(link.branch) < 2) return;
   state.peer(link.child.at).avoid_until = now + lagging_relay_avoid_time;
+  link.owed = log.complete;
   link.chosen_at = link.owed_since = now;
   link.lags = std::min<std::uint8_t>(link.lags + 1, relay_lags_max);
   // If all candidates have lagged, they share the slow link, and a change would only resend

@@ -23,7 +23,7 @@ struct TreeLink {
   bool repair = false;        // carries only the packets of a LogRequest; implies `direct`
   bool backfill = false;      // a repair with packets that precede the child's LogAck::complete
   std::uint8_t attempts = 0;  // timeouts since a packet was last acked
-  std::uint8_t lags = 0;      // relays that have lagged since a child last had all packets
+  std::uint8_t lags = 0;      // relays that have lagged since one last kept up
   std::uint16_t tag = 0;      // LogData::link; changes with the child
   std::uint32_t next_link = list_end;
   std::uint64_t next = 0;   // the next packet to send; for a repair, LogStatus::coming

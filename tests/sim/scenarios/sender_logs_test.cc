@@ -183,6 +183,33 @@ TEST_F(SenderLogCluster, RelaysWithSlowLinksDelayNoOtherMember) {
   }
 }
 
+TEST_F(SenderLogCluster, EachOfSuccessiveSlowRelaysIsReplacedInTime) {
+  WorldOptions options = cluster(8);
+  options.zones = 2;
+  options.compress = false;
+  // A packet is always in flight between the zones.
+  options.latency.sampler = [](NodeId from, NodeId to, Random&) -> Duration {
+    return milliseconds(index_of(from) % 2 == index_of(to) % 2 ? 1 : 10);
+  };
+  start(options);
+  std::optional<NodeId> relay, slow;
+  world_->set_packet_hook([&](NodeId from, const Endpoint& to, Bytes bytes) {
+    const NodeId child = *node_at(to, options.nodes);
+    if (from == a && index_of(child) % 2 == 1 && bytes.size() > kilobyte) relay = child;
+  });
+  world_->network().add_bottleneck({.carries = [&](NodeId, NodeId to) { return to == slow; },
+                                    .bytes_per_second = 32'000,
+                                    .queue_bytes = 5'000});
+  constexpr std::size_t per_second = 100, period = 12 * per_second;
+  for (std::size_t sent = 1; sent < 6 * period; ++sent) {
+    if (sent % period == per_second) slow = relay;
+    workload_->send(a, {.payload_bytes = kilobyte});
+    world_->run_until(world_->now() + milliseconds(1'000) / per_second);
+    ASSERT_LT(sent - std::max({delivered_[1], delivered_[3], delivered_[5]}), 5 * per_second)
+        << sent;
+  }
+}
+
 TEST_F(SenderLogCluster, MemberWithHalfTheMedianSpeedLosesNothing) {
   WorldOptions options = cluster(5);
   options.log_store_bytes = 4u << 20;
