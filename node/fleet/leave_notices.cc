@@ -8,6 +8,8 @@ namespace {
 
 // The members of a cell, and the subscribers of a directory.
 constexpr std::size_t inquiries_max = 1024, inquirers_max = 4096;
+// A ping of a silent member holds a stream until its timeout, and joins and probes need the others.
+constexpr std::size_t open_pings_max = 4;
 
 }  // namespace
 
@@ -101,20 +103,45 @@ LeaveWitnesses::LeaveWitnesses(Channels& channels, member::Member& cell)
       staying_server_(channels, {.kind = ChannelKind::staying,
                                  .available = [&cell] { return cell.stays(); },
                                  .handler = std::bind_front(&LeaveWitnesses::serve_staying, this)}),
+      send_pings_(channels.context(), [this] { send_pings(); }),
       rows_(cell.mirror().changes().add([this](const auto& change) {
         if (change.event.change == MemberEventKind::reap) on_reap(change.event);
       })) {}
 
-// The caller takes any end of the call for a return, so a silent member gets no response.
+// A silent member gets no response, because the bridge's feed will report its failure.
 void LeaveWitnesses::serve_staying(Bytes name, const std::shared_ptr<Reply>& reply) {
   if (as_text(name) == cell_.name()) return reply->finish();
-  const auto row = cell_.mirror().find(as_text(name));
-  if (!row || row->status != MemberStatus::alive) return;
-  const auto done = [weak = std::weak_ptr(reply)](const events::Done& ping) {
-    const bool ends = ping.result == CommandResult::ok || ping.result == CommandResult::no_capacity;
-    if (const auto open = weak.lock(); open && ends) open->finish();
-  };
-  cell_.commands().send(commands::PingMember{.at = row->endpoint, .name = row->name}, done);
+  if (!cell_.mirror().find(as_text(name))) return;
+  const auto [entry, added] = awaited_.try_emplace(std::string(as_text(name)));
+  std::erase_if(entry->second, std::mem_fn(&std::weak_ptr<Reply>::expired));
+  entry->second.push_back(reply);
+  if (added) unpinged_.push_back(entry->first);
+  send_pings_.after({});
+}
+
+void LeaveWitnesses::send_pings() {
+  while (!unpinged_.empty() && awaited_.size() - unpinged_.size() < open_pings_max) {
+    const std::string name = std::move(unpinged_.front());
+    unpinged_.pop_front();
+    const auto row = cell_.mirror().find(name);
+    if (!row || std::ranges::all_of(awaited_.at(name), &std::weak_ptr<Reply>::expired)) {
+      awaited_.erase(name);
+      continue;
+    }
+    cell_.commands().send(commands::PingMember{.at = row->endpoint, .name = name},
+                          [this, name](const events::Done& ping) {
+                            on_ping(name, ping.result == CommandResult::ok);
+                          });
+  }
+}
+
+void LeaveWitnesses::on_ping(const std::string& name, bool acked) {
+  send_pings_.after(acked ? Duration::zero() : Call::attempt_interval);
+  if (!acked) return unpinged_.push_back(name);
+  const auto ended = awaited_.extract(name);
+  for (const auto& reply : ended.mapped()) {
+    if (const auto open = reply.lock()) open->finish();
+  }
 }
 
 bool LeaveWitnesses::has_left(std::string_view name) const {

@@ -4,6 +4,8 @@
 // reports a leave on this evidence alone. Control thread only.
 #pragma once
 
+#include <deque>
+
 #include "node/fleet/calls.h"
 #include "node/fleet/messages.h"
 
@@ -98,6 +100,8 @@ class LeaveWitnesses {
   };
 
   void serve_staying(Bytes name, const std::shared_ptr<Reply>& reply);
+  void send_pings();
+  void on_ping(const std::string& name, bool acked);
   bool has_left(std::string_view name) const;
   void on_reap(const events::Member& row);
 
@@ -106,6 +110,10 @@ class LeaveWitnesses {
   CallServer server_, staying_server_;
   std::map<std::string, Inquiry> open_;  // by name
   std::vector<NameHash> reaped_;         // oldest first
+  // The calls that wait for a member's ack, by its name. Each name is queued or has one open ping.
+  std::map<std::string, std::vector<std::weak_ptr<Reply>>> awaited_;
+  std::deque<std::string> unpinged_;
+  member::Timer send_pings_;
   member::CallbackHandle rows_;
 };
 

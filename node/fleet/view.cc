@@ -852,16 +852,28 @@ bool View::awaits_member(Feed& feed, const FeedRow& row, std::optional<HeldRow> 
   }
   const bool has_channels = !source.cell_only && !is_serf_member(row);
   const std::string name(row.name);
-  Call::Options inquiry{.kind = ChannelKind::staying,
-                        .servers = {has_channels ? row.endpoint : feed.server},
-                        .request = name,
-                        .accept_timeout = LeaveNotices::inquiry_time,
-                        .response_timeout = LeaveNotices::inquiry_time,
-                        .on_end = [this, name](std::string_view) { release_held_row(name); }};
-  feed.held[name] = {encode_row(row), earlier && earlier->inquiry
-                                          ? std::move(earlier->inquiry)
-                                          : std::make_unique<Call>(channels_, std::move(inquiry))};
+  feed.held[name] = {encode_row(row),
+                     earlier && earlier->inquiry
+                         ? std::move(earlier->inquiry)
+                         : inquire(feed, name, has_channels ? row.endpoint : feed.server,
+                                   context_.host.now() + LeaveNotices::inquiry_time)};
   return true;
+}
+
+// A call that ends early, as with its bridge, is no evidence of a return.
+std::unique_ptr<Call> View::inquire(Feed& feed, const std::string& name, const Endpoint& server,
+                                    Instant until) {
+  const auto end = [=, this, &feed](std::string_view error) {
+    if (error.empty() || context_.host.now() >= until) return release_held_row(name);
+    feed.held.at(name).inquiry = inquire(feed, name, server, until);
+  };
+  const Duration left = until - context_.host.now();
+  return std::make_unique<Call>(channels_, Call::Options{.kind = ChannelKind::staying,
+                                                         .servers = {server},
+                                                         .request = name,
+                                                         .accept_timeout = left,
+                                                         .response_timeout = left,
+                                                         .on_end = end});
 }
 
 void View::release_held_row(const std::string& name) {

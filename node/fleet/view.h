@@ -188,6 +188,8 @@ class View {
   // failed. The row is then held until the member responds, for at most LeaveNotices::inquiry_time.
   // `earlier` is the held row that it replaces.
   bool awaits_member(Feed& feed, const FeedRow& row, std::optional<HeldRow> earlier);
+  std::unique_ptr<Call> inquire(Feed& feed, const std::string& name, const Endpoint& server,
+                                Instant until);
   void release_held_row(const std::string& name);
   bool is_leaving(const member::MemberView& row) const;
   void depart(std::uint32_t index, RowKind kind = RowKind::unknown);

@@ -1,5 +1,6 @@
 #include "node/fleet/leave_notices.h"
 
+#include "tests/node/fleet/fixture.h"
 #include "tests/node/fleet/whole_fleet.h"
 
 namespace starling::fleet {
@@ -137,6 +138,39 @@ TEST_F(WholeFleetTest, SubscriberLearnsOfTheLeaveOfItsLastDirectoryDespiteALoss)
   ASSERT_TRUE(within(2s, [&] { return fleet_at(3).view.stale(); }));
   world.links().heal_all();
   EXPECT_TRUE(within(10s, [&] { return status_at(3, 0) == MemberStatus::left; }));
+}
+
+TEST_F(FleetTest, ManyInquiriesAboutSilentMembersGetNoResponse) {
+  for (std::size_t agent = 34; agent < 40; ++agent) cluster.power_off(agent);
+  std::list<Call> calls;
+  std::vector<std::size_t> staying;
+  const auto ask = [&](std::size_t agent) {
+    calls.emplace_back(cluster.fleet_node(5).channels,
+                       Call::Options{.kind = ChannelKind::staying,
+                                     .servers = {address_of(30)},
+                                     .request = layout.name_of(agent),
+                                     .on_end = [&, agent](std::string_view error) {
+                                       if (error.empty()) staying.push_back(agent);
+                                     }});
+  };
+  for (std::size_t i = 0; i < 120; ++i) ask(34 + i % 6);
+  run_for(100ms);
+  ask(31);
+  run_for(30s);
+  EXPECT_EQ(staying, std::vector<std::size_t>{31});
+}
+
+TEST_F(FleetTest, InquiryAboutAnotherMemberOutlastsAFailedPing) {
+  const Instant end = cluster.world().now() + 1s;
+  cluster.world().links().add_rule(
+      1, {.action = [&](sim::NodeId, sim::NodeId to, sim::LinkProtocol protocol) {
+        return index_of(to) == 31 && protocol == sim::LinkProtocol::tcp &&
+                       cluster.world().now() < end
+                   ? sim::LinkAction::reject
+                   : sim::LinkAction::pass;
+      }});
+  EXPECT_EQ(call(ChannelKind::staying, {address_of(30)}, layout.name_of(31)).error, "");
+  EXPECT_GE(cluster.world().now(), end);
 }
 
 }  // namespace
