@@ -219,8 +219,10 @@ def encryption_mismatch_reports_the_cause(stage, joiner_kind, target_kind):
         joiner = stage.started(joiner_kind, key=keys.get(own))
         target = stage.started(target_kind, key=keys.get(other))
         done = joiner.cli("join", target.address, as_serf=True)
+        # Serf 0.10 adds the port.
+        output = done.stdout.replace(":7946: ", ": ") if joiner_kind == "serf" else done.stdout
         expect(
-            f"Failed to join {target.address}: {join_error}\n" in done.stdout,
+            f"Failed to join {target.address}: {join_error}\n" in output,
             f"unexpected output of join: {done.stdout}",
         )
         stage.wait(

@@ -243,7 +243,7 @@ def metrics_match_serf(stage):
     names = {kind: {pair for pair in collectors[kind].names() if pair[0] not in INTERMITTENT} for kind in KINDS}
     expect_equal(names["starling"] - names["serf"], set(), "metrics that only starling sends")
     expect_equal(
-        {name for name, _ in names["serf"] - names["starling"]},
+        {name for name, _ in names["serf"] - names["starling"]} - in_table("only 0.10"),
         set(MISSING) - INTERMITTENT,
         "metrics that only Serf sends",
     )
