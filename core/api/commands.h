@@ -305,6 +305,9 @@ struct SetLocalState {
 struct PingMember {
   Endpoint at;
   std::string_view name;
+  // Send one datagram instead, and wait for SwimOptions::probe_timeout. Neither side then needs
+  // streams, but a lost datagram looks like a silent member.
+  bool datagram = false;
   static constexpr auto views = std::tuple(&PingMember::name);
 };
 

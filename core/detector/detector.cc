@@ -63,7 +63,7 @@ void Detector::on_timer(Instant now, TimerId id) {
   } else if (number < ranges.relays) {
     quorum_probe_due(state_, now, number - ranges.quorum_probes);
   } else if (number < ranges.probes) {
-    relay_due(state_, number - ranges.relays);
+    relay_due(state_, now, number - ranges.relays);
   } else if (number < ranges.heartbeats) {
     probe_stage_due(state_, now, state_.shard.hosted.at(number - ranges.probes));
   } else if (number < ranges.suspicions) {
@@ -112,6 +112,10 @@ void Detector::on_ping(Instant now, const Ping& ping, const PingOrigin& origin) 
 void Detector::on_indirect_ping(Instant now, const IndirectPing& ping, const PingOrigin& origin) {
   apply_indirect_ping(state_, now, ping, origin);
   report_progress(state_.shard, now, ping, origin.from);
+}
+
+void Detector::ping(Instant now, std::uint64_t request_id, const commands::PingMember& command) {
+  ping_by_datagram(state_, now, request_id, command);
 }
 
 void Detector::on_progress(Instant now, const ProgressReport& report) {

@@ -42,6 +42,9 @@ class Detector final : private ShardListener {
   // Call at the end of each poll. Sends the updates that became urgent during the poll.
   void end_poll(Instant now);
 
+  // Executes a commands::PingMember that has `datagram` set.
+  void ping(Instant now, std::uint64_t request_id, const commands::PingMember& command);
+
   // Handlers for memberlist's probe messages. `from` is the source of the datagram.
   void on_ping(Instant now, const Ping& ping, const PingOrigin& origin);
   void on_indirect_ping(Instant now, const IndirectPing& ping, const PingOrigin& origin);

@@ -1,5 +1,7 @@
 #include "core/detector/probe.h"
 
+#include <utility>
+
 #include "core/coordinates/coordinates.h"
 #include "core/detector/probe_index.h"
 #include "core/detector/suspicion_timeout.h"
@@ -280,6 +282,29 @@ Endpoint reply_endpoint(const Source& source, const Endpoint& from) {
   return {IpAddress(source.address), source.port};
 }
 
+// Pings `name` at `target` as the member `own`, and awaits the ack for the requester in `request`.
+void start_relay(DetectorState& detector, Instant now, const Hosted& own, std::string_view name,
+                 const Endpoint& target, ProbeRelay request) {
+  ShardState& shard = detector.shard;
+  request.used = true;
+  request.ours = shard.next_sequence();
+  const std::uint32_t index =
+      to_number(request.ours) % static_cast<std::uint32_t>(detector.probing.relays.size());
+  // Overwrite the oldest entry rather than drop the request. In a quorum probe, a voter that acks
+  // its own ping but does not relay the indirect one would count as evidence against the target.
+  const ProbeRelay evicted = std::exchange(detector.probing.relays[index], request);
+  if (evicted.used) {
+    ++shard.counters.indirect_pings_evicted;
+    shard.report.done(now, evicted.request_id, CommandResult::no_capacity);
+  }
+  shard.wheel.arm(detector.relay_timer(index), now + shard.options.swim.probe_timeout);
+  // A request without a nack comes from a quorum probe or a command. Its target is probably dead,
+  // so gossip on the ping would only use up retransmissions.
+  send_message(shard, target,
+               Ping{.sequence = request.ours, .node = name, .source = own_source(shard, own)},
+               request.nack ? request.gossip_bytes_max : 0);
+}
+
 }  // namespace
 
 void probe_ticks(DetectorState& detector, Instant now) {
@@ -386,32 +411,27 @@ void apply_indirect_ping(DetectorState& detector, Instant now, const IndirectPin
   const Endpoint target{IpAddress(ping.target),
                         ping.port == 0 || old_protocol ? shard.options.bind_port() : ping.port};
   const Endpoint requester = reply_endpoint(ping.source, origin.from);
-  const SequenceNumber ours = shard.next_sequence();
-  const std::uint32_t index =
-      to_number(ours) % static_cast<std::uint32_t>(detector.probing.relays.size());
-  ProbeRelay& relay = detector.probing.relays[index];
   const Hosted* representative = shard.hosted.representative();
   if (target.address.empty() || requester.address.empty() || representative == nullptr) {
     ++shard.counters.messages_dropped;
     return;
   }
-  // Overwrite the oldest entry rather than drop the request. In a quorum probe, a voter that acks
-  // its own ping but does not relay the indirect one would count as evidence against the target.
-  if (relay.used) ++shard.counters.indirect_pings_evicted;
-  relay = {.used = true,
-           .nack = ping.nack,
-           .ours = ours,
-           .theirs = ping.sequence,
-           .requester = requester,
-           .gossip_bytes_max = piggyback_limit(origin)};
-  shard.wheel.arm(detector.relay_timer(index), now + shard.options.swim.probe_timeout);
   ++shard.counters.indirect_pings_served;
-  // A request without a nack comes from a quorum probe. Its target is probably dead, so gossip on
-  // the ping would only use up retransmissions.
-  send_message(
-      shard, target,
-      Ping{.sequence = ours, .node = ping.node, .source = own_source(shard, *representative)},
-      ping.nack ? relay.gossip_bytes_max : 0);
+  start_relay(detector, now, *representative, ping.node, target,
+              {.nack = ping.nack,
+               .theirs = ping.sequence,
+               .requester = requester,
+               .gossip_bytes_max = piggyback_limit(origin)});
+}
+
+void ping_by_datagram(DetectorState& detector, Instant now, std::uint64_t request_id,
+                      const commands::PingMember& command) {
+  const Hosted* representative = detector.shard.hosted.representative();
+  if (representative == nullptr)
+    return detector.shard.report.done(now, request_id, CommandResult::not_alive);
+  if (request_id == 0) return;
+  start_relay(detector, now, *representative, command.name, command.at,
+              {.requester = {}, .request_id = request_id});
 }
 
 void apply_ack(DetectorState& detector, Instant now, const Ack& ack) {
@@ -452,6 +472,7 @@ void apply_ack(DetectorState& detector, Instant now, const Ack& ack) {
   shard.wheel.cancel(
       detector.relay_timer(static_cast<std::uint32_t>(relay - detector.probing.relays.data())));
   relay->used = false;
+  if (relay->request_id != 0) return shard.report.done(now, relay->request_id, CommandResult::ok);
   send_message(shard, relay->requester, Ack{.sequence = relay->theirs, .payload = {}},
                relay->gossip_bytes_max);
 }
@@ -464,11 +485,12 @@ void apply_nack(DetectorState& detector, const Nack& nack) {
   ++shard.counters.nacks_received;
 }
 
-void relay_due(DetectorState& detector, std::uint32_t index) {
+void relay_due(DetectorState& detector, Instant now, std::uint32_t index) {
   ShardState& shard = detector.shard;
   ProbeRelay& relay = detector.probing.relays[index];
   if (!relay.used) return;
   relay.used = false;
+  shard.report.done(now, relay.request_id, CommandResult::timed_out);
   if (!relay.nack) return;
   send_message(shard, relay.requester, Nack{.sequence = relay.theirs}, relay.gossip_bytes_max);
 }

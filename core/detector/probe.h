@@ -27,7 +27,10 @@ void apply_indirect_ping(DetectorState& detector, Instant now, const IndirectPin
 void apply_ack(DetectorState& detector, Instant now, const Ack& ack);
 void apply_nack(DetectorState& detector, const Nack& nack);
 // Timer handler: the target of a relayed ping has not acked. Sends a nack if one was requested.
-void relay_due(DetectorState& detector, std::uint32_t relay);
+void relay_due(DetectorState& detector, Instant now, std::uint32_t relay);
+// Executes a commands::PingMember that has `datagram` set.
+void ping_by_datagram(DetectorState& detector, Instant now, std::uint64_t request_id,
+                      const commands::PingMember& command);
 // relay_for sends another shard's indirect ping through members of this shard. relay_sent runs on
 // the probing shard, once for each relay used.
 void relay_for(DetectorState& detector, Instant now, ShardId requester,

@@ -24,7 +24,7 @@
 
 namespace starling {
 
-// An indirect ping that this node relays for a peer.
+// A ping that this node sends for a peer, as an indirect ping, or for commands::PingMember.
 struct ProbeRelay {
   bool used = false;
   bool nack = false;
@@ -32,6 +32,7 @@ struct ProbeRelay {
   SequenceNumber theirs{};
   Endpoint requester;
   std::size_t gossip_bytes_max = 0;  // limit on gossip piggybacked on the packets of this relay
+  std::uint64_t request_id = 0;      // of the command; 0 for a peer
 };
 // SWIM probes; see probe.h and probe_index.h.
 struct Probing {

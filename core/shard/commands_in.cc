@@ -24,6 +24,7 @@ struct CommandVisitor {
     join_peer(*components.sync, now, request_id, command);
   }
   void operator()(const commands::PingMember& command) {
+    if (command.datagram) return components.detector.ping(now, request_id, command);
     ping_member(*components.sync, now, request_id, command);
   }
   void operator()(const commands::Announce&) {

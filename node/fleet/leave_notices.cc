@@ -8,8 +8,8 @@ namespace {
 
 // The members of a cell, and the subscribers of a directory.
 constexpr std::size_t inquiries_max = 1024, inquirers_max = 4096;
-// A ping of a silent member holds a stream until its timeout, and joins and probes need the others.
-constexpr std::size_t open_pings_max = 4;
+// The pings share a table with the indirect pings that this member relays.
+constexpr std::size_t open_pings_max = 32;
 
 }  // namespace
 
@@ -128,7 +128,7 @@ void LeaveWitnesses::send_pings() {
       awaited_.erase(name);
       continue;
     }
-    cell_.commands().send(commands::PingMember{.at = row->endpoint, .name = name},
+    cell_.commands().send(commands::PingMember{.at = row->endpoint, .name = name, .datagram = true},
                           [this, name](const events::Done& ping) {
                             on_ping(name, ping.result == CommandResult::ok);
                           });

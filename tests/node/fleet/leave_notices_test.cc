@@ -156,17 +156,29 @@ TEST_F(FleetTest, ManyInquiriesAboutSilentMembersGetNoResponse) {
   for (std::size_t i = 0; i < 120; ++i) ask(34 + i % 6);
   run_for(100ms);
   ask(31);
+  run_for(1s);
+  EXPECT_EQ(staying, std::vector<std::size_t>{31});
   run_for(30s);
   EXPECT_EQ(staying, std::vector<std::size_t>{31});
+}
+
+TEST_F(FleetTest, InquiryAboutAnotherMemberNeedsNoStreamToIt) {
+  cluster.world().links().add_rule(
+      1, {.action = [&](sim::NodeId from, sim::NodeId to, sim::LinkProtocol protocol) {
+        return index_of(from) == 30 && index_of(to) == 31 && protocol == sim::LinkProtocol::tcp
+                   ? sim::LinkAction::reject
+                   : sim::LinkAction::pass;
+      }});
+  EXPECT_EQ(call(ChannelKind::staying, {address_of(30)}, layout.name_of(31)).error, "");
 }
 
 TEST_F(FleetTest, InquiryAboutAnotherMemberOutlastsAFailedPing) {
   const Instant end = cluster.world().now() + 1s;
   cluster.world().links().add_rule(
       1, {.action = [&](sim::NodeId, sim::NodeId to, sim::LinkProtocol protocol) {
-        return index_of(to) == 31 && protocol == sim::LinkProtocol::tcp &&
+        return index_of(to) == 31 && protocol == sim::LinkProtocol::udp &&
                        cluster.world().now() < end
-                   ? sim::LinkAction::reject
+                   ? sim::LinkAction::drop
                    : sim::LinkAction::pass;
       }});
   EXPECT_EQ(call(ChannelKind::staying, {address_of(30)}, layout.name_of(31)).error, "");
