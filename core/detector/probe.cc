@@ -290,6 +290,8 @@ void start_relay(DetectorState& detector, Instant now, const Hosted& own, std::s
   request.ours = shard.next_sequence();
   const std::uint32_t index =
       to_number(request.ours) % static_cast<std::uint32_t>(detector.probing.relays.size());
+  if (request.request_id != 0 && detector.probing.relays[index].used)
+    return shard.report.done(now, request.request_id, CommandResult::no_capacity);
   // Overwrite the oldest entry rather than drop the request. In a quorum probe, a voter that acks
   // its own ping but does not relay the indirect one would count as evidence against the target.
   const ProbeRelay evicted = std::exchange(detector.probing.relays[index], request);

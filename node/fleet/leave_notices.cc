@@ -120,19 +120,32 @@ void LeaveWitnesses::serve_staying(Bytes name, const std::shared_ptr<Reply>& rep
 }
 
 void LeaveWitnesses::send_pings() {
-  while (!unpinged_.empty() && awaited_.size() - unpinged_.size() < open_pings_max) {
+  for (std::size_t queued = unpinged_.size();
+       queued > 0 && awaited_.size() - unpinged_.size() < open_pings_max; --queued) {
     const std::string name = std::move(unpinged_.front());
     unpinged_.pop_front();
     const auto row = cell_.mirror().find(name);
     if (!row || std::ranges::all_of(awaited_.at(name), &std::weak_ptr<Reply>::expired)) {
       awaited_.erase(name);
-      continue;
+    } else if (member::is_live_status(row->status)) {
+      ping(name, row->endpoint, true);
+    } else {
+      on_ping(name, false);  // a ping would tell a restarted member that the cell lists it
     }
-    cell_.commands().send(commands::PingMember{.at = row->endpoint, .name = name, .datagram = true},
-                          [this, name](const events::Done& ping) {
-                            on_ping(name, ping.result == CommandResult::ok);
-                          });
   }
+}
+
+// Like a probe, it falls back to a stream, because UDP may be blocked. A silent member holds that
+// stream until its timeout, and joins need the others, so only one is open.
+void LeaveWitnesses::ping(const std::string& name, const Endpoint& at, bool datagram) {
+  if (!datagram) stream_open_ = true;
+  cell_.commands().send(commands::PingMember{.at = at, .name = name, .datagram = datagram},
+                        [=, this](const events::Done& done) {
+                          const bool acked = done.result == CommandResult::ok;
+                          if (datagram && !acked && !stream_open_) return ping(name, at, false);
+                          if (!datagram) stream_open_ = false;
+                          on_ping(name, acked);
+                        });
 }
 
 void LeaveWitnesses::on_ping(const std::string& name, bool acked) {

@@ -101,6 +101,7 @@ class LeaveWitnesses {
 
   void serve_staying(Bytes name, const std::shared_ptr<Reply>& reply);
   void send_pings();
+  void ping(const std::string& name, const Endpoint& at, bool datagram);
   void on_ping(const std::string& name, bool acked);
   bool has_left(std::string_view name) const;
   void on_reap(const events::Member& row);
@@ -113,6 +114,7 @@ class LeaveWitnesses {
   // The calls that wait for a member's ack, by its name. Each name is queued or has one open ping.
   std::map<std::string, std::vector<std::weak_ptr<Reply>>> awaited_;
   std::deque<std::string> unpinged_;
+  bool stream_open_ = false;  // one of the open pings uses a stream
   member::Timer send_pings_;
   member::CallbackHandle rows_;
 };

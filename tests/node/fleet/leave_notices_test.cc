@@ -162,23 +162,25 @@ TEST_F(FleetTest, ManyInquiriesAboutSilentMembersGetNoResponse) {
   EXPECT_EQ(staying, std::vector<std::size_t>{31});
 }
 
-TEST_F(FleetTest, InquiryAboutAnotherMemberNeedsNoStreamToIt) {
-  cluster.world().links().add_rule(
-      1, {.action = [&](sim::NodeId from, sim::NodeId to, sim::LinkProtocol protocol) {
-        return index_of(from) == 30 && index_of(to) == 31 && protocol == sim::LinkProtocol::tcp
-                   ? sim::LinkAction::reject
-                   : sim::LinkAction::pass;
-      }});
-  EXPECT_EQ(call(ChannelKind::staying, {address_of(30)}, layout.name_of(31)).error, "");
+TEST_F(FleetTest, InquiryAboutAnotherMemberNeedsOnlyOneProtocol) {
+  for (const auto blocked : {sim::LinkProtocol::tcp, sim::LinkProtocol::udp}) {
+    cluster.world().links().add_rule(
+        1, {.action = [&](sim::NodeId from, sim::NodeId to, sim::LinkProtocol protocol) {
+          return index_of(from) == 30 && index_of(to) == 31 && protocol == blocked
+                     ? sim::LinkAction::reject
+                     : sim::LinkAction::pass;
+        }});
+    EXPECT_EQ(call(ChannelKind::staying, {address_of(30)}, layout.name_of(31)).error, "");
+    cluster.world().links().heal_all();
+  }
 }
 
 TEST_F(FleetTest, InquiryAboutAnotherMemberOutlastsAFailedPing) {
   const Instant end = cluster.world().now() + 1s;
   cluster.world().links().add_rule(
-      1, {.action = [&](sim::NodeId, sim::NodeId to, sim::LinkProtocol protocol) {
-        return index_of(to) == 31 && protocol == sim::LinkProtocol::udp &&
-                       cluster.world().now() < end
-                   ? sim::LinkAction::drop
+      1, {.action = [&](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
+        return index_of(from) == 30 && index_of(to) == 31 && cluster.world().now() < end
+                   ? sim::LinkAction::reject
                    : sim::LinkAction::pass;
       }});
   EXPECT_EQ(call(ChannelKind::staying, {address_of(30)}, layout.name_of(31)).error, "");
