@@ -156,6 +156,8 @@ struct EventOptions {
   Downtime downtime = {};
   std::vector<LogPlace> places = {};
   bool places_dropped = false;  // see EngineOptions::places_max()
+  // An earlier run cannot be resumed, so the engine first delivers a gap of Gap::any_sender.
+  bool downtime_lost = false;
 
   // The earlier run has received these logs up to here, so their events are due even if no peer
   // knows them any more.

@@ -75,6 +75,7 @@ SenderLogs::SenderLogs(Arena& arena, ShardState& shard, EventGossipState& event_
   state_.shared().joined_at.store(joined.time_since_epoch().count(), std::memory_order_relaxed);
   if (shard.id == shard_zero)
     state_.shared().run.store(state_.own_id.run, std::memory_order_relaxed);
+  if (shard.id == shard_zero && shard.options.events.downtime_lost) state_.horizon.on_loss(start);
   resume_logs(state_, start);
   set_own_tree_position(state_, as_bytes(shard.options.meta));
   maintain_tree(state_, start);

@@ -13,7 +13,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-// "time:" has the member's name hash, the wall clock and the timeline at the last checkpoint, the
+// "time:" has identity_of() the member, the wall clock and the timeline at the last checkpoint, the
 // join, and the cluster time. "log:SENDER:RUN" has the other fields of a LogPlace.
 // "head:SENDER:RUN" has those of the reader's place while the checkpoint trails it.
 constexpr const char* timeline_key = "time:";
@@ -41,10 +41,20 @@ std::string head_key_of(const std::string& place_key) {
   return std::string(head_prefix) + place_key.substr(place_prefix.size());
 }
 
-// A disk image may have been copied to another member. After a move, the past of the new cell is
-// not the member's own.
-std::uint64_t identity_of(std::string_view name, const std::string& cell_label) {
-  return to_number(hash_name(std::string(name) + cell_label));
+// Has 32 bits of the name's hash, 31 of the label's, and one that marks a cell.
+std::uint64_t identity_of(std::string_view name, std::string_view label, bool in_cell) {
+  return to_number(hash_name(name)) << 32 | to_number(hash_name(label)) >> 33 << 1 | in_cell;
+}
+
+// The member that has written a checkpoint. A disk image may have been copied to another one. After
+// a move, the past of the new cell is not the member's own.
+enum class Author : std::uint8_t { other, self_before_move, self };
+
+Author author_of(std::uint64_t identity, const EngineOptions& options) {
+  const std::uint64_t own = identity_of(options.name, options.label, !options.fleet_label.empty());
+  if (identity >> 32 != own >> 32) return Author::other;
+  const bool in_cells = ((identity | own) & 1) != 0;
+  return in_cells && identity >> 1 != own >> 1 ? Author::self_before_move : Author::self;
 }
 
 struct SavedTimeline {
@@ -53,13 +63,12 @@ struct SavedTimeline {
   std::uint64_t cluster_offset_ms = 0;
 };
 
-std::optional<SavedTimeline> saved_timeline(const Recovered& earlier,
-                                            const EngineOptions& options) {
+std::optional<SavedTimeline> saved_timeline(const Recovered& earlier, const EngineOptions& options,
+                                            Author author = Author::self) {
   const auto line = earlier.cursors.find(timeline_key);
   if (line == earlier.cursors.end()) return std::nullopt;
   const std::vector<std::uint64_t> numbers = numbers_in(line->second, ' ');
-  if (numbers.size() != 5 ||
-      numbers[0] != identity_of(options.name, options.fleet_label.empty() ? "" : options.label) ||
+  if (numbers.size() != 5 || author_of(numbers[0], options) != author ||
       numbers[2] > timeline_span_ms << 16)
     return std::nullopt;
   const std::uint64_t wall_ms = earlier.wall_us / 1'000;
@@ -74,6 +83,8 @@ std::optional<SavedTimeline> saved_timeline(const Recovered& earlier,
 }  // namespace
 
 void resume_events(const Recovered& earlier, EngineOptions& options) {
+  if (const auto moved = saved_timeline(earlier, options, Author::self_before_move))
+    options.events.downtime_lost = moved->joined_ms != never_joined_ms;
   const std::optional<SavedTimeline> timeline = saved_timeline(earlier, options);
   if (!timeline) return;
   const auto before_start = [&](std::uint64_t ms) {
@@ -242,8 +253,10 @@ void Checkpoints::write_times() {
   member::Host& host = member_.context().host;
   const Instant joined_at =
       resumed_ && resumed_->joined_at ? *resumed_->joined_at : member_.engine().joined_at();
+  const std::string label =
+      fleet != nullptr ? fleet->cell_label() : member_.engine().options().label;
   const std::string times = member::format_text(
-      "{} {} {} {} {}", identity_of(member_.name(), fleet != nullptr ? fleet->cell_label() : ""),
+      "{} {} {} {} {}", identity_of(member_.name(), label, fleet != nullptr),
       host.wall_us() / 1'000, to_timeline(host.now()),
       has_had_peers_ ? std::max(to_timeline(joined_at), dropped_until_ms_) : never_joined_ms,
       cluster_offset_ms_ ? to_timeline(host.now()) + *cluster_offset_ms_

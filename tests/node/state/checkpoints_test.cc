@@ -123,6 +123,31 @@ TEST(Checkpoints, CopyOfAnotherMembersDiskDoesNotResume) {
   EXPECT_EQ(cluster.seen, EventNames{});
 }
 
+TEST(Checkpoints, DowntimeOfAMoveToAnotherCellIsAGap) {
+  RestartedConsumer cluster;
+  const auto boot = [&](std::size_t machine, const char* cell) {
+    cluster.start(machine,
+                  {.options = {.retry_join = {"n000"}}, .cell = fleet::FleetOptions{.cell = cell}});
+    cluster.run_for(30s);
+  };
+  const auto send = [&](const char* name, bool fleet) {
+    cluster.host(1)->member().commands().send(commands::UserEvent{.name = name, .fleet = fleet},
+                                              {});
+    cluster.run_for(5s);
+  };
+  boot(0, "a");
+  boot(1, "b");
+  boot(2, "a");
+  send("past of the new cell", false);
+  cluster.exit(2);
+  send("missed", true);
+  boot(2, "b");
+  cluster.exit(2, Exit::stop);
+  send("resumed", true);
+  boot(2, "b");
+  EXPECT_EQ(cluster.seen, (EventNames{"gap 1", "resumed"}));
+}
+
 TEST(Checkpoints, MemberThatWasAlwaysAloneDoesNotReceiveThePastOfItsFirstCluster) {
   RestartedConsumer cluster;
   cluster.start(0);
