@@ -303,7 +303,7 @@ const HandlerEvent& EventRouter::copy_of(const events::User& event, std::string_
 void EventRouter::on_user(const events::User& event, std::string_view signer) {
   record_user_event(event.name);
   if (event.coalesce) {
-    pipeline_.user(copy_of(event, signer), event.sender);
+    pipeline_.user(copy_of(event, signer), event.sender, event.fleet);
   } else {
     if (user_lines_.add())
       log_received({.kind = HandlerEvent::Kind::user, .name = std::string(event.name)});

@@ -22,11 +22,11 @@ void EventPipeline::member(MemberEventKind change, MemberInfo member, Duration w
   schedule();
 }
 
-void EventPipeline::user(const HandlerEvent& event, std::uint64_t sender) {
+void EventPipeline::user(const HandlerEvent& event, std::uint64_t sender, bool fleet) {
   const Instant now = EventLoop::now();
-  if (!users_.add(event.time, event.name, event, now, sender)) {
+  if (!users_.add(event.time, event.name, event, now, sender, fleet)) {
     flush_users();
-    users_.add(event.time, event.name, event, now, sender);
+    users_.add(event.time, event.name, event, now, sender, fleet);
   }
   ++progress_.accepted;
   user_bytes_ += event.name.size() + event.payload.size();

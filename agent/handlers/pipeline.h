@@ -34,8 +34,8 @@ class EventPipeline {
 
   // `wait` is the maximum delay of a failure or recovery; zero uses the coalescing periods.
   void member(MemberEventKind change, MemberInfo member, Duration wait = {});
-  // Buffers a user event that asks for coalescing. `sender` is events::User::sender.
-  void user(const HandlerEvent& event, std::uint64_t sender = 0);
+  // Buffers a user event that asks for coalescing. The others are fields of events::User.
+  void user(const HandlerEvent& event, std::uint64_t sender = 0, bool fleet = false);
   // Delivers all pending events now.
   void flush();
   bool holds_members() const { return members_.due().has_value(); }

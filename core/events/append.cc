@@ -36,6 +36,13 @@ std::uint32_t flow_window(const LogState& state) {
                   std::clamp(total, 4u, flow_window_min));
 }
 
+// The event clock advances only with an event that Serf members receive too. Otherwise this member
+// would refuse their events as too old after a leap of another cell.
+LamportTime time_for(const LogState& state, const OwnLog& own) {
+  return std::max(state.shard.events.time(),
+                  own.id.is_fleet() ? state.fleet_clock.time() : LamportTime{});
+}
+
 void close_packet(LogState& state, OwnLog& own, Instant now) {
   SenderLog& log = *own.log;
   StoredPacket header = std::exchange(own.open, {});
@@ -44,7 +51,7 @@ void close_packet(LogState& state, OwnLog& own, Instant now) {
   header.appended_at = now;
   header.nonce = static_cast<std::uint16_t>(1 + packet_nonce(now, 0) % UINT16_MAX);
   header.previous_nonce = log.fork.nonce;
-  log.origin.clock = to_number(state.shard.events.time());
+  log.origin.clock = to_number(time_for(state, own));
   if (!std::exchange(own.open_has_start, false)) header.first_start = header.size;
   if (now >= own.period_end) {
     own.period_end = now + busy_period;
@@ -80,7 +87,7 @@ bool may_write(const LogState& state, OwnLog& own, Instant now) {
 void begin_event(LogState& state, OwnLog& own, Instant now, const commands::UserEvent& command,
                  Bytes payload) {
   ShardState& shard = state.shard;
-  own.event = {.time = shard.events.time(),
+  own.event = {.time = time_for(state, own),
                .coalesce = command.coalesce,
                .benchmark = command.benchmark,
                .auxiliary = command.auxiliary};
@@ -174,9 +181,11 @@ std::uint32_t packet_nonce(Instant now, std::uint64_t salt) {
 
 void begin_append(LogState& state, OwnLog& own, Instant now) {
   // Serf members of other cells refuse a time that trails theirs. Pairs with note_origin().
-  if (state.in_fleet())
-    state.shard.events.witness_clock(
+  if (own.id.is_fleet()) {
+    state.fleet_clock.join_clock(state.shard.events.time());
+    state.fleet_clock.witness_clock(
         LamportTime{state.shared().fleet_clock.exchange(0, std::memory_order_relaxed)});
+  }
   SenderLog& log = own_log(state, own, now);
   if (now >= log.reporting.busy_until && own.wait != AppendWait::peers) {
     own.quiet_at = now;

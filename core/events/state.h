@@ -264,6 +264,7 @@ struct LogState {
   TreeRows rows;
   std::span<OwnLog> own;  // in a cell, the second is the fleet log
   AppendBudget budget;
+  LamportClock fleet_clock;  // for the own fleet log; it also follows the clocks of other cells
   HeadComparison comparison;
   CustodySearch custodian;
 };

@@ -5,7 +5,8 @@
 // keeps the latest event of each member, unless it repeats the last one reported.
 //   A join followed by an update becomes a join with the newest tags. (Serf reports only the
 //   update, so it loses the join of a member that sets a tag right after starting.)
-// - User events: keeps, for each name, the events with the highest Lamport time.
+// - User events: keeps, for each name, the events with the highest Lamport time. The times of fleet
+//   events and of other events come from different clocks, so between those the later arrival wins.
 //
 // Urgent failures, and recoveries from them, bypass the two periods and are held for their own,
 // shorter time. A failure and a recovery that are held together cancel out. A held event that is
@@ -242,19 +243,22 @@ class UserCoalescer {
   // Returns false when full; flush and retry. `sender` identifies a sender whose events arrive in
   // order, or is 0. Its event replaces its earlier one with the same name and Lamport time.
   bool add(LamportTime time, std::string_view name, Event event, Instant now,
-           std::uint64_t sender = 0) {
+           std::uint64_t sender = 0, bool fleet = false) {
     auto at = latest_.find(name);
-    const bool older = at != latest_.end() && time < at->second.time;
-    const bool newer = at != latest_.end() && at->second.time < time;
+    const bool known = at != latest_.end();
+    const bool older = known && time < at->second.times[fleet];
+    const bool newer =
+        known && !older && (at->second.times[fleet] < time || at->second.fleet != fleet);
     if (!older && !newer && size_ >= events_max_) return false;
     timer_.event(now);
     if (older) return true;
-    if (at == latest_.end()) at = latest_.emplace(std::string(name), Latest{time, {}}).first;
+    if (!known) at = latest_.emplace(std::string(name), Latest{}).first;
     Latest& latest = at->second;
+    latest.times[fleet] = time;
+    latest.fleet = fleet;
     if (newer) {
       size_ -= latest.events.size();
       latest.events.clear();
-      latest.time = time;
     }
     if (sender != 0) {
       size_ -=
@@ -268,14 +272,22 @@ class UserCoalescer {
   std::optional<Instant> due() const { return timer_.due(); }
 
   // Calls on_event(Event&&) for each retained event, ordered by Lamport time, then by arrival.
+  // Fleet events and other events are interleaved by arrival.
   template <class OnEvent>
   void flush(OnEvent&& on_event) {
     timer_.stop();
-    std::map<std::pair<LamportTime, std::uint64_t>, Event*> ordered;
+    std::array<std::map<std::pair<LamportTime, std::uint64_t>, Event*>, 2> ordered;
     for (auto& [name, latest] : latest_) {
-      for (Kept& kept : latest.events) ordered[{latest.time, kept.arrival}] = &kept.event;
+      for (Kept& kept : latest.events)
+        ordered[latest.fleet][{latest.times[latest.fleet], kept.arrival}] = &kept.event;
     }
-    for (const auto& [place, event] : ordered) on_event(std::move(*event));
+    const auto next_arrival = [](const auto& events) {
+      return events.empty() ? UINT64_MAX : events.begin()->first.second;
+    };
+    while (!ordered[0].empty() || !ordered[1].empty()) {
+      auto& events = ordered[next_arrival(ordered[1]) < next_arrival(ordered[0])];
+      on_event(std::move(*events.extract(events.begin()).mapped()));
+    }
     latest_.clear();
     size_ = 0;
   }
@@ -286,7 +298,8 @@ class UserCoalescer {
     std::uint64_t sender, arrival;
   };
   struct Latest {
-    LamportTime time;
+    std::array<LamportTime, 2> times{};  // the highest of other events, and of fleet events
+    bool fleet = false;                  // applies to all `events`
     std::vector<Kept> events;
   };
   std::uint64_t arrivals_ = 0;

@@ -14,7 +14,9 @@ constexpr std::size_t event_overhead_bytes = 200;
 // A smaller share of the rate than this is not guaranteed.
 constexpr std::size_t counted_senders_max = 16'384;
 // Serf members accept this many Lamport times.
-constexpr std::uint64_t serf_times_max = 512, unannounced_times_max = serf_times_max / 4;
+constexpr std::uint64_t serf_times_max = 512;
+// Serf's gossip needs about as long to spread a time within a cluster.
+constexpr Duration clock_announcement_interval = std::chrono::milliseconds(200);
 
 }  // namespace
 
@@ -29,7 +31,8 @@ Events::Events(Topology& topology)
                 for (const auto& sender : std::exchange(waiting_, {})) sender->on_space();
                 context_.commands.flush();
               }),
-      roles_(topology.role_changes.add([this] { announce_clock(0); })) {}
+      announce_(context_, [this] { announce_clock(); }),
+      roles_(topology.role_changes.add([this] { announce_clock(); })) {}
 
 bool Events::submit(commands::UserEvent event, const std::shared_ptr<member::EventSender>& sender) {
   topology_.end_start_delay();
@@ -65,8 +68,13 @@ Duration Events::spend(std::size_t bytes) {
 }
 
 void Events::on_event(const events::User& event) {
-  latest_time_ = std::max(latest_time_, to_number(event.time));
-  if (!event.fleet) return announce_clock(to_number(event.time));
+  if (!event.log_only) latest_time_ = std::max(latest_time_, to_number(event.time));
+  if (!event.fleet) {
+    // A fleet event that equals a gossiped one, even in its time, would be taken for its copy.
+    if (!event.log_only && !event.benchmark && (event.sender == 0 || topology_.options().serf))
+      cell_time_ = std::max(cell_time_, to_number(event.time));
+    return announce_clock();
+  }
   if (now() >= senders_since_ + sender_window) {
     senders_before_ = std::exchange(senders_, {}).size();
     senders_since_ = now();
@@ -85,14 +93,15 @@ void Events::on_event(const events::User& event) {
   }
 }
 
-// Serf members refuse an event whose time is far behind theirs. Other cells learn this cell's time
-// from any of its fleet logs.
-void Events::announce_clock(std::uint64_t time) {
-  if (!topology_.has_serf_members() ||
-      (announced_time_ && time < *announced_time_ + unannounced_times_max) ||
-      !topology_.is_first_bridge())
-    return;
-  announced_time_ = time;
+// Serf members refuse an event whose time precedes their join or is far behind, and they coalesce
+// by time. Other cells learn this cell's time from any of its fleet logs.
+void Events::announce_clock() {
+  const bool due = announced_time_ ? *announced_time_ < cell_time_
+                                   : cell_time_ > 0 || topology_.has_serf_members();
+  if (!due || !topology_.is_first_bridge()) return;
+  if (now() < next_announcement_) return announce_.at(next_announcement_);
+  announced_time_ = cell_time_;
+  next_announcement_ = now() + clock_announcement_interval;
   const std::array stamp{static_cast<std::byte>(StampKind::clock)};
   context_.commands.send(commands::UserEvent{.stamp = stamp, .auxiliary = true, .fleet = true}, {});
 }

@@ -24,7 +24,7 @@ class Events {
   Instant now() const { return context_.host.now(); }
   bool may_send(const std::shared_ptr<member::EventSender>& sender);
   Duration spend(std::size_t bytes);  // returns the time that the rate limit charges
-  void announce_clock(std::uint64_t time);
+  void announce_clock();
 
   Topology& topology_;
   member::Context& context_;
@@ -39,8 +39,13 @@ class Events {
   std::list<std::shared_ptr<member::EventSender>> waiting_;
   member::Timer resume_;
 
-  std::uint64_t latest_time_ = 0;  // the highest Lamport time of any event
+  std::uint64_t latest_time_ =
+      0;  // the highest Lamport time of an event that has advanced the clock
+  std::uint64_t cell_time_ =
+      0;  // the same for the events of the cell that fleet events must follow
   std::optional<std::uint64_t> announced_time_;
+  Instant next_announcement_{};
+  member::Timer announce_;
   member::CallbackHandle roles_;
 };
 

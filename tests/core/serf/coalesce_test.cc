@@ -289,6 +289,20 @@ TEST(UserCoalescer, KeepsNewestPerNameWithinCapacity) {
   EXPECT_TRUE(coalescer.add(LamportTime{1}, "c", "c1", start));
 }
 
+TEST(UserCoalescer, ComparesNoTimeOfAFleetEventWithThatOfAnotherEvent) {
+  Users coalescer(periods, 100);
+  coalescer.add(LamportTime{20}, "a", "cell", start, 7);
+  coalescer.add(LamportTime{5}, "a", "fleet wins", start, 8, true);
+  coalescer.add(LamportTime{19}, "a", "older in the cell", start, 9);
+  coalescer.add(LamportTime{50}, "b", "fleet", start, 8, true);
+  coalescer.add(LamportTime{21}, "b", "cell wins", start, 7);
+  coalescer.add(LamportTime{49}, "b", "older in the fleet", start, 9, true);
+  EXPECT_EQ(flushed(coalescer), (std::vector<std::string>{"fleet wins", "cell wins"}));
+  coalescer.add(LamportTime{50}, "a", "first", start, 7, true);
+  coalescer.add(LamportTime{5}, "b", "second", start, 7);
+  EXPECT_EQ(flushed(coalescer), (std::vector<std::string>{"first", "second"}));
+}
+
 TEST(UserCoalescer, EventsOfOneSenderWithOneTimeAreCoalescedAndKeepTheirOrder) {
   Users coalescer(periods, 100);
   coalescer.add(LamportTime{1}, "stop", "stop", start, 7);
