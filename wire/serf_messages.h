@@ -95,6 +95,9 @@ struct Query {
   std::int64_t timeout_ns = 0;
   std::string_view name;
   Bytes payload;
+  // If `source_node` is in another cell, hash_name() of the bridge at `address`. Otherwise 0. Serf
+  // ignores its key, "^".
+  std::uint64_t bridge = 0;
 };
 
 struct QueryResponse {

@@ -5,9 +5,9 @@ namespace starling {
 namespace {
 
 // Field names in Go's declaration order, which is also their order in a struct encoded as an array.
-constexpr std::array<std::string_view, 11> query_keys{
+constexpr std::array<std::string_view, 12> query_keys{
     "LTime", "ID",          "Addr",    "Port", "SourceNode", "Filters",
-    "Flags", "RelayFactor", "Timeout", "Name", "Payload"};
+    "Flags", "RelayFactor", "Timeout", "Name", "Payload",    "^"};
 constexpr std::array<std::string_view, 5> response_keys{"LTime", "ID", "From", "Flags", "Payload"};
 constexpr std::array<std::string_view, 2> relay_keys{"DestAddr", "DestName"};
 constexpr std::array<std::string_view, 3> address_keys{"IP", "Port", "Zone"};
@@ -57,8 +57,11 @@ Decoded<Query> decode_query(Bytes body, Scratch& scratch) {
       case 9:
         query.name = msgpack::read_text(in);
         break;
-      default:
+      case 10:
         query.payload = msgpack::read_bytes(in, scratch);
+        break;
+      default:
+        query.bridge = msgpack::read_u64(in);
         break;
     }
   });
@@ -68,7 +71,7 @@ Decoded<Query> decode_query(Bytes body, Scratch& scratch) {
 
 void encode(const Query& message, Writer& out, SignedStyle style) {
   out.u8(static_cast<std::uint8_t>(SerfType::query));
-  msgpack::write_map_header(out, query_keys.size());
+  msgpack::write_map_header(out, query_keys.size() - (message.bridge == 0 ? 1 : 0));
   msgpack::write_key(out, "Addr");
   msgpack::write_bytes(out, message.address);
   msgpack::write_key(out, "Filters");
@@ -96,6 +99,9 @@ void encode(const Query& message, Writer& out, SignedStyle style) {
   msgpack::write_text(out, message.source_node);
   msgpack::write_key(out, "Timeout");
   msgpack::write_signed(out, message.timeout_ns, style);
+  if (message.bridge == 0) return;
+  msgpack::write_key(out, "^");
+  write_number(out, message.bridge);
 }
 
 Decoded<QueryResponse> decode_query_response(Bytes body, Scratch& scratch) {

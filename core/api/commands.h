@@ -201,7 +201,9 @@ struct Query {
   bool want_acks = false;         // request an ack from each matching member
   std::uint8_t relay_factor = 0;  // members that relay an extra copy of each ack and response
   std::uint32_t flags = 0;        // additional starling::Query::flag_* bits
-  static constexpr auto views = std::tuple(&Query::name, &Query::payload, &Query::filters);
+  std::string_view sender = {};   // the member of another cell for which this bridge sends it
+  static constexpr auto views =
+      std::tuple(&Query::name, &Query::payload, &Query::filters, &Query::sender);
 };
 // Responds to an events::Query as the hosted member `name`, or as the first hosted member if `name`
 // is empty. Only the first hosted member may respond to a query that has filters. Errors: too_late,
@@ -301,10 +303,11 @@ struct SetLocalState {
 
 // Pings the member `name` at `at` over a stream, whatever the member table contains. Completes with
 // ok on an ack, and with no_capacity if streams are disabled or all in use. Any other result means
-// that no such member responded within SwimOptions::stream_timeout.
+// that no such member responded in time.
 struct PingMember {
   Endpoint at;
   std::string_view name;
+  Duration timeout = Duration::max();  // at most SwimOptions::stream_timeout applies
   // Send one datagram instead, and wait for SwimOptions::probe_timeout. Neither side then needs
   // streams, but a lost datagram looks like a silent member.
   bool datagram = false;

@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "core/base/arena.h"
+#include "core/base/hash.h"
 #include "core/base/time.h"
 #include "wire/base/types.h"
 
@@ -28,6 +29,7 @@ struct AnswerableQuery {
   LamportTime time{};
   std::uint32_t id = 0;
   Endpoint origin;  // destination of acks and responses
+  NameHash origin_member{};
   Instant deadline{};
   std::uint8_t relay_factor = 0;
   bool answered = false;

@@ -120,14 +120,16 @@ void relay_over_all_shards(ShardState& shard, Bytes message, std::size_t request
 struct QueryOriginator {
   Endpoint endpoint;
   std::string_view name;
+  NameHash member{};  // the one at `endpoint`
   std::uint8_t relay_factor = 0;
   bool receipts = false;
   Instant deadline{};
 };
 
 QueryOriginator originator_of(const QueryState& queries, const AnswerableQuery& query) {
-  return {query.origin, queries.answerable.source(query), query.relay_factor, query.receipts,
-          query.deadline};
+  return {query.origin,        queries.answerable.source(query),
+          query.origin_member, query.relay_factor,
+          query.receipts,      query.deadline};
 }
 
 // Sends a reply through the originator's `relay_factor` random members. Returns false, and relays
@@ -201,7 +203,7 @@ class ReplyBatch {
     const Duration interval = mean * (48 + id_ % 32) / 64;
     shard.counters.query_answers_abandoned +=
         !queries_.unacked.add({.id = id_,
-                               .originator = hash_name(to_.name),
+                               .originator = to_.member,
                                .at = to_.endpoint,
                                .deadline = to_.deadline,
                                .interval = interval,
@@ -318,6 +320,7 @@ bool apply_query(QueryState& queries, Instant now, const Query& query, bool is_n
   const QueryOriginator originator{
       .endpoint = {IpAddress(query.address), query.port},
       .name = query.source_node,
+      .member = query.bridge != 0 ? NameHash{query.bridge} : hash_name(query.source_node),
       .relay_factor = query.relay_factor,
       .receipts = shard.digests && (query.flags & Query::flag_receipts) != 0,
       .deadline = now + timeout_of(query.timeout_ns)};
@@ -341,6 +344,7 @@ bool apply_query(QueryState& queries, Instant now, const Query& query, bool is_n
     const AnswerableQuery& stored = queries.answerable.add({.time = query.time,
                                                             .id = query.id,
                                                             .origin = originator.endpoint,
+                                                            .origin_member = originator.member,
                                                             .deadline = originator.deadline,
                                                             .relay_factor = query.relay_factor,
                                                             .filtered = query.filters.size() > 0,
@@ -503,20 +507,27 @@ void start_query(QueryState& queries, Instant now, std::uint64_t request_id,
   const std::size_t limit = shard.options.serf.query_bytes_max;
   const Duration timeout = command.timeout.count() > 0 ? std::min(command.timeout, timeout_max)
                                                        : default_query_timeout(shard);
-  const Query query{.time = shard.queries.time(),
-                    .id = shard.rng.below(1u << 31),
-                    .address = self->advertise.address.bytes(),
-                    .port = self->advertise.port,
-                    .source_node = shard.hosted.name(*self),
-                    .filters = BytesList(command.filters, command.filter_count),
-                    .flags = command.flags | (command.want_acks ? Query::flag_ack : 0) |
-                             (shard.digests ? Query::flag_receipts : 0),
-                    .relay_factor = command.relay_factor,
-                    .timeout_ns = timeout.count(),
-                    .name = command.name,
-                    .payload = command.payload};
+  const std::string_view own_name = shard.hosted.name(*self);
+  Query query{.time = shard.queries.time(),
+              .id = shard.rng.below(1u << 31),
+              .address = self->advertise.address.bytes(),
+              .port = self->advertise.port,
+              .source_node = command.sender.empty() ? own_name : command.sender,
+              .filters = BytesList(command.filters, command.filter_count),
+              .flags = command.flags | (command.want_acks ? Query::flag_ack : 0) |
+                       (shard.digests ? Query::flag_receipts : 0),
+              .relay_factor = command.relay_factor,
+              .timeout_ns = timeout.count(),
+              .name = command.name,
+              .payload = command.payload,
+              .bridge = command.sender.empty() ? 0 : to_number(hash_name(own_name))};
   Writer out(shard.packet_scratch);
   encode(query, out, SignedStyle::unsigned_form);
+  // The sender has checked the size without that field, which only serves to repeat lost replies.
+  if (out.size() > limit && std::exchange(query.bridge, 0) != 0) {
+    out = Writer(shard.packet_scratch);
+    encode(query, out, SignedStyle::unsigned_form);
+  }
   if (!out.ok() || out.size() > limit) {
     return shard.report.done(now, request_id, CommandResult::too_large, limit,
                              LimitMessage("query", limit).text());

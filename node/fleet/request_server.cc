@@ -182,7 +182,7 @@ void RequestServer::serve(const CellKeyRequest& request, const std::shared_ptr<R
 
 // Responds with each name that it removes.
 void RequestServer::serve(const CellForceLeave& request, const std::shared_ptr<Reply>& reply) {
-  if (view_.force_leave(request.name, request.prune)) reply->send(request.name);
+  if (!request.moved && view_.force_leave(request.name, request.prune)) reply->send(request.name);
   member::Member& cluster = request.on_backbone ? *topology_.backbone() : topology_.cell();
   const std::vector<std::string> names = members_to_remove(cluster, request);
   if (names.empty()) return reply->finish();

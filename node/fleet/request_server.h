@@ -26,6 +26,7 @@ struct CellQuery {
     field("ack_bytes_max", self.ack_bytes_max);
     field("response_bytes_max", self.response_bytes_max);
     field("end_delay_ms", self.end_delay_ms);
+    field("sender", self.params.sender, field::Sized{.max = 1024});
   }
 };
 // An ack without a sender has the number of unnamed acks as its payload, a u32.
@@ -72,12 +73,14 @@ struct CellForceLeave {
   std::string name;
   bool prune = false;
   bool on_backbone = false;  // apply it to the backbone instead of the cell
+  bool moved = false;        // it is alive in another cell, so a directory keeps its row
 
   static constexpr const char* label = "cell_force_leave";
   static void fields(auto& self, auto&& field) {
     field("name", self.name);
     field("prune", self.prune);
     field("on_backbone", self.on_backbone);
+    field("moved", self.moved);
   }
 };
 

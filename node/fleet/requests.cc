@@ -220,9 +220,10 @@ void Requests::query_other_cells(Id id, const member::QueryParams& params,
       const auto share = [&](std::size_t bytes) {
         return static_cast<std::uint32_t>(bytes / std::max<std::size_t>(cells->size(), 1));
       };
-      const CellQuery query{
-          params, params.timeout.count(), share(ack_bytes_max), share(response_bytes_max),
-          static_cast<std::uint16_t>(params.end_delay / std::chrono::milliseconds(1))};
+      CellQuery query{params, params.timeout.count(), share(ack_bytes_max),
+                      share(response_bytes_max),
+                      static_cast<std::uint16_t>(params.end_delay / std::chrono::milliseconds(1))};
+      query.params.sender = topology_.cell().name();
       call_other_cells(id, *cells, encode_fields(query));
     } else {
       open_.at(id).on_failure("*", cells.error());

@@ -48,6 +48,7 @@ struct QueryParams {
   // From the last response to the end. Serf's client discards the responses that it has not yet
   // printed if the end follows them at once.
   Duration end_delay = std::chrono::milliseconds(200);
+  std::string sender = {};  // see commands::Query::sender
 };
 
 // Callbacks for the results of a query; each may be empty. on_done is called once and last, when

@@ -14,6 +14,16 @@ TEST_F(FleetTest, BridgeCountsTheResultsBeyondTheLimit) {
   EXPECT_EQ(result.error, "");
 }
 
+TEST_F(FleetTest, QueryNamesItsSenderInOtherCells) {
+  std::string sender;
+  cluster.host(35).event_hook = [&](const Event& event) {
+    if (const auto* const query = event.as<events::Query>()) sender = query->from;
+  };
+  cluster.fleet_node(5).requests.send_query({.name = "load"}, {}, [](const Error&) {});
+  run_for(2s);
+  EXPECT_EQ(sender, layout.name_of(5));
+}
+
 TEST_F(FleetTest, BridgeDisclosesNoKey) {
   const std::vector<Endpoint> bridges = cluster.fleet_node(35).topology.bridges();
   const CellQuery internal{.params = {.name = "_serf_list-keys"}, .response_bytes_max = 10'000};
