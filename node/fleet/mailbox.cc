@@ -22,8 +22,13 @@ void Mailbox::send(const std::string& to, Bytes payload, Requests::Done done) {
     return done({ErrorCode::busy, "too many recipients are being located; retry"});
   Recipient& recipient = recipients_[to];
   recipient.messages.emplace_back(payload, std::move(done));
+  if (recipient.address && !recipient.channel) recipient.unverified = true;
   if (recipient.address) write(to, recipient, payload);
-  if (known) return;
+  if (!known) locate(to, recipient);
+}
+
+void Mailbox::locate(const std::string& to, Recipient& recipient) {
+  recipient = {.messages = std::move(recipient.messages)};
   ++lookups_;
   requests_.locate(to, [this, to, &recipient](const std::expected<Endpoint, Error>& address) {
     --lookups_;
@@ -45,6 +50,7 @@ void Mailbox::connect(const std::string& name, Recipient& recipient) {
   recipient.acked_bytes = 0;
   recipient.active_at = now();
   expire_.after(mailbox_check_interval);
+  recipient.channel->on_open = [&recipient] { recipient.unverified = false; };
   recipient.channel->on_closed = [this, name] {
     fail(name, "recipient has closed the connection, or does not accept application messages");
   };
@@ -124,9 +130,13 @@ void Mailbox::close(std::list<Sender>::iterator sender) {
 
 void Mailbox::expire() {
   for (auto next = recipients_.begin(); next != recipients_.end();) {
-    const auto& [name, recipient] = *next++;
-    if (recipient.address && now() >= recipient.active_at + timeout)
+    auto& [name, recipient] = *next++;
+    if (recipient.address && now() >= recipient.active_at + timeout) {
       fail(name, {ErrorCode::timeout, "recipient does not respond"});
+    } else if (recipient.unverified && now() >= recipient.active_at + mailbox_check_interval &&
+               lookups_ < lookups_max) {
+      locate(std::string(name), recipient);  // it may have moved, and has received nothing
+    }
   }
   for (auto next = senders_.begin(); next != senders_.end();) {
     if (const auto sender = next++; now() >= sender->active_at + 2 * timeout) close(sender);

@@ -53,11 +53,12 @@ class Mailbox {
 
  private:
   struct Recipient {
-    std::optional<Endpoint> address;  // empty during the lookup
+    std::optional<Endpoint> address = {};  // empty during the lookup
     std::list<std::pair<Bytes, Requests::Done>> messages;
-    std::shared_ptr<Channel> channel;
+    std::shared_ptr<Channel> channel = {};
     std::uint64_t acked_bytes = 0;  // at `active_at`
     Instant active_at{};
+    bool unverified = false;  // `channel` has yet to open, to the address of an earlier message
   };
   struct Sender {
     std::shared_ptr<Channel> channel;
@@ -67,6 +68,7 @@ class Mailbox {
   };
 
   Instant now() const { return channels_.context().host.now(); }
+  void locate(const std::string& to, Recipient& recipient);
   void connect(const std::string& name, Recipient& recipient);
   void write(const std::string& name, Recipient& recipient, Bytes payload);
   void fail(const std::string& name, const Error& error);

@@ -62,13 +62,29 @@ TEST_F(MailboxTest, UndeliveredMessageFailsWithItsCause) {
   EXPECT_EQ(send(layout.name_of(36)), ErrorCode::failed);
   accepts = false;
   EXPECT_EQ(send(recipient), ErrorCode::failed);
+  cluster.fleet_node(5).channels.relays = [] { return std::vector<Endpoint>(); };
+  cut([](std::size_t one, std::size_t other) { return one == 5 && other == 35; });
+  EXPECT_EQ(send(recipient), ErrorCode::timeout);
   boxes.erase(35);
   cluster.power_off(35);
-  EXPECT_EQ(send(recipient), ErrorCode::timeout);
+  run_for(5s);
   EXPECT_EQ(send(recipient), ErrorCode::not_found);
   for (std::size_t i = 0; i < Mailbox::lookups_max; ++i) start(std::to_string(i), "");
   EXPECT_EQ(send("one more"), ErrorCode::busy);
   EXPECT_TRUE(received.empty());
+}
+
+TEST_F(MailboxTest, RecipientThatHasJustMovedIsLocatedAgain) {
+  ASSERT_EQ(send(recipient), ErrorCode::ok);
+  boxes.erase(35);
+  cluster.power_off(35);
+  run_for(2s);
+  cluster.world().move(sim::node_id(35));
+  cluster.start(35);
+  open(35, recipient);
+  run_for(1s);
+  EXPECT_EQ(send(recipient), ErrorCode::ok);
+  EXPECT_EQ(received.size(), 2u);
 }
 
 TEST_F(MailboxTest, CellsLocateTheRecipientIfNoDirectoryResponds) {
