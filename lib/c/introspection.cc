@@ -126,6 +126,11 @@ starling_request starling_explain(starling_node* node, const char* name) {
       if (answer.result != CommandResult::ok) return node->requests.complete(id, answer);
       const auto known = decode_explanation(answer.payload);
       if (!known || !known->known) {
+        if (const auto row = node->members().listed().find(subject)) {  // it is in another cell
+          Pairs pairs;
+          pairs.emplace_back("status", to_text(row->status));
+          return node->requests.complete(id, OwnedEvent{.pairs = std::move(pairs)});
+        }
         return node->requests.complete(id,
                                        Error(ErrorCode::not_found, "no such member: " + subject));
       }

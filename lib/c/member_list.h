@@ -30,6 +30,7 @@ class MemberList {
   int snapshot(starling_member** members) const;
 
   member::MembersMirror& mirror() { return mirror_; }
+  const member::MembersMirror& listed() const { return *listed_; }
   const SharedTable& table() const { return table_; }
 
  private:

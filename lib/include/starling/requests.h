@@ -131,7 +131,7 @@ STARLING_API starling_request starling_keys(starling_node* node, int operation, 
 /* Requests what the node knows about the member `name`. The completion's `pairs` have "status" as
    in Serf, "state" ("alive", "suspect", "dead" or "left"), "state_age_ms" and "incarnation". Where
    they apply, they also have "rtt_us", "accusers", "path", "detect_ms" and "voters_responded".
-   Fails with STARLING_ENOTFOUND. */
+   A subscribed member of another cell has only "status". Fails with STARLING_ENOTFOUND. */
 STARLING_API starling_request starling_explain(starling_node* node, const char* name);
 
 /* Requests the incidents of the node and its cluster or fleet, and the latest failures. The
