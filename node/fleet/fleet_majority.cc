@@ -31,6 +31,7 @@ void FleetMajority::on_member(const events::Member& event) {
 
 void FleetMajority::add(std::string_view name) {
   if (exited_.contains(name)) return;
+  lacks_voters_ &= !failures_.empty();
   pending_ += failures_.emplace(name, Failure{host_.now()}).second;
   check_.after({});
 }
@@ -66,7 +67,7 @@ void FleetMajority::check() {
   // fleet that has crashed, and their cells have judged them.
   const std::size_t enough = std::min(majority, others - others / 8);
   const auto done = [=, this, began = host_.now()](const std::vector<Endpoint>& present) {
-    has_majority_ = !present.empty() && present.size() >= majority;
+    has_majority_ = !present.empty() && present.size() >= majority && !lacks_voters_;
     finish(began, present.size() >= enough);
   };
   call_ = std::make_unique<RollCall>(
@@ -92,6 +93,7 @@ void FleetMajority::finish(Instant began, bool confirms) {
     Failure& failure = failures_.at(name);
     pending_ -= std::exchange(failure.verdict, verdict) == Verdict::pending;
     if (verdict == Verdict::confirmed) failures_.erase(name);
+    lacks_voters_ |= verdict == Verdict::confirmed && !has_majority_;
     callbacks_.on_verdict(name, verdict);
   }
   const bool continues = pending_ > 0 || verdicts.size() == verdict_changes_max;

@@ -72,6 +72,9 @@ class FleetMajority final : member::Service {
   std::set<std::string, std::less<>> exited_;  // until the next event of each member
   std::size_t pending_ = 0;
   bool has_majority_ = false;
+  // Some failures have been confirmed without a majority. Until the others have ended too, the
+  // remaining voters would make a minority look like the majority.
+  bool lacks_voters_ = false;
   Instant minority_at_{};  // the end of the last roll call without a majority
   std::unique_ptr<RollCall> call_;
   member::Timer check_;
