@@ -57,7 +57,7 @@ void ping_member(SyncState& sync, Instant now, std::uint64_t request_id,
   Writer out(buffer);
   const SequenceNumber sequence = shard.next_sequence();
   encode(Ping{.sequence = sequence, .node = command.name, .source = {}}, out);
-  const Instant deadline = now + shard.options.swim.stream_timeout;
+  const Instant deadline = now + std::min(command.timeout, shard.options.swim.stream_timeout);
   if (!out.ok() ||
       !dial_ping(sync, now, command.at, {sequence, deadline, out.written(), request_id})) {
     shard.report.done(now, request_id, CommandResult::no_capacity);

@@ -149,7 +149,9 @@ std::uint32_t open_streams(const SyncState& sync) {
 
 std::uint32_t open_stream_pings(SyncState& sync) {
   return static_cast<std::uint32_t>(
-      std::ranges::count(sync.sessions.constructed(), Session::Kind::ping, &Session::kind));
+      std::ranges::count_if(sync.sessions.constructed(), [](const Session& session) {
+        return session.kind == Session::Kind::ping && session.dial.request_id == 0;
+      }));
 }
 
 MutableBytes take_idle_stream_pool(SyncState& sync) {

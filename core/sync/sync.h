@@ -83,7 +83,7 @@ void dial_message(SyncState& sync, Instant now, const Endpoint& peer, const Stre
 StreamId next_dial_id(SyncState& sync);
 // Returns the number of sessions in use.
 std::uint32_t open_streams(const SyncState& sync);
-// Returns the number of sessions that dial_ping() has started and that are still open.
+// Returns the number of open sessions that dial_ping() has started, except those of commands.
 std::uint32_t open_stream_pings(SyncState& sync);
 // See Shard::take_idle_memory.
 MutableBytes take_idle_stream_memory(SyncState& sync);

@@ -135,11 +135,12 @@ void LeaveWitnesses::send_pings() {
   }
 }
 
-// Like a probe, it falls back to a stream, because UDP may be blocked. A silent member holds that
-// stream until its timeout, and joins need the others, so only one is open.
+// Like a probe, it falls back to a stream, because UDP may be blocked. Joins need the streams, so
+// only one is open. The members take turns, and each gets as long as in a probe.
 void LeaveWitnesses::ping(const std::string& name, const Endpoint& at, bool datagram) {
   if (!datagram) stream_open_ = true;
-  cell_.commands().send(commands::PingMember{.at = at, .name = name, .datagram = datagram},
+  const Duration timeout = cell_.engine().options().swim.probe_interval;
+  cell_.commands().send(commands::PingMember{at, name, timeout, datagram},
                         [=, this](const events::Done& done) {
                           const bool acked = done.result == CommandResult::ok;
                           if (datagram && !acked && !stream_open_) return ping(name, at, false);
