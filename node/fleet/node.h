@@ -36,7 +36,7 @@ class Node final : member::FleetLink {
   Roster roster{topology, channels, roll_calls};
   CellMajority majority{topology, channels, roll_calls};
   View view{topology, channels, roster, roll_calls, majority};
-  EventRoutes routes{topology};
+  EventRoutes routes{topology, roll_calls};
   Events events{topology};
   CellList cells{topology, channels};
   Requests requests{topology, channels, cells, roll_calls, roster};

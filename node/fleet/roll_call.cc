@@ -11,7 +11,9 @@ RollCalls::RollCalls(Topology& topology) : topology_(topology), rng_(topology.op
     const auto names = [&](std::string_view cell) {
       return ping->cell == to_number(hash_name(cell));
     };
-    if (ping && (names(topology_.options().cell) || names("")))
+    const std::string& cell = topology_.options().cell;
+    if (ping && (names(cell) || names("") ||
+                 (topology_.has_backbone_table() && names(RollCall::bridges_of(cell)))))
       direct.reply(from, as_bytes(encode_fields(RollCallAck{ping->id, ping->index, ping->cell})));
   });
   direct.read({DirectMessageKind::roll_call_ack}, [this](const ReplyTo&, Bytes message) {

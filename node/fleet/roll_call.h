@@ -37,6 +37,8 @@ class RollCall {
                             slow_interval = std::chrono::seconds(1);
   // Returns the interval that outlasts the pauses that a member with these tags may have.
   static Duration interval_for(std::string_view tags);
+  // Returns the Options::cell to which only the cell's members on the backbone respond.
+  static std::string bridges_of(const std::string& cell) { return cell + "/bridges"; }
 
   struct Options {
     std::string cell;  // empty: any cell

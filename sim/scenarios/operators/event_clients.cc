@@ -173,7 +173,7 @@ void EventClients::expect_progress(std::size_t number) {
   const Sent& sent = sent_[number];
   const NodeId sender = sent.sender.node;
   if (!sent.acknowledged || std::max(members_changed_, stall_reported_) >= sent.at ||
-      !site_.calm(sent.at, {Feature::udp_blocked}))
+      !site_.calm(sent.at, {Feature::udp_blocked, Feature::backbone_blocked}))
     return;
   for (auto& [node, stream] : streams_) {
     if (stream.received.contains(number) || stream.progress[sender_id(sender)] >= sent.at ||

@@ -1,6 +1,7 @@
 #include "node/fleet/events.h"
 
 #include "tests/node/fleet/fixture.h"
+#include "tests/node/fleet/whole_fleet.h"
 
 namespace starling::fleet {
 namespace {
@@ -43,12 +44,94 @@ struct FleetEventsTest : FleetTest {
   std::map<std::size_t, std::string> delivered;
 };
 
+struct FleetClockTest : WholeFleetTest {
+  // Sends an event, and returns its Lamport time at each machine that delivers it.
+  std::vector<LamportTime> send(std::size_t sender, const commands::UserEvent& command,
+                                Duration wait = 20ms) {
+    std::vector<LamportTime> times;
+    for (std::size_t machine = 0; machine < cells.size(); ++machine) {
+      host(machine)->event_hook = [&](const Event& event) {
+        const auto* const user = event.as<events::User>();
+        if (user != nullptr && user->name == command.name) times.push_back(user->time);
+      };
+    }
+    host(sender)->member().commands().send(command, {});
+    run_for(wait);
+    for (std::size_t machine = 0; machine < cells.size(); ++machine) host(machine)->event_hook = {};
+    return times;
+  }
+};
+
+TEST_F(FleetClockTest, FleetEventFollowsEachEventOfASerfCell) {
+  serf_cell = 'b';
+  ASSERT_TRUE(form("Aabb"));
+  for (int i = 0; i < 20; ++i) send(3, {.name = "local"});
+  const LamportTime last = send(3, {.name = "last"}, 300ms).at(0);
+  EXPECT_GT(send(1, {.name = "fleet", .fleet = true}).at(0), last);
+}
+
+TEST_F(FleetClockTest, FleetEventThatEqualsAGossipedOneIsDelivered) {
+  ASSERT_TRUE(form("Aabb"));
+  ASSERT_EQ(send(3, {.name = "same", .bypass_log = true}, 1s).size(), 2u);
+  EXPECT_EQ(send(1, {.name = "same", .fleet = true}, 1s).size(), 4u);
+}
+
+TEST_F(FleetClockTest, ClockOfAnotherCellMakesNoGossipedEventTooOld) {
+  ASSERT_TRUE(form("Aabb"));
+  for (int i = 0; i < 700; ++i) send(1, {.name = "local"});
+  const std::string large(2'000, 'x');
+  for (const std::size_t sender : {1, 2}) {
+    send(sender,
+         {.name = "large", .payload = as_bytes(large), .starling_only = true, .fleet = true});
+  }
+  EXPECT_EQ(send(3, {.name = "gossiped", .bypass_log = true}, 1s).size(), 2u);
+}
+
+TEST_F(FleetClockTest, EventsDoNotReturnToASerfCellThatSpansZones) {
+  serf_cell = 'd';
+  zones = "xyzxyzxy";
+  ASSERT_TRUE(form("ABCddd"));
+  for (std::size_t sender = 0; sender < cells.size(); ++sender)
+    EXPECT_EQ(send(sender, {.name = "fleet", .fleet = true}, 10s).size(), cells.size());
+  for (std::size_t machine = 0; machine < cells.size(); ++machine) {
+    host(machine)->member().commands().request_stats(
+        [](const Stats* stats) { EXPECT_EQ(stats->counters.log_packets_duplicate, 0u); });
+    run_for(1s);
+  }
+}
+
 TEST_F(FleetEventsTest, EventsLeaveACellThatLosesAllBridges) {
   expect_series_without_bridges(in_last_cell(sim::FleetRole::ordinary).front());
 }
 
 TEST_F(FleetEventsTest, EventsEnterACellThatLosesAllBridges) {
   expect_series_without_bridges(15);
+}
+
+TEST_F(FleetEventsTest, EventsCrossZonesWhoseBackbonePortsAreBlocked) {
+  cluster.world().links().add_rule(
+      1, {.action = [this](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
+        const auto zone_of = [this](sim::NodeId port) {
+          return layout.zone_name(index_of(port) % layout.agents());
+        };
+        return index_of(to) >= layout.agents() && zone_of(from) != zone_of(to)
+                   ? sim::LinkAction::drop
+                   : sim::LinkAction::pass;
+      }});
+  run_for(2min);
+  ASSERT_TRUE(cluster.fleet_node(10).topology.has_lost_backbone());
+  for (std::size_t agent = 0; agent < 40; ++agent) record(agent);
+  const auto expect_series = [&](const std::function<void()>& fault) {
+    delivered.clear();
+    const std::string sent = send_series(15, fault);
+    run_for(1s);
+    for (std::size_t agent = 0; agent < 40; ++agent) {
+      if (!cluster.running(agent)) continue;
+      ASSERT_EQ(delivered[agent], sent) << agent;
+    }
+  };
+  expect_series([] {});
+  expect_series([&] { cluster.power_off(in_last_cell(sim::FleetRole::bridge).front()); });
 }
 
 TEST_F(FleetEventsTest, EventsOfALongPartitionArriveAfterItHeals) {

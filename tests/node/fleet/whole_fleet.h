@@ -24,8 +24,9 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
                              .directory = cells[machine] < 'a',
                              .serf = cells[machine] == serf_cell},
         .kv = false};
+    setup.options.zone = zones.substr(std::min(machine, zones.size()), 1);
     setup.options.reconnect_timeout = reconnect_timeout;
-    if (!setup.cell->directory) setup.cell->subscriptions = {"svc.web"};
+    if (subscribes && !setup.cell->directory) setup.cell->subscriptions = {"svc.web"};
     for (std::size_t seed = 0; seed < cells.size(); ++seed) {
       if (cells[seed] < 'a') setup.options.retry_join.push_back(sim::name_of(sim::node_id(seed)));
     }
@@ -79,6 +80,8 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
   }
 
   std::string cells;
+  std::string zones;  // a letter for each machine, or empty
+  bool subscribes = true;
   char serf_cell = 0;  // the letter of the cell without a label
   Duration reconnect_timeout = 24h;
   std::uint32_t rules = 0;
