@@ -301,13 +301,8 @@ member::Handover Cell::finish(member::Handover cell) {
   if (peers != unacked) return std::max(cell, peers);
   // The engine has awaited the live bridges of other cells. A member of this cell proves nothing,
   // because the backbone can learn of its exit later than the cell.
-  const auto lists_remote = [&](MemberStatus status) {
-    return engine->mirror().any_of({.statuses = {status}}, [this](const member::MemberView& row) {
-      return !fleet.topology.can_bridge(row);
-    });
-  };
-  if (lists_remote(MemberStatus::alive)) return acked;
-  return lists_remote(MemberStatus::failed) ? peers_failed : cell;
+  if (fleet.topology.lists_other_cell(MemberStatus::alive)) return acked;
+  return fleet.topology.lists_other_cell(MemberStatus::failed) ? peers_failed : cell;
 }
 
 bool Cell::announce_leave() {

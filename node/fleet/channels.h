@@ -51,6 +51,7 @@ enum class ChannelKind : std::uint32_t {
   incidents = 28,
   cell_incidents = 29,
   cell_leaves = 30,
+  confirmed_failures = 31,
 };
 
 class Channels;

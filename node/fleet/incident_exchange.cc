@@ -70,6 +70,11 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
     if (locator_ && is_cut_off(incident)) share_.after({});
     if (locator_) publish_.at(published_at_ + incident_step);
   });
+  confirmed_ = view.confirmed_failures.add([this](std::uint32_t index) {
+    member::MembersMirror::Walk walk(index);
+    view_.members().visit_more(
+        walk, 1, [this](const member::MemberView& row) { cell_locator_.on_response(row.name); });
+  });
   failures_ = view.remote_changes.add([this](const events::Member& row, MemberStatus before) {
     if (row.change == MemberEventKind::failed && member::is_live_status(before))
       list_.add_failure(row.name, "reported from another cell");

@@ -17,11 +17,12 @@ constexpr Duration leave_request_interval_per_member = std::chrono::milliseconds
 }  // namespace
 
 MissedLeaves::MissedLeaves(Topology& topology, Channels& channels, Roster& roster,
-                           RollCalls& roll_calls)
+                           RollCalls& roll_calls, View& view)
     : topology_(topology),
       channels_(channels),
       roster_(roster),
       roll_calls_(roll_calls),
+      view_(view),
       rng_(topology.options().seed + 9),
       ask_(channels.context(), [this] { ask(); }) {
   topology.cell().attach(*this);
@@ -68,6 +69,8 @@ void MissedLeaves::ask() {
   std::erase(directories, topology_.options().advertise);
   if (call_ || roll_call_ || directories.empty()) return;
   rng_.shuffle(std::span(directories));  // one may have started after the leaves
+  if (channels_.context().host.now() < asks_until_ && !failures_call_)
+    ask_for_failures(directories);
   call_ = std::make_unique<Call>(
       channels_, Call::Options{.kind = ChannelKind::cell_leaves,
                                .servers = std::move(directories),
@@ -76,6 +79,23 @@ void MissedLeaves::ask() {
                                .response_timeout = Channels::timeout,
                                .on_response = [this](Bytes notice) { add(notice); },
                                .on_end = [this](std::string_view) { call_roll(); }});
+}
+
+void MissedLeaves::ask_for_failures(std::vector<Endpoint> directories) {
+  const auto confirm = [this](Bytes name) {
+    const auto row = topology_.cell().mirror().find(as_text(name));
+    const auto index = view_.members().row_of(as_text(name));
+    if (row && index && row->status == MemberStatus::failed)
+      view_.confirmed_failures.notify(*index);
+  };
+  failures_call_ = std::make_unique<Call>(
+      channels_, Call::Options{.kind = ChannelKind::confirmed_failures,
+                               .servers = std::move(directories),
+                               .request = topology_.options().cell,
+                               .accept_timeout = 2 * leave_request_interval_min,
+                               .response_timeout = Channels::timeout,
+                               .on_response = confirm,
+                               .on_end = [this](std::string_view) { failures_call_ = nullptr; }});
 }
 
 void MissedLeaves::add(Bytes message) {

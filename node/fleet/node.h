@@ -63,6 +63,10 @@ class Node final : member::FleetLink {
     return topology.backbone() != nullptr ? topology.backbone()->without_ack()
                                           : member::Handover::no_peer;
   }
+  bool has_lost_other_cells() override {
+    return topology.lists_other_cell(MemberStatus::failed) &&
+           !topology.lists_other_cell(MemberStatus::alive);
+  }
   bool bypass_bridges() override { return routes.bypass_bridges(); }
   std::optional<Endpoint> random_remote_peer() override {
     if (++peers_chosen_ % 2 == 0 && topology.cell().mirror().living() > 1) return std::nullopt;
@@ -74,7 +78,7 @@ class Node final : member::FleetLink {
 
   PlacementServer placement_{topology, channels, cells, roster, roll_calls};
   NameConflicts name_conflicts_{topology, channels};
-  MissedLeaves missed_leaves_{topology, channels, roster, roll_calls};
+  MissedLeaves missed_leaves_{topology, channels, roster, roll_calls, view};
   TableCheck table_check_{topology, channels, roll_calls};
   RequestServer request_server_{topology, channels, majority, view};
   VoterSample voter_sample_{topology};

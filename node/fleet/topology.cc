@@ -29,6 +29,8 @@ constexpr std::array bridge_ping{static_cast<std::byte>(DirectMessageKind::backb
 constexpr Duration founding_time = 4 * topology_tick;
 // Outlasts a call of TableCheck that times out at every requester.
 constexpr Duration other_cells_wait = 4 * founding_time;
+// By then, a member that leaves has heard of the leaves that began before its own.
+constexpr Duration concurrent_leave_time = std::chrono::milliseconds(300);
 constexpr Duration contacts_refresh_interval = std::chrono::seconds(30);
 // The first request is only the kind.
 constexpr std::array repeated_contacts_request{
@@ -231,6 +233,12 @@ bool Topology::has_lost_backbone() const {
   return !connected() || backbone_->mirror().living() <= siblings_.size();
 }
 
+bool Topology::lists_other_cell(MemberStatus status) const {
+  return backbone_ != nullptr &&
+         backbone_->mirror().any_of({.statuses = {status}},
+                                    [this](const auto& row) { return !can_bridge(row); });
+}
+
 std::vector<Endpoint> Topology::remote_members(Duration age_max) {
   std::vector<Endpoint> all;
   if (backbone_ == nullptr) return all;
@@ -305,15 +313,19 @@ void Topology::track_seed(const Endpoint& gossip, MemberStatus status, Seeds::St
   seeds_.set_state(gossip, member::is_live_status(status) ? Seeds::State::present : if_lost);
 }
 
+// A former bridge that has left its cell can still have a failed row, which peers would dial.
+void Topology::remove_if_left(std::string_view name) {
+  const auto former = connected() ? backbone_->mirror().find(name) : std::nullopt;
+  if (former && former->status == MemberStatus::failed && can_bridge(*former) &&
+      cell_.mirror().find(name).value_or(member::MemberView{}).status == MemberStatus::left)
+    backbone_->commands().send(commands::ForceLeave{.name = name}, {});
+}
+
 void Topology::on_member(const events::Member& event) {
   track_seed(event.endpoint, event.status, Seeds::State::lost_in_cell);
   if (event.name == cell_.name()) update_role_.after({});
-  // A bridge that has returned as an ordinary agent still has a failed row, which peers would dial.
-  if (event.change == MemberEventKind::leave && connected()) {
-    const auto former = backbone_->mirror().find(event.name);
-    if (former && former->status == MemberStatus::failed && can_bridge(*former))
-      backbone_->commands().send(commands::ForceLeave{.name = event.name}, {});
-  }
+  if (event.name == cell_.name() && event.status == MemberStatus::leaving) needed_at_ = now();
+  if (event.change == MemberEventKind::leave) remove_if_left(event.name);
   // Its last events need current contacts if the bridges leave too.
   if (event.name == cell_.name() && event.status != MemberStatus::alive && backbone_ == nullptr) {
     for (const auto& [hash, bridge] : bridges_) request_contacts(bridge);
@@ -362,6 +374,7 @@ void Topology::on_backbone_member(std::string_view name) {
   failed_at_.erase(hash_name(name));
   if (!row) return;
   if (row->status == MemberStatus::failed) failed_at_[hash_name(name)] = now();
+  remove_if_left(name);
   const auto contact = contact_of(*row);
   if (contact) track_seed(contact->gossip, row->status, Seeds::State::lost_on_backbone);
   // An agent that has left must not be drawn back in when it next runs.
@@ -379,6 +392,7 @@ void Topology::on_backbone_member(std::string_view name) {
     reached_at_ = std::min(reached_at_, now());  // the only member of a cell has no other peers
   } else if (contact && row->status == MemberStatus::alive) {
     siblings_[contact->name] = contact->gossip;
+    if (!cell_.stays()) update_role_.after({});  // see delays_leave()
   }
 }
 
@@ -567,6 +581,7 @@ void Topology::update_role() {
              (!alive || now() >= needed_at_ + handover_time)) {
     // The last events of an agent that leaves still need routes.
     if (!alive && is_joining() && backbone_->mirror().living() <= 1) return;
+    if (!alive && delays_leave()) return;
     link_ = Link::leaving;
     backbone_->leave([this](const events::Done&) { link_ = Link::left; });
   }
@@ -574,6 +589,27 @@ void Topology::update_role() {
   publish_tags();
   update_link();
   role_changes.notify();
+}
+
+// A cell whose bridges have all left the backbone has left the fleet. While it has other members, a
+// bridge therefore fails rather than leave before its successor has joined.
+bool Topology::delays_leave() {
+  if (!connected() ||
+      !cell_.mirror().any_of({.statuses = {MemberStatus::alive}}, [](const auto&) { return true; }))
+    return false;
+  if (now() < needed_at_ + concurrent_leave_time) {
+    update_role_.at(needed_at_ + concurrent_leave_time);
+    return true;
+  }
+  if (bridges_.empty()) {
+    cell_.context()
+        .log.refused("last bridge")
+        .warn(
+            "fleet: The last bridge leaves, so the cell's other members lose the fleet: cell={}; "
+            "start an agent in that cell, and join one of them",
+            options_.cell);
+  }
+  return awaits_successor();
 }
 
 bool Topology::awaits_successor() const {

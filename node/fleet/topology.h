@@ -98,6 +98,8 @@ class Topology final : member::Service {
   bool leads_minorities(const std::vector<Endpoint>& present) const;
   // Returns true if this member of the backbone knows other cells, and reaches none on it.
   bool has_lost_backbone() const;
+  // Returns true if the backbone runs, and has a member of another cell with this status.
+  bool lists_other_cell(MemberStatus status) const;
   // Returns the gossip addresses of the backbone's members in other cells that are alive, or have
   // failed within `age_max`.
   std::vector<Endpoint> remote_members(Duration age_max);
@@ -198,12 +200,14 @@ class Topology final : member::Service {
   bool merge_has_failed() const { return merge_ >= Merge::failed; }
   bool declines() const;  // the own row has bridge_never, or is missing
   bool awaits_successor() const;
+  bool delays_leave();
   Instant now() const { return cell_.context().host.now(); }
   void on_member(const events::Member& event) override;
   bool take(const events::User&) override { return false; }
   void on_keyring(const Keyring& keyring) override;
   std::optional<Rank> rank_of(const member::MemberView& row) const;  // nullopt: no candidate
   void rank_bridges();
+  void remove_if_left(std::string_view name);
   void on_backbone_member(std::string_view name);
   void track_seed(const Endpoint& gossip, MemberStatus status, Seeds::State if_lost);
   CellSummary summarize();

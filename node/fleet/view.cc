@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "node/fleet/request_server.h"
 #include "node/fleet/table_check.h"
 #include "node/incidents/path_gossip.h"
 #include "node/member/base/address_text.h"
@@ -21,6 +22,8 @@ constexpr std::size_t directories_max = 256, subscribers_max = 4096, duplicate_c
 constexpr Duration feed_probe_delay = std::chrono::milliseconds(300);
 // Before a warning. They take longer than a directory needs to load a million rows.
 constexpr std::uint32_t subscription_attempts = 32;
+// Longer than a bridge's ping by datagram and by stream.
+constexpr Duration inquiry_turn = std::chrono::seconds(3);
 // Longer than a call to a silent member.
 constexpr Duration duplicate_check_interval = std::chrono::seconds(10);
 // The members of a cell that has left, and those that a snapshot lacks, stay listed for this long.
@@ -142,6 +145,9 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   const auto list = [this](Bytes cell, const auto& reply) { serve_leaves(cell, *reply); };
   leaves_server_.emplace(channels,
                          CallServer::Options{.kind = ChannelKind::cell_leaves, .handler = list});
+  const auto name = [this](Bytes cell, const auto& reply) { serve_failures(cell, *reply); };
+  failures_server_.emplace(
+      channels, CallServer::Options{.kind = ChannelKind::confirmed_failures, .handler = name});
   backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
     if (backbone == nullptr) return;
     backbone_rows_ = backbone->mirror().changes().add(
@@ -460,6 +466,7 @@ void View::connect_feeds() {
       return connect_.after({});
     }
     if (feed.current) request_outdated_rows(feed);
+    remove_left_bridges(feed);
     const bool has_space_again = feed.refused && rows_->size() < topology_.options().rows_max;
     if (feed.channel && (has_space_again || std::ranges::count(servers, feed.server) == 0)) {
       if (!directory && servers.empty()) drain(feed);
@@ -469,6 +476,22 @@ void View::connect_feeds() {
     ++entry;
     if (feed.channel || servers.empty() || now < feed.retry_at) continue;
     if (loading++ < loading_feeds_max) connect(feed, servers[feed.failures % servers.size()]);
+  }
+}
+
+// A bridge that exits before its successor has joined fails on the backbone; see Topology.
+void View::remove_left_bridges(const Feed& feed) {
+  const auto has_left = [this](std::uint32_t index) {
+    return row_at(index).status == MemberStatus::left;
+  };
+  for (const auto& [name, bridge] : feed.bridges) {
+    const auto index = bridge.live ? std::nullopt : rows_->row_of(name);
+    if (index && has_left(*index) && topology_.connected() &&
+        !is_inherited(
+            topology_.backbone()->mirror().find(name).value_or(member::MemberView{}).versions) &&
+        (!feed.live_bridges().empty() ||
+         (feed.loaded && feed.weight == 0 && std::ranges::all_of(feed.rows, has_left))))
+      topology_.backbone()->commands().send(commands::ForceLeave{.name = name}, {});
   }
 }
 
@@ -543,6 +566,25 @@ void View::serve_leaves(Bytes cell, Reply& reply) {
     const member::MemberView row = row_at(index);
     if (row.status == MemberStatus::left && notices_->has(row.endpoint))
       reply.send(encode_fields(std::pair(std::string(row.name), row.endpoint)));
+  }
+  reply.finish();
+}
+
+// Sends the names of the cell's members whose failure a majority of the fleet has confirmed.
+void View::serve_failures(Bytes cell, Reply& reply) {
+  const auto feed = feeds_.find(as_text(cell));
+  const bool own = as_text(cell) == topology_.options().cell && !feeds_.empty();
+  if (!failures_->has_majority() || !(own || (feed != feeds_.end() && feed->second.current)))
+    return reply.finish("no failure is confirmed");
+  const auto send = [&](const member::MemberView& listed) {
+    const FeedRow row = exported(listed, true);
+    if (row.status == MemberStatus::failed && !row.retained) reply.send(row.name);
+    return false;
+  };
+  if (own) {
+    topology_.cell().mirror().any_of({.statuses = {MemberStatus::failed}}, send);
+  } else {
+    for (const std::uint32_t index : feed->second.rows) send(row_at(index));
   }
   reply.finish();
 }
@@ -852,24 +894,27 @@ bool View::awaits_member(Feed& feed, const FeedRow& row, std::optional<HeldRow> 
   }
   const bool has_channels = !source.cell_only && !is_serf_member(row);
   const std::string name(row.name);
-  feed.held[name] = {encode_row(row),
-                     earlier && earlier->inquiry
-                         ? std::move(earlier->inquiry)
-                         : inquire(feed, name, has_channels ? row.endpoint : feed.server,
-                                   context_.host.now() + LeaveNotices::inquiry_time)};
+  feed.held[name] = {
+      encode_row(row),
+      earlier && earlier->inquiry
+          ? std::move(earlier->inquiry)
+          : inquire(feed, name, {has_channels ? row.endpoint : feed.server, feed.server},
+                    context_.host.now() + LeaveNotices::inquiry_time)};
   return true;
 }
 
-// A call that ends early, as with its bridge, is no evidence of a return.
-std::unique_ptr<Call> View::inquire(Feed& feed, const std::string& name, const Endpoint& server,
-                                    Instant until) {
+// A call that ends early, as with its bridge, is no evidence of a return. The member and its bridge
+// take turns, because only the bridge reaches a member without UDP.
+std::unique_ptr<Call> View::inquire(Feed& feed, const std::string& name,
+                                    std::array<Endpoint, 2> servers, Instant until) {
   const auto end = [=, this, &feed](std::string_view error) {
     if (error.empty() || context_.host.now() >= until) return release_held_row(name);
-    feed.held.at(name).inquiry = inquire(feed, name, server, until);
+    feed.held.at(name).inquiry = inquire(feed, name, {servers[1], servers[0]}, until);
   };
-  const Duration left = until - context_.host.now();
+  const Duration left = std::min(until - context_.host.now(),
+                                 servers[0] == servers[1] ? Duration::max() : inquiry_turn);
   return std::make_unique<Call>(channels_, Call::Options{.kind = ChannelKind::staying,
-                                                         .servers = {server},
+                                                         .servers = {servers[0]},
                                                          .request = name,
                                                          .accept_timeout = left,
                                                          .response_timeout = left,
@@ -918,6 +963,7 @@ void View::apply(Source source, member::MemberView row) {
   const auto rival = member::is_live_status(row.status) ? hidden_.end() : hidden_.find(row.name);
   if (rival == hidden_.end()) return store(source, row, index);
   const HiddenRow hidden = hidden_.extract(rival).mapped();
+  end_failure(source, row);
   if (const auto decoded = read_message<FeedRow>(as_bytes(hidden.row)))
     return store(hidden.source, *decoded, index);
   store(source, row, index);
@@ -930,14 +976,31 @@ void View::apply_competing(Source source, const member::MemberView& row, std::ui
       first, last, [&](const auto& entry) { return entry.second.source.feed == source.feed; });
   const bool was_hidden = earlier != last;
   if (was_hidden) hidden_.erase(earlier);
-  if (!member::is_live_status(row.status)) return;
   const member::MemberView listed = *rows_->find(row.name);
+  if (listed.status == MemberStatus::alive) end_failure(source, row);
+  if (row.status == MemberStatus::alive) end_failure(sources_[index], listed);
+  if (!member::is_live_status(row.status)) return;
   const bool stays = was_hidden || is_duplicate(listed, row);
   if (member::is_live_status(listed.status) && hidden_.size() < topology_.options().rows_max)
     hidden_.emplace(row.name,
                     HiddenRow{stays ? source : sources_[index], encode_row(stays ? row : listed)});
   if (!stays) return store(source, row, index);
   check_duplicate(listed, row);
+}
+
+// That cell would otherwise report the member as down until it reaps the row.
+void View::end_failure(const Source& former, const member::MemberView& row) {
+  if (row.status != MemberStatus::failed || !topology_.options().directory) return;
+  if (former.feed == nullptr)
+    return void(context_.commands.send(commands::ForceLeave{.name = row.name}, {}));
+  if (!former.feed->channel || duplicate_checks_.size() >= duplicate_checks_max) return;
+  recheck_.after(duplicate_check_interval);
+  duplicate_checks_.emplace_back(
+      channels_, Call::Options{.kind = ChannelKind::force_leave,
+                               .servers = {former.feed->server},
+                               .request = encode_fields(
+                                   CellForceLeave{.name = std::string(row.name), .moved = true}),
+                               .on_end = [](std::string_view) {}});
 }
 
 void View::check_duplicate(const member::MemberView& listed, const member::MemberView& rival) {

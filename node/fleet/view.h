@@ -162,9 +162,11 @@ class View {
   void update_status();
   FeedRow exported(const member::MemberView& row, bool merged) const;
   member::MemberView row_at(std::uint32_t index) const;
+  void remove_left_bridges(const Feed& feed);
   void call_roll(Feed& feed);
   void copy_rows(Feed& feed);
   void serve_leaves(Bytes cell, Reply& reply);
+  void serve_failures(Bytes cell, Reply& reply);
   void serve_rows(Bytes cell, Reply& reply);
   std::size_t missing_members(const Feed& feed) const;
   void judge_missing(const MissingRow& row, const FeedServer::Respond& respond);
@@ -188,11 +190,13 @@ class View {
   // failed. The row is then held until the member responds, for at most LeaveNotices::inquiry_time.
   // `earlier` is the held row that it replaces.
   bool awaits_member(Feed& feed, const FeedRow& row, std::optional<HeldRow> earlier);
-  std::unique_ptr<Call> inquire(Feed& feed, const std::string& name, const Endpoint& server,
-                                Instant until);
+  std::unique_ptr<Call> inquire(Feed& feed, const std::string& name,
+                                std::array<Endpoint, 2> servers, Instant until);
   void release_held_row(const std::string& name);
   bool is_leaving(const member::MemberView& row) const;
   void depart(std::uint32_t index, RowKind kind = RowKind::unknown);
+  // On a directory, turns the failure of a member that is alive in another cell into a leave.
+  void end_failure(const Source& former, const member::MemberView& row);
   void check_duplicate(const member::MemberView& listed, const member::MemberView& rival);
   void check_duplicates();
   // Exchanges the row at `loser` with the hidden row of its rival.
@@ -233,7 +237,7 @@ class View {
   // A call lists cells. It succeeds if a majority has confirmed the loss of each.
   std::optional<CallServer> loss_server_;
   // A call names a cell, and receives its rows. It fails if the directory has never loaded them.
-  std::optional<CallServer> rows_server_, leaves_server_;
+  std::optional<CallServer> rows_server_, leaves_server_, failures_server_;
   member::Timer connect_, apply_, probe_, recheck_;
   member::CallbackHandle cell_rows_, backbone_, backbone_rows_, confirmations_, yielded_;
 };

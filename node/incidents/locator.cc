@@ -196,7 +196,6 @@ void Locator::on_verdict(const events::Trace& trace) {
   on_response(trace.name);
 }
 
-// A silent peer has responded, or a majority or its own kernel has confirmed its failure.
 void Locator::on_response(std::string_view name) {
   if (silent_.empty() || silent_.erase(std::string(name)) == 0) return;
   no_majority_until_ = Instant::min();

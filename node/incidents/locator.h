@@ -35,6 +35,9 @@ class Locator final : member::Service {
   void share_cut_off(bool cut_off) {
     gossip_.report(member_.name(), cut_off ? PathState::unreachable : PathState::healthy, false);
   }
+  // Reports that a silent peer has responded, or that a majority or its own kernel has confirmed
+  // its failure.
+  void on_response(std::string_view name);
 
   // After each evaluation, reports the addresses of the members that share `true`.
   std::function<void(std::span<const Endpoint>)> on_cut_off = [](auto) {};
@@ -49,7 +52,6 @@ class Locator final : member::Service {
   void on_no_majority(std::string_view silent);
   void on_plain_probe(std::string_view name, bool acked);
   void on_verdict(const events::Trace& trace);
-  void on_response(std::string_view name);
   void schedule();
   void evaluate();
   void conclude(const Census& census);

@@ -208,6 +208,7 @@ void Member::keep_offering() {
       context_.fleet != nullptr ? context_.fleet->without_remote_ack() : Handover::no_peer;
   if (course_ == Course::leaves)
     standing_.ask_peers(has_reaped || remote == Handover::peers_failed ||
+                        (context_.fleet != nullptr && context_.fleet->has_lost_other_cells()) ||
                         (mirror_.size() <= cut_off_members_max && lists(MemberStatus::failed)));
   context_.commands.send(commands::OfferLogs{}, [this, remote](const events::Done& logs) {
     Handover result = logs.number > 0 ? without_ack() : Handover::acked;

@@ -36,6 +36,37 @@ TEST_F(IncidentExchangeTest, EveryMemberListsAFailedHostOnceUntilItReturns) {
   }
 }
 
+TEST_F(IncidentExchangeTest, SurvivorsOfACellAreNotIsolatedOnceTheFleetConfirmsTheFailures) {
+  for (const char* const layout : {"Aaaaabbb", "bbbbAaaa", "bbbbbaaA"}) {
+    for (std::size_t machine = 0; machine < size; ++machine) cut_power(machine);
+    subscribes = false;
+    ASSERT_TRUE(form(layout));
+    // The victims are in the cell of the last machine, which survives.
+    std::size_t victims = 0;
+    for (std::size_t machine = 6; victims < 2; --machine, ++victims) cut_power(machine);
+    run_for(2min);
+    for (const sim::NodeId node : world.running_nodes()) {
+      for (const std::string& title : open_at(index_of(node)))
+        EXPECT_TRUE(title.starts_with("host-down")) << layout << ": " << title;
+    }
+  }
+}
+
+TEST_F(IncidentExchangeTest, MemberThatReturnsInAnotherCellIsNotDown) {
+  ASSERT_TRUE(form("Aaaabbbb"));
+  for (const auto& [mover, downtime] : {std::pair(7, 60s), std::pair(3, 60s), std::pair(6, 0s)}) {
+    cut_power(mover);
+    run_for(downtime);
+    cells[mover] = cells[mover] == 'a' ? 'b' : 'a';
+    boot(mover);
+    run_for(1min);
+    for (std::size_t machine = 0; machine < size; ++machine) {
+      EXPECT_EQ(open_at(machine), Titles{}) << mover << " at " << machine;
+      EXPECT_EQ(status_at(machine, mover), MemberStatus::alive) << mover << " at " << machine;
+    }
+  }
+}
+
 TEST_F(IncidentExchangeTest, BothSidesNameACellThatIsCutOff) {
   ASSERT_TRUE(form("Aaabbbcc"));
   cut_off(6);
@@ -57,7 +88,10 @@ TEST(IncidentMessages, AreDocumented) {
 }
 
 TEST_F(IncidentExchangeTest, LossOfHalfACellIsListedInOtherCells) {
+  subscribes = false;
   ASSERT_TRUE(form("Aaabb"));
+  // The survivor remains isolated while no directory tells it of the fleet's verdict.
+  fleet_at(0).channels.listen(ChannelKind::confirmed_failures, [](const auto&) {});
   cut_power(4);
   run_for(2min);
   EXPECT_EQ(open_at(1), Titles{"cell-split b"});

@@ -41,6 +41,42 @@ TEST_F(WholeFleetTest, CrashDuringTheLeaveOfItsCellIsTheOnlyFailure) {
   }
 }
 
+TEST_F(WholeFleetTest, MembersThatOutliveTheirLastBridgesHaveNotLeft) {
+  serf_cell = 'b';
+  ASSERT_TRUE(form("Aaabb"));
+  world.start(sim::node_id(5), {.options = {.retry_join = {"n003"}}, .kv = false});
+  run_for(30s);
+  for (const std::size_t bridge : {3, 4})
+    begin_exit(bridge, node::Exit::leave, [](const Error&) {});
+  run_for(30s);
+  EXPECT_EQ(status_at(0, 3), MemberStatus::left);
+  EXPECT_EQ(status_at(0, 4), MemberStatus::left);
+  EXPECT_EQ(status_at(0, 5), MemberStatus::failed);
+  EXPECT_EQ(fleet_at(0).topology.cells().size(), 2u);  // so key changes do not ignore the cell
+}
+
+TEST_F(WholeFleetTest, CellStaysListedWhileAllOfItsBridgesLeave) {
+  for (const Duration pause : {0s, 3s}) {
+    for (std::size_t machine = 0; machine < 8; ++machine) cut_power(machine);
+    ASSERT_TRUE(form("Aabbbbbb"));
+    std::vector<sim::NodeId> successors;
+    for (std::size_t machine = 2; machine < 8; ++machine) {
+      if (fleet_at(machine).topology.backbone() != nullptr) {
+        begin_exit(machine, node::Exit::leave, [](const Error&) {});
+      } else {
+        world.pause(successors.emplace_back(sim::node_id(machine)));
+      }
+    }
+    world.at_instant(world.now() + pause, [&] {
+      for (const sim::NodeId successor : successors) world.resume(successor);
+    });
+    Topology& observer = fleet_at(0).topology;
+    EXPECT_FALSE(within(1min, [&] { return observer.cells().size() != 2; })) << pause / 1s;
+    EXPECT_FALSE(observer.backbone()->mirror().any_of({.statuses = {MemberStatus::failed}},
+                                                      [](const auto&) { return true; }));
+  }
+}
+
 TEST_F(WholeFleetTest, NoticeEndsWhenItsMemberJoinsAgain) {
   ASSERT_TRUE(form("Aabb"));
   ASSERT_EQ(exit(3).text, "");
@@ -175,16 +211,18 @@ TEST_F(FleetTest, InquiryAboutAnotherMemberNeedsOnlyOneProtocol) {
   }
 }
 
-TEST_F(FleetTest, InquiryAboutAnotherMemberOutlastsAFailedPing) {
+TEST_F(FleetTest, InquiryAboutAnotherMemberOutlastsAFailedPingAndASilentStream) {
   const Instant end = cluster.world().now() + 1s;
   cluster.world().links().add_rule(
-      1, {.action = [&](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
-        return index_of(from) == 30 && index_of(to) == 31 && cluster.world().now() < end
-                   ? sim::LinkAction::reject
+      1, {.action = [&](sim::NodeId from, sim::NodeId to, sim::LinkProtocol protocol) {
+        return index_of(from) == 30 && index_of(to) == 31 &&
+                       (cluster.world().now() < end || protocol == sim::LinkProtocol::tcp)
+                   ? sim::LinkAction::drop
                    : sim::LinkAction::pass;
       }});
   EXPECT_EQ(call(ChannelKind::staying, {address_of(30)}, layout.name_of(31)).error, "");
   EXPECT_GE(cluster.world().now(), end);
+  EXPECT_LT(cluster.world().now(), end + 2s);
 }
 
 }  // namespace

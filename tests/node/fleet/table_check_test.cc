@@ -98,6 +98,29 @@ TEST_F(WholeFleetTest, BridgeThatLagsRevivesNoMemberWithoutChannels) {
   }
 }
 
+TEST_F(WholeFleetTest, NewFeedRevivesAMemberThatHasReturnedWithoutUdp) {
+  ASSERT_TRUE(form("Aaabbbbb"));
+  std::size_t victim = 3;
+  while (fleet_at(victim).topology.bridge_rank()) ++victim;
+  bool cut_off = true;
+  world.links().add_rule(
+      100, {.action = [&](sim::NodeId from, sim::NodeId to, sim::LinkProtocol protocol) {
+        return (index_of(from) == victim || index_of(to) == victim) &&
+                       (cut_off || protocol == sim::LinkProtocol::udp)
+                   ? sim::LinkAction::drop
+                   : sim::LinkAction::pass;
+      }});
+  ASSERT_TRUE(within(1min, [&] { return status_at(0, victim) == MemberStatus::failed; }));
+  run_for(10s);
+  block([](std::size_t one, std::size_t other) { return one == 0 && other >= 1 && other < size; });
+  run_for(1s);
+  cut_off = false;
+  run_for(2min);
+  ASSERT_EQ(status_at(0, victim), MemberStatus::failed);
+  world.links().heal(rules);
+  EXPECT_TRUE(within(20s, [&] { return status_at(0, victim) == MemberStatus::alive; }));
+}
+
 TEST_F(WholeFleetTest, RestartedBridgesExportTheirWholeCell) {
   ASSERT_TRUE(form("Abbbbbbb"));
   std::set<std::size_t> bridges;
