@@ -172,9 +172,13 @@ void EventClients::expect_everywhere(std::size_t number) {
 void EventClients::expect_progress(std::size_t number) {
   const Sent& sent = sent_[number];
   const NodeId sender = sent.sender.node;
-  if (!sent.acknowledged || std::max(members_changed_, stall_reported_) >= sent.at ||
-      !site_.calm(sent.at, {Feature::udp_blocked, Feature::backbone_blocked}))
-    return;
+  // An agent that starts without the backbone has no routes, and does not become ready.
+  const bool routed = std::ranges::all_of(
+      world_.running_nodes(), [&](NodeId node) { return site_.run(node).ready <= sent.at; });
+  const bool calm =
+      site_.calm(sent.at, {Feature::udp_blocked}) ||
+      (routed && site_.calm(sent.at, {Feature::udp_blocked, Feature::backbone_blocked}));
+  if (!sent.acknowledged || std::max(members_changed_, stall_reported_) >= sent.at || !calm) return;
   for (auto& [node, stream] : streams_) {
     if (stream.received.contains(number) || stream.progress[sender_id(sender)] >= sent.at ||
         (site_.same_cell(sender, node) && !site_.lists_alive(sender, node)))
