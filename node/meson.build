@@ -107,6 +107,7 @@ fleet_sources = files(
   'fleet/events.cc',
   'fleet/feed_server.cc',
   'fleet/fleet_majority.cc',
+  'fleet/fleet_vote.cc',
   'fleet/incident_exchange.cc',
   'fleet/leave_notices.cc',
   'fleet/mailbox.cc',

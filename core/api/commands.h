@@ -151,6 +151,12 @@ struct Fail {
   std::string_view name;
   static constexpr auto views = std::tuple(&Fail::name);
 };
+// Declares `name` failed, because a majority outside this cluster cannot reach it either. Has no
+// effect unless this node observes the member, and its last quorum probe has found it unreachable.
+struct ConfirmFailure {
+  std::string_view name;
+  static constexpr auto views = std::tuple(&ConfirmFailure::name);
+};
 
 // Requests the statistics of the whole node. Completes with events::Stats.
 struct Stats {};
@@ -319,7 +325,7 @@ using Any = std::variant<Join, Announce, Leave, ForceLeave, SetMeta, UserEvent, 
                          Abandon, Fail, Stats, Coordinate, Explain, ChangeKeys, Query, Respond,
                          Acknowledge, EndQuery, TraceEvent, DirectMessage, FinishEvents,
                          SendMessage, Broadcast, SetLocalState, PingMember, SetLabel, OfferLogs,
-                         Establish, OfferQuery, SetCellBranch, SetTimeVoters>;
+                         Establish, OfferQuery, SetCellBranch, SetTimeVoters, ConfirmFailure>;
 
 }  // namespace commands
 

@@ -164,6 +164,8 @@ std::string_view to_text(TraceKind kind) {
       return "run-reverted";
     case TraceKind::backfill_incomplete:
       return "backfill-incomplete";
+    case TraceKind::quorum_short:
+      return "quorum-short";
     case TraceKind::path_narrow:
       return "path-narrow";
     case TraceKind::payload_dropped:

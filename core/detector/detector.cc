@@ -118,6 +118,10 @@ void Detector::ping(Instant now, std::uint64_t request_id, const commands::PingM
   ping_by_datagram(state_, now, request_id, command);
 }
 
+void Detector::confirm_failure(Instant now, NameHash member) {
+  apply_outside_verdict(state_, now, member);
+}
+
 void Detector::on_progress(Instant now, const ProgressReport& report) {
   apply_progress_report(state_, now, report);
 }

@@ -430,4 +430,17 @@ void apply_heartbeat_outcome(DetectorState& detector, Instant now, const QuorumO
   lose_successor(detector, now, *row);
 }
 
+void apply_outside_verdict(DetectorState& detector, Instant now, NameHash member) {
+  const MemberTable& members = detector.shard.members;
+  HeartbeatTarget* const row = detector.heartbeats.find(members, member);
+  if (row == nullptr || !row->time.is_enforced() || row->broken != PathState::unreachable ||
+      !is_exposed(members.state(row->slot)) ||
+      members.incarnation(row->slot) != row->probed_incarnation)
+    return;
+  // The outside majority counts as one more voter.
+  declare_target_dead(detector, now, *row,
+                      {.result = QuorumResult::gone,
+                       .tally = {.voters = row->voters + 1u, .replied = row->voters_replied + 1u}});
+}
+
 }  // namespace starling

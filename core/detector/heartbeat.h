@@ -45,5 +45,7 @@ void apply_liveness_closed(DetectorState& detector, Instant now,
 // Handles the outcome of a quorum probe that one of the functions above requested.
 void apply_heartbeat_outcome(DetectorState& detector, Instant now,
                              const detector_messages::QuorumOutcome& outcome);
+// Handles commands::ConfirmFailure.
+void apply_outside_verdict(DetectorState& detector, Instant now, NameHash member);
 
 }  // namespace starling

@@ -224,6 +224,17 @@ void open_round(DetectorState& detector, Instant now, QuorumProbe& probe,
   start_tcp_ping(detector, now, probe);
 }
 
+// The first wide round is the third. Two rounds remain before any result, in which the host can ask
+// voters outside the cluster; see commands::ConfirmFailure.
+void report_short_quorum(DetectorState& detector, Instant now, const QuorumProbe& probe,
+                         const QuorumTally& tally) {
+  if (probe.checks_exit() || probe.rounds != quorum_rounds_min - 2 || has_majority(tally)) return;
+  ShardState& shard = detector.shard;
+  shard.report.trace(now, TraceKind::quorum_short,
+                     {.name = target_name(detector, probe), .number = tally.replied},
+                     shard.counters);
+}
+
 void record_voter_reply(DetectorState& detector, Instant now, QuorumProbe& probe,
                         const QuorumSequence& sequence) {
   if (sequence.round >= probe.rounds + probe.round.open || !probe.asked.contains(sequence.voter))
@@ -360,6 +371,7 @@ void quorum_probe_due(DetectorState& detector, Instant now, std::uint32_t index)
       result =
           probe.rounds < quorum_rounds_max ? std::nullopt : std::optional(QuorumResult::deferred);
     if (result) return finish_probe(detector, now, probe, {.result = *result});
+    report_short_quorum(detector, now, probe, facts.tally);
     open_round(detector, now, probe, facts);
   }
   if (!send_quorum_round(detector, now, probe))

@@ -21,10 +21,8 @@ std::uint32_t entry_of(const DetectorState& detector, const QuorumProbe& probe) 
 // The target's ping. It is brief, because only the arrival of the ack matters.
 Ping target_ping(const DetectorState& detector, const QuorumProbe& probe) {
   const std::uint32_t index = entry_of(detector, probe);
-  const Bytes name = detector.quorum_probes.names.subspan(
-      index * detector.shard.options.capacity.name_bytes_max, probe.name_bytes);
   return {.sequence = QuorumSequence{index, probe.generation, QuorumSequence::target_round}.pack(),
-          .node = as_text(name),
+          .node = target_name(detector, probe),
           .source = {},
           .digest_summary = digest_summary_brief};
 }
@@ -116,6 +114,12 @@ std::optional<std::uint32_t> next_voter(const DetectorState& detector, Instant n
 }
 
 }  // namespace
+
+std::string_view target_name(const DetectorState& detector, const QuorumProbe& probe) {
+  return as_text(detector.quorum_probes.names.subspan(
+      entry_of(detector, probe) * detector.shard.options.capacity.name_bytes_max,
+      probe.name_bytes));
+}
 
 std::uint32_t quorum_rate_limit(const DetectorState& detector) {
   constexpr std::uint64_t per_member = 8, upper = 50'000;

@@ -34,6 +34,9 @@ struct QuorumSequence {
   }
 };
 
+// Returns the name of the probe's target. It is valid while the probe runs.
+std::string_view target_name(const DetectorState& detector, const QuorumProbe& probe);
+
 // Returns the node's limit on quorum probe datagrams per second. It grows with the number of hosted
 // and observed members.
 std::uint32_t quorum_rate_limit(const DetectorState& detector);

@@ -59,6 +59,10 @@ struct CommandVisitor {
   void operator()(const commands::Fail& command) {
     declare_failed(*components.membership, now, request_id, command);
   }
+  void operator()(const commands::ConfirmFailure& command) {
+    components.detector.confirm_failure(now, hash_name(command.name));
+    shard.report.done(now, request_id, CommandResult::ok);
+  }
   void operator()(const commands::Stats&) {
     request_node_stats(*components.stats, now, request_id);
   }

@@ -92,6 +92,7 @@ struct CommandOwner {
   ShardState& shard;
 
   ShardId operator()(const commands::ForceLeave& command) { return owner(command.name); }
+  ShardId operator()(const commands::ConfirmFailure& command) { return owner(command.name); }
   ShardId operator()(const commands::Explain& command) { return owner(command.name); }
   ShardId operator()(const commands::SendMessage& command) { return owner(command.to); }
   ShardId operator()(const commands::SetMeta& command) { return home_of(shard, command.name); }

@@ -52,6 +52,7 @@ enum class ChannelKind : std::uint32_t {
   cell_incidents = 29,
   cell_leaves = 30,
   confirmed_failures = 31,
+  fleet_vote = 32,
 };
 
 class Channels;

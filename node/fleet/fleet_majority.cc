@@ -58,16 +58,23 @@ FleetMajority::Verdict FleetMajority::verdict(std::string_view name) const {
   return found == failures_.end() ? Verdict::confirmed : found->second.verdict;
 }
 
+void FleetMajority::poll(Polled done) {
+  polls_.push_back(std::move(done));
+  check_.after({});
+}
+
 void FleetMajority::check() {
-  if (call_ || failures_.empty()) return;
+  if (call_ || (failures_.empty() && polls_.empty())) return;
   Voters voters = callbacks_.sample();
   const std::size_t others = voters.agents.size() + voters.unknown;
   const std::size_t majority = (others + voters.failed + 1) / 2;
   // If nearly all others respond, no further cell is cut off. The failed members may be most of a
   // fleet that has crashed, and their cells have judged them.
   const std::size_t enough = std::min(majority, others - others / 8);
-  const auto done = [=, this, began = host_.now()](const std::vector<Endpoint>& present) {
+  const auto done = [=, this, began = host_.now(),
+                     polls = std::exchange(polls_, {})](const std::vector<Endpoint>& present) {
     has_majority_ = !present.empty() && present.size() >= majority && !lacks_voters_;
+    for (const Polled& polled : polls) polled(has_majority_);
     finish(began, present.size() >= enough);
   };
   call_ = std::make_unique<RollCall>(
@@ -96,8 +103,9 @@ void FleetMajority::finish(Instant began, bool confirms) {
     lacks_voters_ |= verdict == Verdict::confirmed && !has_majority_;
     callbacks_.on_verdict(name, verdict);
   }
-  const bool continues = pending_ > 0 || verdicts.size() == verdict_changes_max;
-  if (!failures_.empty()) check_.after(continues ? Duration{} : majority_recheck_interval);
+  const bool continues = pending_ > 0 || verdicts.size() == verdict_changes_max || !polls_.empty();
+  if (continues || !failures_.empty())
+    check_.after(continues ? Duration{} : majority_recheck_interval);
 }
 
 }  // namespace starling::fleet

@@ -48,6 +48,9 @@ class FleetMajority final : member::Service {
   // Returns true if most voters, including the failed ones, responded to the last roll call. A
   // failure can also be confirmed without that, such as by its age.
   bool has_majority() const { return has_majority_; }
+  // Passes has_majority() to `done` after the next roll call. Concurrent requests share it.
+  using Polled = std::function<void(bool has_majority)>;
+  void poll(Polled done);
   // Returns the number of failures with Verdict::pending.
   std::size_t pending() const { return pending_; }
 
@@ -70,6 +73,7 @@ class FleetMajority final : member::Service {
   const Callbacks callbacks_;
   std::map<std::string, Failure, std::less<>> failures_;
   std::set<std::string, std::less<>> exited_;  // until the next event of each member
+  std::vector<Polled> polls_;                  // for the next roll call
   std::size_t pending_ = 0;
   bool has_majority_ = false;
   // Some failures have been confirmed without a majority. Until the others have ended too, the

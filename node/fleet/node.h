@@ -4,6 +4,7 @@
 
 #include "node/fleet/event_routes.h"
 #include "node/fleet/events.h"
+#include "node/fleet/fleet_vote.h"
 #include "node/fleet/missed_leaves.h"
 #include "node/fleet/name_conflicts.h"
 #include "node/fleet/placement.h"
@@ -40,6 +41,8 @@ class Node final : member::FleetLink {
   Events events{topology};
   CellList cells{topology, channels};
   Requests requests{topology, channels, cells, roll_calls, roster};
+  RequestServer request_server{topology, channels, majority, view};
+  FleetVote vote{topology, channels, roster, roll_calls, view};
 
  private:
   bool submit(const commands::UserEvent& event,
@@ -80,7 +83,6 @@ class Node final : member::FleetLink {
   NameConflicts name_conflicts_{topology, channels};
   MissedLeaves missed_leaves_{topology, channels, roster, roll_calls, view};
   TableCheck table_check_{topology, channels, roll_calls};
-  RequestServer request_server_{topology, channels, majority, view};
   VoterSample voter_sample_{topology};
   unsigned peers_chosen_ = 0;  // alternates between the backbone and the cell
 };

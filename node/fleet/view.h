@@ -53,6 +53,8 @@ class View {
   std::vector<std::string> unreachable_cells() const;
   // On a directory, returns the failed agents of a cell that has ignored its roll call.
   std::vector<std::string> failed_in_silent_cell(std::string_view cell) const;
+  // On a directory, calls FleetMajority::poll().
+  void poll_majority(FleetMajority::Polled done) { failures_->poll(std::move(done)); }
   // On a directory, marks or removes a member that no cell lists any longer. Otherwise returns
   // false.
   bool force_leave(std::string_view name, bool prune);

@@ -90,9 +90,10 @@ Locator::Locator(member::Member& member, List& list, Options options)
 TraceSet Locator::traces() {
   using enum TraceKind;
   TraceSet all = 0;
-  for (const TraceKind kind : {path_degraded, path_recovered, path_narrow, quorum_result,
-                               heartbeat_failed, suspect_timed_out, probe_failed, process_ended,
-                               heartbeat_resumed, dry_run_failure, host_failed, member_dead})
+  for (const TraceKind kind :
+       {path_degraded, path_recovered, path_narrow, quorum_result, quorum_short, heartbeat_failed,
+        suspect_timed_out, probe_failed, process_ended, heartbeat_resumed, dry_run_failure,
+        host_failed, member_dead})
     all |= trace_bit(kind);
   return all;
 }
@@ -170,6 +171,7 @@ void Locator::on_no_majority(std::string_view silent) {
   const auto row = member_.mirror().find(silent);
   if (!row || row->status != MemberStatus::alive || is_hosted(row->versions) || !member_.stays())
     return;
+  if (!isolated_ && is_supported(silent)) return;
   silent_.emplace(silent);
   no_majority_until_ = context_.host.now() + no_majority_lifetime;
   if (!std::exchange(isolated_, true))

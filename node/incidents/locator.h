@@ -41,6 +41,8 @@ class Locator final : member::Service {
 
   // After each evaluation, reports the addresses of the members that share `true`.
   std::function<void(std::span<const Endpoint>)> on_cut_off = [](auto) {};
+  // Returns true if a majority outside the cluster is on this member's side of a peer's silence.
+  std::function<bool(std::string_view silent)> is_supported = [](auto) { return false; };
 
  private:
   struct Census;

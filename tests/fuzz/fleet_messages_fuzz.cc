@@ -1,6 +1,7 @@
 // Fuzzes the decoders of the messages between cells.
 #include "node/fleet/cell_majority.h"
 #include "node/fleet/feed_server.h"
+#include "node/fleet/fleet_vote.h"
 #include "node/fleet/incident_exchange.h"
 #include "node/fleet/mailbox.h"
 #include "node/fleet/name_conflicts.h"
@@ -16,7 +17,8 @@ void check_fleet_messages(Bytes input) {
   check_round_trips<CellInfo, PlacementRequest, Placement, NameConflict, CellQuery, CellQueryResult,
                     CellKeyRequest, CellKeyResult, CellForceLeave, LocateRequest, MessagePart,
                     Contacts, RollCallPing, RollCallAck, FeedRow, MissingRow, BackboneState,
-                    IndirectRollCall, CellIncidents, incidents::Report, RelayedFrame>(input);
+                    IndirectRollCall, CellIncidents, incidents::Report, RelayedFrame, VoteRequest>(
+      input);
   (void)read_message<std::pair<std::string, Endpoint>>(input);  // a leave notice
   if (const auto row = read_message<FeedRow>(input)) {
     if (row->status != MemberStatus::none) member::decode_tags(row->tags);

@@ -9,6 +9,7 @@ node_tests = files(
   'fleet/events_test.cc',
   'fleet/feed_server_test.cc',
   'fleet/fleet_majority_test.cc',
+  'fleet/fleet_vote_test.cc',
   'fleet/incident_exchange_test.cc',
   'fleet/leave_notices_test.cc',
   'fleet/mailbox_test.cc',

@@ -164,6 +164,10 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
     case TraceKind::quorum_result:
       return {debug, format_text("memberlist: Quorum probe: responded={} member={} result={}",
                                  trace.number, trace.name, trace.text)};
+    case TraceKind::quorum_short:
+      return {debug,
+              format_text("memberlist: Quorum probe lacks a majority: responded={} member={}",
+                          trace.number, trace.name)};
     case TraceKind::heartbeat_failed:
       return {info,
               format_text(

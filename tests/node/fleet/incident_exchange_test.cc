@@ -91,7 +91,8 @@ TEST_F(IncidentExchangeTest, LossOfHalfACellIsListedInOtherCells) {
   subscribes = false;
   ASSERT_TRUE(form("Aaabb"));
   // The survivor remains isolated while no directory tells it of the fleet's verdict.
-  fleet_at(0).channels.listen(ChannelKind::confirmed_failures, [](const auto&) {});
+  for (const ChannelKind kind : {ChannelKind::confirmed_failures, ChannelKind::fleet_vote})
+    fleet_at(0).channels.listen(kind, [](const auto&) {});
   cut_power(4);
   run_for(2min);
   EXPECT_EQ(open_at(1), Titles{"cell-split b"});

@@ -1,6 +1,7 @@
 #include "node/fleet/messages.h"
 
 #include "node/fleet/cell_majority.h"
+#include "node/fleet/fleet_vote.h"
 #include "node/fleet/mailbox.h"
 #include "node/fleet/name_conflicts.h"
 #include "node/fleet/placement.h"
@@ -43,7 +44,7 @@ TEST(FleetMessages, MatchesItsSpecification) {
                                  FeedRow, MissingRow, CellInfo, CellSummary, PlacementRequest,
                                  Placement, NameConflict, BackboneState, CellQuery, CellQueryResult,
                                  CellKeyRequest, CellKeyResult, CellForceLeave, LocateRequest,
-                                 IndirectRollCall, MessagePart>()),
+                                 IndirectRollCall, VoteRequest, MessagePart>()),
       "");
 }
 

@@ -25,6 +25,7 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
                              .serf = cells[machine] == serf_cell},
         .kv = false};
     setup.options.zone = zones.substr(std::min(machine, zones.size()), 1);
+    setup.options.detect = detect;
     setup.options.reconnect_timeout = reconnect_timeout;
     if (subscribes && !setup.cell->directory) setup.cell->subscriptions = {"svc.web"};
     for (std::size_t seed = 0; seed < cells.size(); ++seed) {
@@ -80,7 +81,8 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
   }
 
   std::string cells;
-  std::string zones;  // a letter for each machine, or empty
+  std::string zones;   // a letter for each machine, or empty
+  std::string detect;  // of every machine
   bool subscribes = true;
   char serf_cell = 0;  // the letter of the cell without a label
   Duration reconnect_timeout = 24h;

@@ -1,0 +1,58 @@
+// FleetVote: lets the fleet vote on a silent member if its cell has no majority.
+//
+// If half of a cell fails at once, the survivors cannot tell that from their own isolation. An
+// observer therefore also asks a directory. The directory responds once a roll call has reached
+// most of the fleet, which shows that the observer is not isolated. It ends the call successfully
+// if the member has ignored a whole roll call that the observer has acked. The observer then
+// declares the member failed. Control thread only.
+#pragma once
+
+#include "node/fleet/view.h"
+
+namespace starling::fleet {
+
+struct VoteRequest {
+  std::string observer, member;
+
+  static constexpr const char* label = "vote_request";
+  static void fields(auto& self, auto&& field) {
+    field("observer", self.observer, field::Sized{.max = 1024});
+    field("member", self.member, field::Sized{.max = 1024});
+  }
+};
+
+class FleetVote final : member::Service {
+ public:
+  // The arguments must outlive this object.
+  FleetVote(Topology& topology, Channels& channels, const Roster& roster, RollCalls& roll_calls,
+            View& view);
+  ~FleetVote() override { topology_.cell().detach(*this); }
+
+  // Returns true if the fleet's majority is on this agent's side of the silence of `name`. After a
+  // quorum probe of that member, only a response to a later request counts.
+  bool supports(std::string_view name) const;
+
+ private:
+  struct Vote {
+    std::unique_ptr<Call> call;             // null once it has ended
+    Instant supported_at = Instant::min();  // the last response
+  };
+
+  void on_member(const events::Member& event) override;
+  void on_trace(const events::Trace& trace) override;
+  bool take(const events::User&) override { return false; }
+  void ask(const std::string& name);
+  void serve(Bytes message, const std::shared_ptr<Reply>& reply);
+  Instant now() const { return channels_.context().host.now(); }
+
+  Topology& topology_;
+  Channels& channels_;
+  const Roster& roster_;
+  RollCalls& roll_calls_;
+  View& view_;
+  std::map<std::string, Vote, std::less<>> votes_;  // by member
+  Instant refused_at_ = Instant::min();             // the end of the last failed call
+  CallServer server_;
+};
+
+}  // namespace starling::fleet

@@ -1,0 +1,68 @@
+#include "node/fleet/fleet_vote.h"
+
+#include "tests/node/fleet/whole_fleet.h"
+
+namespace starling::fleet {
+namespace {
+
+struct FleetVoteTest : WholeFleetTest {
+  bool form_with_fast_detection(std::string letters) {
+    for (std::size_t machine = 0; machine < size; ++machine) cut_power(machine);
+    detect = "1s";
+    return form(std::move(letters));
+  }
+  bool was_isolated(std::size_t machine) {
+    const incidents::Report& report = host(machine)->node.incident_list.report();
+    return std::ranges::count(report.open, "isolated", &incidents::Incident::kind) +
+               std::ranges::count(report.ended, "isolated", &incidents::Incident::kind) >
+           0;
+  }
+};
+
+TEST_F(FleetVoteTest, HalfOfACellFailsFastAndIsolatesNoSurvivor) {
+  const std::pair<const char*, std::vector<std::size_t>> cases[] = {
+      {"Aaaabbbb", {4, 5}}, {"Aaaabbbb", {6, 7}},    {"Aaaabbbb", {4, 5, 6}},
+      {"Aaaaaabb", {6}},    {"Aabbbbbb", {2, 4, 6}}, {"Aaaabbbb", {1, 2}}};
+  for (const auto& [layout, victims] : cases) {
+    SCOPED_TRACE(layout + testing::PrintToString(victims));
+    ASSERT_TRUE(form_with_fast_detection(layout));
+    for (const std::size_t victim : victims) cut_power(victim);
+    EXPECT_TRUE(within(3s, [&] {
+      return std::ranges::all_of(world.running_nodes(), [&](sim::NodeId node) {
+        return std::ranges::all_of(victims, [&](std::size_t victim) {
+          return status_at(index_of(node), victim) == MemberStatus::failed &&
+                 !retains(index_of(node), victim);
+        });
+      });
+    }));
+    run_for(1min);
+    for (const sim::NodeId node : world.running_nodes())
+      EXPECT_FALSE(was_isolated(index_of(node))) << index_of(node);
+  }
+}
+
+TEST_F(FleetVoteTest, MemberThatLosesOnlyItsCellIsIsolatedAndAccusesNoPeer) {
+  ASSERT_TRUE(form_with_fast_detection("Aaaabbbb"));
+  block([](std::size_t one, std::size_t other) { return one % size == 7 && other % size >= 4; });
+  EXPECT_TRUE(within(2s, [&] { return was_isolated(7); }));
+  run_for(2s);
+  for (const std::size_t peer : {4, 5, 6}) EXPECT_EQ(status_at(7, peer), MemberStatus::alive);
+}
+
+TEST_F(FleetVoteTest, DirectoryInTheMinorityDoesNotSupportItsSide) {
+  ASSERT_TRUE(form_with_fast_detection("Abbbbbbb"));
+  cut_off(3);
+  EXPECT_TRUE(within(2s, [&] { return was_isolated(1) && was_isolated(2); }));
+  run_for(2s);
+  for (std::size_t peer = 3; peer < size; ++peer)
+    EXPECT_EQ(status_at(1, peer), MemberStatus::alive);
+}
+
+TEST_F(FleetVoteTest, MemberWithoutAnyPeerIsIsolatedWithinTwoDetectionTimes) {
+  ASSERT_TRUE(form_with_fast_detection("Aaaabbbb"));
+  isolate(7);
+  EXPECT_TRUE(within(2s, [&] { return was_isolated(7); }));
+}
+
+}  // namespace
+}  // namespace starling::fleet
