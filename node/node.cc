@@ -401,6 +401,10 @@ void Node::on_member(const events::Member& event) {
     limit_check_.after(limit_check_interval);
 }
 
+void Node::on_gap(const events::Gap& gap) {
+  if (checkpoints_) checkpoints_->on_gap(gap);
+}
+
 void Node::on_trace(const events::Trace& trace) {
   if (trace.kind == TraceKind::clock_wrong)
     clock_error_ = trace.number == 0 ? "" : member::trace_line(trace, member_.name()).text;

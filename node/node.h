@@ -176,6 +176,7 @@ class Node final : private member::Service {
   using Search = member::ClusterSearch;
 
   void on_member(const events::Member& event) override;
+  void on_gap(const events::Gap& gap) override;
   void on_trace(const events::Trace& trace) override;
   bool take(const events::User&) override { return false; }
   void sample_engine();

@@ -18,6 +18,8 @@ using std::chrono::milliseconds;
 // "head:SENDER:RUN" has those of the reader's place while the checkpoint trails it.
 constexpr const char* timeline_key = "time:";
 constexpr const char* dropped_key = "dropped:";  // present once a place has been dropped
+// Has the hash of the member's name until the consumers have taken the gap of a move.
+constexpr const char* lost_key = "lost:";
 constexpr std::string_view place_prefix = "log:", head_prefix = "head:";
 // The timeline's first value, and the longest time that it represents: 139 years.
 constexpr std::uint64_t timeline_span_ms = std::uint64_t{1} << 42;
@@ -44,6 +46,10 @@ std::string head_key_of(const std::string& place_key) {
 // Has 32 bits of the name's hash, 31 of the label's, and one that marks a cell.
 std::uint64_t identity_of(std::string_view name, std::string_view label, bool in_cell) {
   return to_number(hash_name(name)) << 32 | to_number(hash_name(label)) >> 33 << 1 | in_cell;
+}
+
+std::string lost_value_of(std::string_view name) {
+  return std::to_string(to_number(hash_name(name)));
 }
 
 // The member that has written a checkpoint. A disk image may have been copied to another one. After
@@ -83,8 +89,11 @@ std::optional<SavedTimeline> saved_timeline(const Recovered& earlier, const Engi
 }  // namespace
 
 void resume_events(const Recovered& earlier, EngineOptions& options) {
-  if (const auto moved = saved_timeline(earlier, options, Author::self_before_move))
-    options.events.downtime_lost = moved->joined_ms != never_joined_ms;
+  const auto moved = saved_timeline(earlier, options, Author::self_before_move);
+  const auto lost = earlier.cursors.find(lost_key);
+  options.events.downtime_lost =
+      (moved && moved->joined_ms != never_joined_ms) ||
+      (lost != earlier.cursors.end() && lost->second == lost_value_of(options.name));
   const std::optional<SavedTimeline> timeline = saved_timeline(earlier, options);
   if (!timeline) return;
   const auto before_start = [&](std::uint64_t ms) {
@@ -149,7 +158,15 @@ Checkpoints::Checkpoints(member::Member& member, const Recovered& earlier, Snaps
   for (const auto& [key, value] : earlier.cursors) {
     if (key.contains(':') && !key.starts_with(signed_prefix)) obsolete[key];
   }
+  // It sorts before timeline_key, so a torn write keeps one of them.
+  if (member_.engine().options().events.downtime_lost)
+    obsolete[lost_key] = lost_value_of(member_.name());
   store(obsolete);
+}
+
+void Checkpoints::on_gap(const events::Gap& gap) {
+  if (gap.sender == events::Gap::any_sender && cursors().contains(lost_key))
+    moved_[lost_key].clear();
 }
 
 std::map<std::string, std::vector<std::uint64_t>> Checkpoints::saved(

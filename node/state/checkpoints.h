@@ -62,6 +62,8 @@ class Checkpoints {
   void on_member() {
     if (!has_had_peers_) advance_soon();
   }
+  // Call for each gap, before the consumers receive it.
+  void on_gap(const events::Gap& gap);
 
   // Returns when the earlier run joined, and when it wrote its last checkpoint, if this one
   // resumes.

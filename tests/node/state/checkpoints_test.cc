@@ -148,6 +148,26 @@ TEST(Checkpoints, DowntimeOfAMoveToAnotherCellIsAGap) {
   EXPECT_EQ(cluster.seen, (EventNames{"gap 1", "resumed"}));
 }
 
+TEST(Checkpoints, GapOfAMoveIsRepeatedUntilAConsumerHasTakenIt) {
+  RestartedConsumer cluster;
+  const auto boot = [&](std::size_t machine, const char* cell) {
+    cluster.start(machine,
+                  {.options = {.retry_join = {"n000"}}, .cell = fleet::FleetOptions{.cell = cell}});
+  };
+  for (const std::size_t machine : {0, 1, 2}) boot(machine, machine == 1 ? "b" : "a");
+  cluster.run_for(30s);
+  cluster.exit(2);
+  boot(2, "b");
+  cluster.host(2)->node.checkpoints()->watch(Checkpoints::Stage::consumers, {[&cluster] {
+                                               return Checkpoints::Progress{cluster.seen.size(), 0};
+                                             }});
+  for (const std::size_t gaps : {1, 2, 2}) {
+    cluster.run_for(30s);
+    EXPECT_EQ(cluster.seen, EventNames(gaps, "gap 1"));
+    boot(2, "b");
+  }
+}
+
 TEST(Checkpoints, MemberThatWasAlwaysAloneDoesNotReceiveThePastOfItsFirstCluster) {
   RestartedConsumer cluster;
   cluster.start(0);
