@@ -54,6 +54,7 @@ class Cell final : private Fleet {
   }
   member::Handover finish(member::Handover cell) override;
   bool announce_leave() override;
+  bool is_collecting() const override { return fleet.request_server.is_collecting(); }
 
   // Receives the answer of a placement request, and whether a seed has responded.
   using Placed = std::function<void(const std::expected<fleet::Placement, std::string>&,

@@ -317,6 +317,7 @@ void Node::leave(Patience patience, Done done) {
   awaiting_stop_.push_back(report);
   if (is_leaving()) return;
   phase_ = Phase::draining;
+  collects_until_ = context_.host.now() + patience.collect_max;
   member_.begin_departure(member::Member::Course::leaves);
   leave_result_ = {ErrorCode::timeout, "this member stopped before its leave was broadcast"};
   if (snapshot_) snapshot_->leave();
@@ -334,14 +335,27 @@ void Node::stop(Duration drain_max, Done done) {
   awaiting_stop_.push_back(std::move(done));
   if (std::exchange(phase_, Phase::stopping) == Phase::stopping) return;
   member_.begin_departure(member::Member::Course::stops);
-  drain(context_.host.now() + drain_max, [this](const char* obstacle) {
-    // The engine has a time limit of its own, unless a shard hangs.
-    stop_timeout_.after(4 * options_.broadcast_timeout + std::chrono::seconds(1));
-    member_.finish_events([this, obstacle](member::Handover cell) {
-      // The engine's completion overtakes its last events, which the checkpoint needs.
-      context_.timers.after(
-          {}, [=, this] { end(obstacle, fleet_ != nullptr ? fleet_->finish(cell) : cell); });
-    });
+  collects_until_ = std::min(collects_until_, context_.host.now() + default_collect_max);
+  drain(context_.host.now() + drain_max, [this](const char* obstacle) { finish_events(obstacle); });
+}
+
+void Node::finish_events(const char* obstacle) {
+  if (fleet_ != nullptr && fleet_->is_collecting()) {
+    if (context_.host.now() < collects_until_) {
+      context_.timers.after(drain_check_interval, [=, this] { finish_events(obstacle); });
+      return;
+    }
+    context_.log.refused("limit:departure_time")
+        .warn(
+            "fleet: Exiting during a request of another cell, which reports this cell as "
+            "incomplete");
+  }
+  // The engine has a time limit of its own, unless a shard hangs.
+  stop_timeout_.after(4 * options_.broadcast_timeout + std::chrono::seconds(1));
+  member_.finish_events([this, obstacle](member::Handover cell) {
+    // The engine's completion overtakes its last events, which the checkpoint needs.
+    context_.timers.after(
+        {}, [=, this] { end(obstacle, fleet_ != nullptr ? fleet_->finish(cell) : cell); });
   });
 }
 

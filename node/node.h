@@ -68,6 +68,8 @@ class Fleet {
   // Called repeatedly before a leave is broadcast. Returns true once the directories have been
   // notified, or have failed to respond.
   virtual bool announce_leave() = 0;
+  // Returns true while the node collects its cell's replies for a member of another cell.
+  virtual bool is_collecting() const = 0;
 };
 
 class Node final : private member::Service {
@@ -95,6 +97,9 @@ class Node final : private member::Service {
   void set_fleet(Fleet& fleet) { fleet_ = &fleet; }
   // Starts the joins. Of `joins`, it uses the callbacks, `is_own` and `retries_max`. Call once.
   void start(member::JoinLoop::Options joins = {});
+  // A bridge that departs waits this long for the queries of other cells that it has accepted. It
+  // exceeds the default timeout of a query in a cell of up to 9,999 members.
+  static constexpr Duration default_collect_max = std::chrono::seconds(13);
   // Refuses further operations, waits at most `drain_max` for the accepted ones, and then until a
   // peer has acknowledged the events and KV writes of this node. Fails with ErrorCode::timeout if
   // the cluster may lack some, and with ErrorCode::not_saved if no staying peer has the store and
@@ -104,6 +109,7 @@ class Node final : private member::Service {
   // `leave_after`, and then stops. Reports the first error of both. Further calls share the result.
   struct Patience {
     Duration leave_after, drain_max;
+    Duration collect_max = default_collect_max;  // counts from the call
   };
   void leave(Patience patience, Done done);
   // Delivers no further event of a sender log, and passes the events that wait for their order to
@@ -193,6 +199,7 @@ class Node final : private member::Service {
   bool is_first_member() const;
   // `obstacle` is why operations are still pending, or nullptr.
   void drain(Instant until, std::function<void(const char* obstacle)> then);
+  void finish_events(const char* obstacle);
   void end(const char* obstacle, member::Handover handover);
 
   member::Member& member_;
@@ -209,6 +216,7 @@ class Node final : private member::Service {
   Search search_ = Search::founded;
   std::optional<Error> leave_result_;  // from the call of leave() on
   Error stop_result_;
+  Instant collects_until_ = Instant::max();  // see default_collect_max
   std::vector<Done> awaiting_stop_;
   TableLimit table_limit_;
   Absences absences_;

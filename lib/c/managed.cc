@@ -290,7 +290,8 @@ int ManagedNode::leave_within(Duration timeout) {
   unread_since_ = {};  // the application reads no more events
   resumes_from_peers_ = storage_ && members().mirror().living() > 1;
   work_.ring();
-  inner().leave({timeout / 2, drain_max}, [this](const Error& error) { leave_result_ = error; });
+  inner().leave({timeout / 2, drain_max, timeout / 2},
+                [this](const Error& error) { leave_result_ = error; });
   polled_.wait_for(guard, timeout, [this] { return leave_result_ || stopped_; });
   if (stopped_) return STARLING_OK;
   if (leave_result_) return leave_result_->empty() ? STARLING_OK : fail(*leave_result_);

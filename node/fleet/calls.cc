@@ -31,7 +31,7 @@ void Call::attempt() {
   if (options_.servers.empty()) return end("none is alive");
   if (channels_.context().host.now() >= deadline_) {
     server_ = failed_server_;
-    return end(server_ ? std::string(failure_) : refused_ ? "not ready, or busy" : "no response");
+    return end(std::string(server_ ? failure_ : refused_ ? refusal : "no response"));
   }
   attempt_.after(attempt_interval);
   const std::size_t server = attempts_++ % options_.servers.size();
@@ -106,7 +106,7 @@ CallServer::CallServer(Channels& channels, Options options)
 }
 
 void CallServer::accept(const std::shared_ptr<Channel>& channel) {
-  if (!options_.available()) return;
+  if (!options_.available() || !options_.accepts()) return;
   const Instant now = channels_.context().host.now();
   if (replies_.size() >= options_.calls_max) {
     channels_.context().log.refused("limit:fleet_calls").warn("fleet: Too many calls");

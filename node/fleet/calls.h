@@ -16,6 +16,8 @@ class Call {
  public:
   static constexpr Duration attempt_interval = std::chrono::milliseconds(200);
   static constexpr std::size_t message_bytes_max = Channel::message_bytes_max - 1;
+  // The error of a call that a server has refused and none has accepted. It has had no effect.
+  static constexpr std::string_view refusal = "not ready, or busy";
 
   struct Options {
     ChannelKind kind{};
@@ -92,6 +94,8 @@ class CallServer {
     ChannelKind kind{};
     std::size_t calls_max = 1024;  // further clients retry, or use another server
     std::function<bool()> available = [] { return true; };
+    // Like `available`, but a call that has been accepted continues.
+    std::function<bool()> accepts = [] { return true; };
     // A handler that responds later keeps a weak pointer to the reply.
     std::function<void(Bytes request, const std::shared_ptr<Reply>& reply)> handler;
   };
@@ -102,6 +106,9 @@ class CallServer {
   }
   CallServer(const CallServer&) = delete;
   CallServer& operator=(const CallServer&) = delete;
+
+  // Returns true until the clients of all accepted calls have closed them.
+  bool has_calls() const { return !replies_.empty(); }
 
  private:
   void accept(const std::shared_ptr<Channel>& channel);

@@ -106,6 +106,7 @@ CallServer::Options RequestServer::options_for(ChannelKind kind) {
                 return topology_.has_cell_table() && !majority_.yields() &&
                        (kind != ChannelKind::force_leave || topology_.connected());
               },
+          .accepts = [this, kind] { return topology_.cell().stays() || !collects_replies(kind); },
           .handler =
               [this](Bytes message, const std::shared_ptr<Reply>& reply) {
                 auto request = read_message<Request>(message);

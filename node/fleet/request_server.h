@@ -96,6 +96,11 @@ struct LocateRequest {
   }
 };
 
+// Returns true for the calls that last until the members of a cell have replied.
+constexpr bool collects_replies(ChannelKind kind) {
+  return kind == ChannelKind::query || kind == ChannelKind::keys;
+}
+
 // Executes `request` in the cell of `member`.
 void request_keys(member::Member& member, const CellKeyRequest& request,
                   member::KeyManager::Done done);
@@ -106,6 +111,10 @@ class RequestServer {
 
   // The arguments must outlive the server.
   RequestServer(Topology& topology, Channels& channels, const CellMajority& majority, View& view);
+
+  // Returns true while a caller awaits the results of a query or key request. The members send them
+  // to this agent, so they are lost if it exits. Once it departs, it accepts no further ones.
+  bool is_collecting() const { return queries_.has_calls() || keys_.has_calls(); }
 
  private:
   template <class Request>

@@ -56,8 +56,14 @@ void Requests::call(Id id, const CellInfo& cell, std::string request) {
   FanOut& fan_out = open_.at(id);
   if (cell.bridges.empty()) return call_without_bridges(id, cell, std::move(request));
   ++fan_out.pending;
-  const auto end = [this, id, &fan_out, name = cell.name](std::string_view error) {
-    if (!error.empty()) fan_out.on_failure(name, error);
+  const auto end = [this, id, &fan_out, name = cell.name, request](std::string_view error) {
+    // The bridges may all have departed since they were listed.
+    if (error == Call::refusal && collects_replies(fan_out.kind) &&
+        fan_out.refused.insert(name).second) {
+      call_again(id, name, request, std::string(error));
+    } else if (!error.empty()) {
+      fan_out.on_failure(name, error);
+    }
     finish_step(id);
   };
   fan_out.calls.emplace_back(
@@ -278,6 +284,7 @@ void Requests::request_remote_keys(const CellKeyRequest& request,
                                    const std::string& local_error, member::KeyManager::Done done) {
   const auto total = std::make_shared<member::KeyOutcome>(std::move(local));
   const auto failed_cells = std::make_shared<std::size_t>();
+  // In a large fleet, some bridge fails during most requests. A key request can be repeated safely.
   const auto may_retry = std::make_shared<std::set<std::string>>();
   for (const CellInfo& cell : cells) {
     if (!cell.bridges.empty()) may_retry->insert(cell.name);
@@ -307,15 +314,18 @@ void Requests::request_remote_keys(const CellKeyRequest& request,
   finish_step(id);
 }
 
-// In a large fleet, some bridge fails during most requests. A key request can be repeated safely.
+// Calls the cell's present bridges. A cell that has left the fleet meanwhile does not count.
 void Requests::call_again(Id id, const std::string& cell, const std::string& request,
                           const std::string& error) {
   ++open_.at(id).pending;
   cells_.fetch([=, this](const CellList::Result& cells) {
-    const auto all =
-        cells && has_bridged_majority(*cells) ? std::span(*cells) : std::span<const CellInfo>();
-    const auto found = std::ranges::find(all, cell, &CellInfo::name);
-    found != all.end() ? call(id, *found, request) : open_.at(id).on_failure(cell, error);
+    if (!open_.contains(id)) return;
+    if (!cells || !has_bridged_majority(*cells)) {
+      open_.at(id).on_failure(cell, error);
+    } else if (const auto found = std::ranges::find(*cells, cell, &CellInfo::name);
+               found != cells->end()) {
+      call(id, *found, request);
+    }
     finish_step(id);
   });
 }

@@ -49,7 +49,8 @@ class Requests {
     std::function<void()> on_done;
     std::list<Call> calls = {};
     std::list<RollCall> roll_calls = {};
-    std::size_t pending = 1;  // the calls, and the caller's own steps
+    std::set<std::string> refused = {};  // the cells that have had their second call
+    std::size_t pending = 1;             // the calls, and the caller's own steps
     member::QueryTicket local_query = 0;
     Duration timeout = std::chrono::minutes(1);  // see Call::Options::response_timeout
   };

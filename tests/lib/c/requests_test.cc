@@ -40,6 +40,7 @@ struct FleetThatCountsAcks final : node::Fleet {
   node::ViewStatus view() override { return {}; }
   bool removes_locally(std::string_view) override { return true; }
   bool announce_leave() override { return true; }
+  bool is_collecting() const override { return false; }
   void force_leave(const std::string&, bool, node::Done) override {}
   void fetch_incidents(node::ReportDone) override {}
   void forget_query(member::QueryTicket) override {}

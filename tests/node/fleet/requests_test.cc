@@ -3,6 +3,7 @@
 #include <ranges>
 
 #include "tests/node/fleet/fixture.h"
+#include "tests/node/fleet/whole_fleet.h"
 
 namespace starling::fleet {
 namespace {
@@ -228,6 +229,82 @@ TEST_F(RequestsTest, AcksBeyondTheLimitAreCountedOrReportedPerCell) {
     EXPECT_EQ(incomplete.empty(), counts);
   }
   EXPECT_EQ(counted, (decltype(counted){{"cell-1", 8}, {"cell-2", 8}, {"cell-3", 8}}));
+}
+
+// Machine 1 asks, and the members of cell b that are not bridges respond late.
+struct DepartingBridgeTest : WholeFleetTest, private sim::Client {
+  DepartingBridgeTest() : Client(world) {}
+  void SetUp() override {
+    ASSERT_TRUE(form("Aabbbbbb"));
+    for (std::size_t machine = 2; machine < size; ++machine)
+      (fleet_at(machine).topology.bridge_rank() ? bridges : others).push_back(machine);
+  }
+  void on_event(sim::NodeId node, const Event& event) override {
+    const auto* const query = event.as<events::Query>();
+    if (query == nullptr || std::ranges::count(others, index_of(node)) == 0) return;
+    world.host(node)->member().context().timers.after(delay, [=, this, number = query->number] {
+      world.host(node)->member().commands().send(commands::Respond{number, sim::name_of(node)}, {});
+    });
+  }
+  void ask(Duration timeout) {
+    host(1)->node.send_query(
+        {.name = "slow", .timeout = timeout}, node::Scope::fleet,
+        {.on_response = [this](std::string_view, std::string_view) { ++responses; },
+         .on_done = [this] { ++done; },
+         .on_incomplete = [this](std::string_view cell,
+                                 std::string_view why) { incomplete.append(cell).append(why); }},
+        [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  }
+  void depart(sim::Exit how) {
+    for (const std::size_t machine : bridges) {
+      begin_exit(machine, how, [this](const Error& error) {
+        EXPECT_EQ(error.text, "");
+        ++exited;
+      });
+    }
+  }
+
+  std::vector<std::size_t> bridges, others;
+  Duration delay = 8s;
+  int responses = 0, done = 0, exited = 0;
+  std::string incomplete;
+};
+
+TEST_F(DepartingBridgeTest, QueryCompletesAlthoughItsBridgeDeparts) {
+  for (const sim::Exit how : {sim::Exit::leave, sim::Exit::stop}) {
+    responses = done = exited = 0;
+    ask(10s);
+    run_for(100ms);
+    depart(how);
+    ASSERT_TRUE(within(11s, [&] { return done == 1 && exited == 3; }));
+    EXPECT_EQ(responses, 3);
+    EXPECT_EQ(incomplete, "");
+    for (const std::size_t machine : bridges) boot(machine);
+    run_for(1min);
+  }
+}
+
+TEST_F(DepartingBridgeTest, ContinualQueriesNeitherFailNorDelayTheLeave) {
+  delay = 1s;
+  int asked = 0;
+  for (; asked < 40; ++asked, run_for(150ms)) {
+    ask(2s);
+    if (asked == 5) depart(sim::Exit::leave);
+  }
+  EXPECT_EQ(exited, 3);
+  ASSERT_TRUE(within(10s, [&] { return done == asked; }));
+  EXPECT_EQ(responses, 3 * asked);
+  EXPECT_EQ(incomplete, "");
+}
+
+TEST_F(DepartingBridgeTest, LongQueryDelaysTheExitOnlyUpToTheLimit) {
+  others.pop_back();  // the query awaits its response
+  ask(1h);
+  run_for(100ms);
+  depart(sim::Exit::leave);
+  EXPECT_TRUE(within(node::Node::default_collect_max + 1s, [&] { return exited == 3; }));
+  ASSERT_TRUE(within(7s, [&] { return !incomplete.empty(); }));
+  EXPECT_EQ(responses, 2);
 }
 
 }  // namespace
