@@ -78,8 +78,9 @@ class Cell final : private Fleet {
   Node& node_;
   member::Context& context_ = node_.member().context();
   const IsOwn is_own_;
-  fleet::IncidentExchange incidents_{fleet.topology, fleet.channels,      fleet.roster,
-                                     fleet.view,     node_.incident_list, node_.locator};
+  fleet::IncidentExchange incidents_{fleet.topology,      fleet.channels, fleet.roster,
+                                     fleet.roll_calls,    fleet.vote,     fleet.view,
+                                     node_.incident_list, node_.locator};
   std::list<std::unique_ptr<fleet::Call>> placements_;
   std::optional<fleet::LeaveAnnouncement> leave_;
   std::list<fleet::RollCall> seed_roll_calls_;

@@ -98,7 +98,7 @@ class Node final : private member::Service {
   // Starts the joins. Of `joins`, it uses the callbacks, `is_own` and `retries_max`. Call once.
   void start(member::JoinLoop::Options joins = {});
   // A bridge that departs waits this long for the queries of other cells that it has accepted. It
-  // exceeds the default timeout of a query in a cell of up to 9,999 members.
+  // exceeds the default timeout of a query in a fleet.
   static constexpr Duration default_collect_max = std::chrono::seconds(13);
   // Refuses further operations, waits at most `drain_max` for the accepted ones, and then until a
   // peer has acknowledged the events and KV writes of this node. Fails with ErrorCode::timeout if

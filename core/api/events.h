@@ -116,7 +116,7 @@ enum class TraceKind : std::uint8_t {
   path_narrow,       // the path to `endpoint` carries fragments, but not whole packets
   run_reverted,      // `endpoint` knows a later state of this run; `number`: events sent again
   backfill_incomplete,  // the custodian at `endpoint` lacks `number` packets of a log
-  quorum_short,  // the running quorum probe of `name` lacks a majority; `number`: voters responding
+  quorum_short,         // a round of the quorum probe of `name` had no majority; `number`: its ns
 };
 // Returns the static, hyphenated name of `kind`.
 std::string_view to_text(TraceKind kind);

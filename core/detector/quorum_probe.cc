@@ -228,10 +228,11 @@ void open_round(DetectorState& detector, Instant now, QuorumProbe& probe,
 // voters outside the cluster; see commands::ConfirmFailure.
 void report_short_quorum(DetectorState& detector, Instant now, const QuorumProbe& probe,
                          const QuorumTally& tally) {
-  if (probe.checks_exit() || probe.rounds != quorum_rounds_min - 2 || has_majority(tally)) return;
+  if (probe.checks_exit() || probe.rounds < quorum_rounds_min - 2 || has_majority(tally)) return;
   ShardState& shard = detector.shard;
   shard.report.trace(now, TraceKind::quorum_short,
-                     {.name = target_name(detector, probe), .number = tally.replied},
+                     {.name = target_name(detector, probe),
+                      .number = static_cast<std::uint64_t>(probe.step.count())},
                      shard.counters);
 }
 

@@ -41,6 +41,8 @@ class CellService {
  public:
   virtual ~CellService() = default;
   virtual std::string name() const = 0;
+  // Returns true if the node lists this member in another cell.
+  virtual bool is_remote(std::string_view name) const = 0;
   // Returns STARLING_ENOTREADY if an event could not leave the cell.
   virtual int admit_event() const = 0;
   // Adds the cell's own tags to those of the application.

@@ -125,12 +125,14 @@ starling_request starling_explain(starling_node* node, const char* name) {
     const auto done = [node, id, subject = std::string(name)](const events::Done& answer) {
       if (answer.result != CommandResult::ok) return node->requests.complete(id, answer);
       const auto known = decode_explanation(answer.payload);
+      // The engine may still have the row of a member that has moved to another cell.
+      if (const auto row = node->members().listed().find(subject);
+          row && node->cell && node->cell->is_remote(subject)) {
+        Pairs pairs;
+        pairs.emplace_back("status", to_text(row->status));
+        return node->requests.complete(id, OwnedEvent{.pairs = std::move(pairs)});
+      }
       if (!known || !known->known) {
-        if (const auto row = node->members().listed().find(subject)) {  // it is in another cell
-          Pairs pairs;
-          pairs.emplace_back("status", to_text(row->status));
-          return node->requests.complete(id, OwnedEvent{.pairs = std::move(pairs)});
-        }
         return node->requests.complete(id,
                                        Error(ErrorCode::not_found, "no such member: " + subject));
       }

@@ -33,7 +33,7 @@ void Call::attempt() {
     server_ = failed_server_;
     return end(std::string(server_ ? failure_ : refused_ ? refusal : "no response"));
   }
-  attempt_.after(attempt_interval);
+  attempt_.after(options_.attempt_interval);
   const std::size_t server = attempts_++ % options_.servers.size();
   std::shared_ptr<Channel>& channel = open_[server];
   if (channel) return;

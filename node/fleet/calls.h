@@ -24,6 +24,7 @@ class Call {
     std::vector<Endpoint> servers;  // gossip addresses, in order of preference
     std::string request = {};
     bool failover = false;  // if a server returns only an error, the call tries the others
+    Duration attempt_interval = Call::attempt_interval;  // until it also tries the next server
     Duration accept_timeout = std::chrono::seconds(6);
     Duration response_timeout = std::chrono::minutes(1);  // between two responses
     std::size_t response_bytes_max = 1u << 20;

@@ -12,13 +12,13 @@ namespace {
 constexpr Duration support_lifetime = 3 * path_report_interval;
 // The pause after a failed call. It spares the directories during a partition.
 constexpr Duration vote_retry_delay = std::chrono::seconds(2);
+// The first directory may have failed with the cell, and a quorum probe does not wait.
+constexpr Duration vote_attempt_interval = std::chrono::milliseconds(20);
+constexpr Duration vote_timeout = 2 * RollCall::rounds * RollCall::fast_interval;
 constexpr std::size_t open_votes_max = 16;
-
-// The directory's end of one call.
-struct Ballot {
-  std::optional<RollCall> roll_call;
-  unsigned results_pending = 2;  // the majority and the roll call
-};
+// Each pass is a roll call of the fleet, and then one of the member. With a single one, an outage
+// of the directory could begin just after the majority has responded.
+constexpr unsigned vote_passes = 2;
 
 }  // namespace
 
@@ -41,11 +41,21 @@ bool FleetVote::supports(std::string_view name) const {
   const auto is_supported = [this](const auto& entry) {
     const Vote& vote = entry.second;
     return vote.supported_at > refused_at_ &&
-           (vote.call || now() < vote.supported_at + support_lifetime);
+           (vote.call || now() < vote.supported_at + vote.lifetime);
   };
-  // A probe that has no hope of a majority ends at once, and Serf members ignore roll calls.
+  // A probe that has no hope of a majority ends at once.
   const auto own = votes_.find(name);
   return own != votes_.end() ? is_supported(*own) : std::ranges::any_of(votes_, is_supported);
+}
+
+Call::Options FleetVote::majority_call() const {
+  return {.kind = ChannelKind::fleet_vote,
+          .servers = roster_.directories(),
+          .request = encode_fields(VoteRequest{}),
+          .attempt_interval = vote_attempt_interval,
+          .accept_timeout = vote_timeout,
+          .response_timeout = vote_timeout,
+          .on_end = {}};
 }
 
 void FleetVote::on_member(const events::Member& event) {
@@ -54,67 +64,70 @@ void FleetVote::on_member(const events::Member& event) {
 }
 
 void FleetVote::on_trace(const events::Trace& trace) {
-  if (trace.kind == TraceKind::quorum_short ||
-      (trace.kind == TraceKind::path_degraded && trace.text == to_text(PathState::unreachable)) ||
+  if (trace.kind == TraceKind::quorum_short)
+    return ask(std::string(trace.name), Duration(static_cast<std::int64_t>(trace.number)));
+  if ((trace.kind == TraceKind::path_degraded && trace.text == to_text(PathState::unreachable)) ||
       (trace.kind == TraceKind::quorum_result && trace.text == to_text(QuorumResult::no_majority)))
-    ask(std::string(trace.name));
+    ask(std::string(trace.name), {});
 }
 
-void FleetVote::ask(const std::string& name) {
+void FleetVote::ask(const std::string& name, Duration round) {
   std::erase_if(votes_, [this](const auto& entry) {
-    return !entry.second.call && now() >= entry.second.supported_at + support_lifetime;
+    return !entry.second.call && now() >= entry.second.supported_at + entry.second.lifetime;
   });
   const auto row = topology_.cell().mirror().find(name);
-  if (!row || row->status != MemberStatus::alive || !topology_.can_bridge(*row) ||
-      incidents::is_hosted(row->versions) || !topology_.knows_other_cells() ||
-      now() < refused_at_ + vote_retry_delay ||
+  if (!row || row->status != MemberStatus::alive || incidents::is_hosted(row->versions) ||
+      !topology_.knows_other_cells() || now() < refused_at_ + vote_retry_delay ||
       std::ranges::count_if(
           votes_, [](const auto& entry) { return entry.second.call != nullptr; }) == open_votes_max)
     return;
   Vote& vote = votes_[name];
+  vote.lifetime = support_lifetime + round;
   if (vote.call) return;
-  const auto end = [this, name, &vote](std::string_view error) {
+  // Serf members ignore roll calls. They have no bridge, so their side cannot replace this one.
+  const bool judges = topology_.can_bridge(*row);
+  Call::Options options = majority_call();
+  if (judges) options.request = encode_fields(VoteRequest{topology_.cell().name(), name});
+  options.on_response = [this, &vote](Bytes) { vote.supported_at = now(); };
+  options.on_end = [this, name, judges, &vote](std::string_view error) {
     const auto ended = std::move(vote.call);
     if (!error.empty()) return void(refused_at_ = now());
     vote.supported_at = now();
-    topology_.cell().commands().send(commands::ConfirmFailure{.name = name}, {});
+    if (judges) topology_.cell().commands().send(commands::ConfirmFailure{.name = name}, {});
   };
-  const Duration roll_call_time = RollCall::rounds * RollCall::interval_for(row->tags);
-  vote.call = std::make_unique<Call>(
-      channels_, Call::Options{.kind = ChannelKind::fleet_vote,
-                               .servers = roster_.directories(),
-                               .request = encode_fields(VoteRequest{topology_.cell().name(), name}),
-                               .accept_timeout = vote_retry_delay,
-                               .response_timeout = roll_call_time + vote_retry_delay,
-                               .on_response = [this, &vote](Bytes) { vote.supported_at = now(); },
-                               .on_end = end});
+  vote.call = std::make_unique<Call>(channels_, std::move(options));
 }
 
 void FleetVote::serve(Bytes message, const std::shared_ptr<Reply>& reply) {
   const auto request = read_message<VoteRequest>(message);
   if (!request) return reply->finish("invalid request");
+  if (request->member.empty()) return start_pass(reply, {});
   const auto observer = view_.members().find(request->observer);
   const auto member = view_.members().find(request->member);
   if (!observer || !member) return reply->finish("unknown member");
-  const auto ballot = std::make_shared<Ballot>();
-  reply->state = ballot;
-  // The client closes the channel at the first error.
-  const auto report = [weak = std::weak_ptr(reply), &ballot = *ballot](std::string_view error) {
-    const auto open = weak.lock();
-    if (open && (!error.empty() || --ballot.results_pending == 0)) open->finish(error);
-  };
-  const auto judge = [report, at = observer->endpoint](const std::vector<Endpoint>& present) {
-    report(present == std::vector{at} ? "" : "the member responds, or its observer does not");
-  };
-  ballot->roll_call.emplace(roll_calls_,
-                            RollCall::Options{.cell = {},
-                                              .agents = {member->endpoint, observer->endpoint},
-                                              .enough = 2,
-                                              .interval = RollCall::interval_for(member->tags),
-                                              .done = judge});
-  view_.poll_majority([report, weak = std::weak_ptr(reply)](bool reached) {
-    if (const auto open = weak.lock(); open && reached) open->send({});
-    report(reached ? "" : "no majority of the fleet responds");
+  start_pass(reply, {member->endpoint, observer->endpoint});
+}
+
+// The roll calls need not outlast a pause of the member, because the observer's quorum probe does.
+void FleetVote::start_pass(const std::weak_ptr<Reply>& call, Ballot ballot) {
+  view_.poll_majority([=, this](bool has_majority) mutable {
+    const std::shared_ptr<Reply> reply = call.lock();
+    if (!reply) return;
+    if (!has_majority) return reply->finish("no majority of the fleet responds");
+    if (ballot.passes++ == 0) reply->send({});
+    if (ballot.member.port == 0) return reply->finish();
+    // The reply owns the roll call, and so outlives it.
+    const auto judge = [=, this](const std::vector<Endpoint>& present) {
+      if (present != std::vector{ballot.observer})
+        return call.lock()->finish("the member responds, or its observer does not");
+      ballot.passes == vote_passes ? call.lock()->finish() : start_pass(call, ballot);
+    };
+    reply->state = std::make_shared<RollCall>(
+        roll_calls_, RollCall::Options{.cell = {},
+                                       .agents = {ballot.member, ballot.observer},
+                                       .enough = 2,
+                                       .interval = RollCall::fast_interval / vote_passes,
+                                       .done = judge});
   });
 }
 

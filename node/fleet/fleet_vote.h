@@ -3,7 +3,7 @@
 // If half of a cell fails at once, the survivors cannot tell that from their own isolation. An
 // observer therefore also asks a directory. The directory responds once a roll call has reached
 // most of the fleet, which shows that the observer is not isolated. It ends the call successfully
-// if the member has ignored a whole roll call that the observer has acked. The observer then
+// if the member has since ignored the roll calls that the observer has acked. The observer then
 // declares the member failed. Control thread only.
 #pragma once
 
@@ -12,7 +12,7 @@
 namespace starling::fleet {
 
 struct VoteRequest {
-  std::string observer, member;
+  std::string observer, member;  // without a member, the call ends with its response
 
   static constexpr const char* label = "vote_request";
   static void fields(auto& self, auto&& field) {
@@ -31,18 +31,28 @@ class FleetVote final : member::Service {
   // Returns true if the fleet's majority is on this agent's side of the silence of `name`. After a
   // quorum probe of that member, only a response to a later request counts.
   bool supports(std::string_view name) const;
+  // Returns the options of a call that succeeds if a directory reaches most of the fleet.
+  Call::Options majority_call() const;
 
  private:
   struct Vote {
     std::unique_ptr<Call> call;             // null once it has ended
     Instant supported_at = Instant::min();  // the last response
+    Duration lifetime{};                    // of a response
+  };
+  // The directory's state of one call.
+  struct Ballot {
+    Endpoint member, observer;
+    unsigned passes = 0;
   };
 
   void on_member(const events::Member& event) override;
   void on_trace(const events::Trace& trace) override;
   bool take(const events::User&) override { return false; }
-  void ask(const std::string& name);
+  // `round` is the length of a round of the member's running quorum probe, or zero.
+  void ask(const std::string& name, Duration round);
   void serve(Bytes message, const std::shared_ptr<Reply>& reply);
+  void start_pass(const std::weak_ptr<Reply>& call, Ballot ballot);
   Instant now() const { return channels_.context().host.now(); }
 
   Topology& topology_;

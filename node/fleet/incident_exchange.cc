@@ -11,6 +11,9 @@ constexpr Duration incident_step = std::chrono::milliseconds(250),
                    incident_timeout = std::chrono::seconds(1);
 // By default, the backbone replaces a paused bridge long before its cell would fail it.
 constexpr Duration tolerated_pause = std::chrono::seconds(4);
+// The cell must learn of its isolation before the members of other cells fail.
+constexpr Duration cut_off_roll_call_interval = std::chrono::milliseconds(50);
+constexpr Duration any_age = std::chrono::years(1);
 // A directory forgets a cell's incidents after three of these.
 constexpr Duration incident_refresh_interval = std::chrono::seconds(20);
 // A thousand cells with 16 failed hosts each take half of this, and are merged every 2 s.
@@ -28,11 +31,13 @@ bool is_local(const Incident& incident) {
 }  // namespace
 
 IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roster& roster,
-                                   View& view, incidents::List& list,
-                                   incidents::Locator& cell_locator)
+                                   RollCalls& roll_calls, const FleetVote& vote, View& view,
+                                   incidents::List& list, incidents::Locator& cell_locator)
     : topology_(topology),
       channels_(channels),
       roster_(roster),
+      roll_calls_(roll_calls),
+      vote_(vote),
       view_(view),
       list_(list),
       cell_locator_(cell_locator),
@@ -59,6 +64,7 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
             .hold_min = has_time ? Duration{} : tolerated_pause,
             .cell_size = [](const member::MemberView& row) { return summary_of(row).alive; }});
     if (!list_.report().open.empty()) publish_.after(incident_timeout);
+    share_.after(incident_timeout);
   });
   if (topology.options().directory) {
     racks_.emplace(view.members(), [this] { merge_.after(merge_pause_); });
@@ -86,13 +92,42 @@ IncidentExchange::~IncidentExchange() {
   list_.judge = nullptr;
 }
 
-void IncidentExchange::share_cut_off() {
-  cell_locator_.share_cut_off(std::ranges::any_of(list_.open(Source::backbone), is_cut_off));
-  if (locator_ && std::ranges::any_of(list_.report().open, is_cut_off))
-    share_.after(incident_timeout);
+// The successor of a failed bridge may never get the backbone's table.
+bool IncidentExchange::may_be_cut_off() const {
+  if (!locator_) return false;
+  if (std::ranges::any_of(list_.open(Source::backbone), is_cut_off)) return true;
+  return topology_.is_joining() && topology_.knows_other_cells() &&
+         topology_.cell().mirror().any_of({.statuses = {MemberStatus::failed}},
+                                          [](const auto&) { return true; });
 }
 
-// One bridge may only have a blocked port.
+// The cell is not cut off if the other bridges respond on the gossip port, because only the
+// backbone port is then blocked. Nor is it if they have failed, but a directory reaches most
+// members.
+void IncidentExchange::share_cut_off() {
+  const auto share = [this](bool cut_off) {
+    backbone_call_ = nullptr;
+    majority_call_ = nullptr;
+    cell_locator_.share_cut_off(cut_off);
+  };
+  if (locator_ && (topology_.is_joining() || std::ranges::any_of(list_.report().open, is_cut_off)))
+    share_.after(incident_timeout);
+  if (!may_be_cut_off()) return share(false);
+  if (backbone_call_) return;
+  std::vector<Endpoint> agents = topology_.remote_members(any_age);
+  if (agents.empty()) agents = topology_.remote_agents();
+  RollCall::Options roll_call =
+      RollCall::of_half(std::move(agents), [share](bool reached) { share(!reached); });
+  roll_call.interval = cut_off_roll_call_interval;
+  backbone_call_ = std::make_unique<RollCall>(roll_calls_, std::move(roll_call));
+  Call::Options call = vote_.majority_call();
+  call.on_end = [share](std::string_view error) {
+    if (error.empty()) share(false);
+  };
+  majority_call_ = std::make_unique<Call>(channels_, std::move(call));
+}
+
+// A single bridge may itself be cut off from its cell's uplink.
 void IncidentExchange::on_cut_off(std::span<const Endpoint> reporters) {
   const std::vector<Endpoint> bridges =
       reporters.empty() ? std::vector<Endpoint>() : topology_.bridges();
@@ -104,7 +139,11 @@ void IncidentExchange::on_cut_off(std::span<const Endpoint> reporters) {
                     member::format_text("{} of {} bridges report it", count, bridges.size()));
   incident.members = {topology_.cell().name()};
   incident.affected = topology_.cell().mirror().living();
-  list_.set(Source::bridges, {incident});
+  Incident isolation =
+      make_incident(incidents::Kind::isolated, topology_.cell().name(), "its cell is cut off");
+  isolation.members = incident.members;
+  isolation.affected = 1;
+  list_.set(Source::bridges, {isolation, incident});
 }
 
 void IncidentExchange::publish() {

@@ -5,7 +5,7 @@
 // Control thread only.
 #pragma once
 
-#include "node/fleet/view.h"
+#include "node/fleet/fleet_vote.h"
 #include "node/incidents/locator.h"
 #include "node/incidents/racks.h"
 
@@ -27,8 +27,9 @@ class IncidentExchange {
   using Done = std::function<void(incidents::Report)>;
 
   // The arguments must outlive this object. Create it before the backbone starts.
-  IncidentExchange(Topology& topology, Channels& channels, Roster& roster, View& view,
-                   incidents::List& list, incidents::Locator& cell_locator);
+  IncidentExchange(Topology& topology, Channels& channels, Roster& roster, RollCalls& roll_calls,
+                   const FleetVote& vote, View& view, incidents::List& list,
+                   incidents::Locator& cell_locator);
   ~IncidentExchange();
 
   // Passes the fleet's report with this member's own to `done`, during this call or within a few
@@ -41,6 +42,7 @@ class IncidentExchange {
     Instant at;
     std::size_t bytes = 0;
   };
+  bool may_be_cut_off() const;
   void share_cut_off();
   void on_cut_off(std::span<const Endpoint> reporters);
   void publish();
@@ -53,6 +55,8 @@ class IncidentExchange {
   Topology& topology_;
   Channels& channels_;
   Roster& roster_;
+  RollCalls& roll_calls_;
+  const FleetVote& vote_;
   View& view_;
   incidents::List& list_;
   incidents::Locator& cell_locator_;
@@ -66,6 +70,8 @@ class IncidentExchange {
   Duration merge_pause_ = std::chrono::seconds(1);
   std::vector<Done> waiting_;
   std::unique_ptr<Call> call_;
+  std::unique_ptr<RollCall> backbone_call_;  // see share_cut_off()
+  std::unique_ptr<Call> majority_call_;
   CallServer report_server_, cell_server_;
   member::Timer publish_{context_, [this] { publish(); }},
       merge_{context_, [this] { merge_cells(); }}, share_{context_, [this] { share_cut_off(); }};

@@ -100,18 +100,30 @@ void request_keys(member::Member& member, const CellKeyRequest& request,
 template <class Request>
 CallServer::Options RequestServer::options_for(ChannelKind kind) {
   return {.kind = kind,
-          .calls_max = 128,
+          .calls_max = kind == ChannelKind::query ? 1024u : 128u,
           .available =
               [this, kind] {
                 return topology_.has_cell_table() && !majority_.yields() &&
                        (kind != ChannelKind::force_leave || topology_.connected());
               },
-          .accepts = [this, kind] { return topology_.cell().stays() || !collects_replies(kind); },
+          .accepts = [this, kind] { return accepts(kind); },
           .handler =
               [this](Bytes message, const std::shared_ptr<Reply>& reply) {
                 auto request = read_message<Request>(message);
                 request ? serve(std::move(*request), reply) : reply->finish("invalid request");
               }};
+}
+
+// The caller then tries another bridge. An eighth of the queries remains for the agent's own
+// clients.
+bool RequestServer::accepts(ChannelKind kind) const {
+  member::Member& cell = topology_.cell();
+  if (collects_replies(kind) && !cell.stays()) return false;
+  if (kind != ChannelKind::query ||
+      cell.queries().open() < cell.engine().options().capacity.open_queries_max * 7 / 8)
+    return true;
+  cell.context().log.refused("limit:fleet_calls").warn("fleet: Too many queries of other cells");
+  return false;
 }
 
 RequestServer::RequestServer(Topology& topology, Channels& channels, const CellMajority& majority,

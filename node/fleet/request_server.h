@@ -119,6 +119,7 @@ class RequestServer {
  private:
   template <class Request>
   CallServer::Options options_for(ChannelKind kind);
+  bool accepts(ChannelKind kind) const;
   void serve(CellQuery query, const std::shared_ptr<Reply>& reply);
   void serve(const CellKeyRequest& request, const std::shared_ptr<Reply>& reply);
   void serve(const CellForceLeave& request, const std::shared_ptr<Reply>& reply);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/swim/scaling.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::fleet {
@@ -33,6 +34,18 @@ bool has_bridged_majority(const std::vector<CellInfo>& cells) {
   std::uint64_t reached = 0, lost = 0;
   for (const CellInfo& cell : cells) (cell.bridges.empty() ? lost : reached) += cell.summary.alive;
   return reached > lost;
+}
+
+// Returns the default timeout of a flat cluster of the fleet's size, so that the members of a small
+// cell have as long to respond. Gossip stays within cells, so the timeout need not grow further.
+Duration fleet_query_timeout(member::Member& own, const std::vector<CellInfo>& cells) {
+  constexpr std::uint64_t counted_members_max = 9'999;
+  std::uint64_t members = 0;
+  for (const CellInfo& cell : cells) members += cell.bridges.empty() ? 0 : cell.summary.alive;
+  members = std::max<std::uint64_t>(std::min(members, counted_members_max), own.mirror().living());
+  const EngineOptions& options = own.engine().options();
+  return options.swim.gossip_interval *
+         retransmit_limit(options.serf.query_timeout_mult, static_cast<std::uint32_t>(members));
 }
 
 void report_query_result(const member::QueryCallbacks& callbacks, std::string_view cell,
@@ -160,14 +173,36 @@ member::QueryTicket Requests::send_query(const member::QueryParams& params,
   open_[id] = {ChannelKind::query, std::bind_front(report_query_result, callbacks),
                callbacks.on_incomplete, callbacks.on_done};
   callbacks.on_done = [this, id] { finish_step(id); };
+  const auto is_local = [this](const std::string& name) {
+    const auto row = topology_.cell().mirror().find(name);
+    return row && member::is_live_status(row->status);
+  };
+  const bool crosses = params.nodes.empty() || !std::ranges::all_of(params.nodes, is_local);
   // The local engine validates the query before other cells receive it.
-  const member::QueryTicket local = topology_.cell().queries().send_query(
-      params, std::move(callbacks), [=, this](const Error& error) {
-        if (!error.empty()) open_.erase(id);
-        if (open_.contains(id)) query_other_cells(id, params, ack_bytes_max);
-        asked(error);
-      });
-  if (open_.contains(id)) open_.at(id).local_query = local;
+  const auto start = [=, this](const member::QueryParams& sent,
+                               std::optional<CellList::Result> cells) {
+    const member::QueryTicket local =
+        topology_.cell().queries().send_query(sent, callbacks, [=, this](const Error& error) {
+          if (!error.empty()) open_.erase(id);
+          if (open_.contains(id) && crosses) {
+            ++open_.at(id).pending;
+            const CellList::Done go_on =
+                std::bind_front(&Requests::query_other_cells, this, id, sent, ack_bytes_max);
+            cells ? go_on(*cells) : cells_.fetch(go_on);
+          }
+          asked(error);
+        });
+    if (open_.contains(id)) open_.at(id).local_query = local;
+  };
+  if (params.timeout > Duration::zero() || !crosses) {
+    start(params, std::nullopt);
+    return id;
+  }
+  cells_.fetch([=, this, timed = params](const CellList::Result& cells) mutable {
+    if (!open_.contains(id)) return;
+    timed.timeout = fleet_query_timeout(topology_.cell(), cells.value_or(std::vector<CellInfo>()));
+    start(timed, cells);
+  });
   return id;
 }
 
@@ -210,32 +245,22 @@ void Requests::end_query(Id id) {
 }
 
 void Requests::query_other_cells(Id id, const member::QueryParams& params,
-                                 std::size_t ack_bytes_max) {
-  const auto is_local = [this](const std::string& name) {
-    const auto row = topology_.cell().mirror().find(name);
-    return row && member::is_live_status(row->status);
-  };
-  if (!params.nodes.empty() && std::ranges::all_of(params.nodes, is_local)) return;
-  ++open_.at(id).pending;
-  if (params.timeout > Duration::zero())
-    open_.at(id).timeout =
-        std::min<Duration>(params.timeout, std::chrono::years(1)) + Channels::timeout;
-  cells_.fetch([=, this](const CellList::Result& cells) {
-    if (!open_.contains(id)) return;
-    if (cells) {
-      const auto share = [&](std::size_t bytes) {
-        return static_cast<std::uint32_t>(bytes / std::max<std::size_t>(cells->size(), 1));
-      };
-      CellQuery query{params, params.timeout.count(), share(ack_bytes_max),
-                      share(response_bytes_max),
-                      static_cast<std::uint16_t>(params.end_delay / std::chrono::milliseconds(1))};
-      query.params.sender = topology_.cell().name();
-      call_other_cells(id, *cells, encode_fields(query));
-    } else {
-      open_.at(id).on_failure("*", cells.error());
-    }
-    finish_step(id);
-  });
+                                 std::size_t ack_bytes_max, const CellList::Result& cells) {
+  if (!open_.contains(id)) return;
+  open_.at(id).timeout =
+      std::min<Duration>(params.timeout, std::chrono::years(1)) + Channels::timeout;
+  if (cells) {
+    const auto share = [&](std::size_t bytes) {
+      return static_cast<std::uint32_t>(bytes / std::max<std::size_t>(cells->size(), 1));
+    };
+    CellQuery query{params, params.timeout.count(), share(ack_bytes_max), share(response_bytes_max),
+                    static_cast<std::uint16_t>(params.end_delay / std::chrono::milliseconds(1))};
+    query.params.sender = topology_.cell().name();
+    call_other_cells(id, *cells, encode_fields(query));
+  } else {
+    open_.at(id).on_failure("*", cells.error());
+  }
+  finish_step(id);
 }
 
 void Requests::forget(member::QueryTicket ticket) {

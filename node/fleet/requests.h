@@ -26,7 +26,8 @@ class Requests {
         roll_calls_(roll_calls),
         roster_(roster) {}
 
-  // As in member::QueryManager, except that a callback must not call forget().
+  // As in member::QueryManager, except that a callback must not call forget(). A query that is
+  // forgotten before `asked` may not be sent, and `asked` may not be called.
   member::QueryTicket send_query(const member::QueryParams& params,
                                  member::QueryCallbacks callbacks, Done asked);
   void forget(member::QueryTicket ticket);
@@ -67,7 +68,8 @@ class Requests {
                            member::QueryCallbacks& callbacks);
   void end_query(Id id);
   void locate_in(const std::vector<CellInfo>& servers, const LocateRequest& request, Located done);
-  void query_other_cells(Id id, const member::QueryParams& params, std::size_t ack_bytes_max);
+  void query_other_cells(Id id, const member::QueryParams& params, std::size_t ack_bytes_max,
+                         const CellList::Result& cells);
   void request_own_keys(const CellKeyRequest& request, const std::vector<CellInfo>& cells,
                         member::KeyManager::Done done);
   void request_remote_keys(const CellKeyRequest& request, const std::vector<CellInfo>& cells,

@@ -700,7 +700,8 @@ void Topology::publish_tags() {
 // Parts of one cell that have formed separately meet on the backbone.
 void Topology::merge_cell() {
   if (std::ranges::all_of(siblings_, [this](const auto& each) {
-        return cell_.mirror().row_of(each.first).has_value();
+        const auto row = cell_.mirror().find(each.first);
+        return row && row->status != MemberStatus::failed;
       }))
     whole_at_ = now();
   const auto sibling =

@@ -139,7 +139,8 @@ class Topology final : member::Service {
   bool has_listed_other_cells() const { return other_cells_ >= OtherCells::listed; }
   // Returns true if no bridge of a lower rank is on the backbone.
   bool is_first_bridge() const;
-  // Returns true if the backbone has members of this cell that the cell itself does not list.
+  // Returns true if the backbone has live members of this cell that the cell lacks or lists as
+  // failed.
   bool is_split() const { return backbone_ != nullptr && now() > whole_at_ + isolation_time; }
   // Returns all cells, sorted by name. Requires connected(), and scans the backbone.
   std::vector<CellInfo> cells();

@@ -979,6 +979,9 @@ void View::apply_competing(Source source, const member::MemberView& row, std::ui
   const member::MemberView listed = *rows_->find(row.name);
   if (listed.status == MemberStatus::alive) end_failure(source, row);
   if (row.status == MemberStatus::alive) end_failure(sources_[index], listed);
+  // Each move ends with a leave, so a failure is the later of the two.
+  if (listed.status == MemberStatus::left && row.status == MemberStatus::failed)
+    return store(source, row, index);
   if (!member::is_live_status(row.status)) return;
   const bool stays = was_hidden || is_duplicate(listed, row);
   if (member::is_live_status(listed.status) && hidden_.size() < topology_.options().rows_max)
@@ -1056,6 +1059,7 @@ void View::list_rival(const NameConflict& conflict, const Endpoint& loser) {
 
 void View::store(Source source, member::MemberView row, std::optional<std::uint32_t> index) {
   const member::MemberView old = index ? *rows_->find(row.name) : member::MemberView{};
+  const bool was_remote = index && sources_[*index].feed != nullptr;
   bool ends_withholding = false;  // see exported()
   if (!source.asks_fleet || row.status != MemberStatus::failed) {
     ends_withholding = failures_->verdict(row.name) == FleetMajority::Verdict::pending;
@@ -1088,7 +1092,10 @@ void View::store(Source source, member::MemberView row, std::optional<std::uint3
     set_source(*rows_->row_of(name), source);
     if (source.retained) rows_->apply(event);  // retains() has changed
   }
-  if (source.feed != nullptr) remote_changes.notify(event, old.status);
+  // The cell reports a member that moves here as a join, which is no news while it is listed as
+  // alive.
+  if (source.feed != nullptr || (was_remote && change == MemberEventKind::update))
+    remote_changes.notify(event, old.status);
 }
 
 void View::set_source(std::uint32_t index, Source source) {

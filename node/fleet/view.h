@@ -59,7 +59,8 @@ class View {
   // false.
   bool force_leave(std::string_view name, bool prune);
 
-  // Reports each change to a member of another cell, with its earlier status.
+  // Reports each change to a member of another cell, including its move to this one, with its
+  // earlier status.
   member::CallbackList<const events::Member&, MemberStatus> remote_changes;
   // Reports a row of members() in this agent's cell whose failure the fleet has confirmed, however
   // little of the cell remains. On a subscriber, the row may fail only afterwards.

@@ -274,8 +274,6 @@ void Locator::conclude(const Census& census) {
       isolated_ && !silent_.empty() && (lacks_majority || silent_.size() >= census.responding);
   has_findings_ = isolated_ || !census.failed.empty() || !paths.empty();
   if (isolated_) incidents = {isolation(lost_zones)};
-  list_.set(options_.source, std::move(incidents),
-            static_cast<int>(census.slowest / spread_per_hold) + 1, options_.hold_min);
   std::vector<Endpoint> cut_off;
   for (const DegradedPath& path : paths) {
     if (path.observer != path.target || isolated_) continue;
@@ -284,7 +282,9 @@ void Locator::conclude(const Census& census) {
       cut_off.push_back(
           row_of(census, static_cast<std::size_t>(host - census.hosts.begin())).endpoint);
   }
-  on_cut_off(cut_off);
+  on_cut_off(cut_off);  // first, because it may continue an isolation that ends here
+  list_.set(options_.source, std::move(incidents),
+            static_cast<int>(census.slowest / spread_per_hold) + 1, options_.hold_min);
 }
 
 member::MemberView Locator::row_of(const Census& census, std::size_t host) const {

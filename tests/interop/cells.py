@@ -365,6 +365,28 @@ def cells_apply_the_policy_to_remote_commands(stage):
     expect_responses(sender, [*sign, "-node=guarded", "whoami"], ["guarded"], ["guarded"], "a signed query")
 
 
+@check(60)
+def cells_library_member_lists_and_explains_a_member_that_moves(stage):
+    fleet = Fleet(stage)
+    directory, mover = fleet.add("directory", "hub", "-view=all"), fleet.add("mover", "east")
+    options = {"encrypt_key": fleet.key, "cell": "east", "zone": "east", "subscribe": "cell"}
+    library = member_kinds.start(stage, "python", "library", directory, **options)
+
+    def expect_mover(status):
+        expected = {"directory": "alive", "library": "alive", "mover": status}
+        fleet.expect("the list", lambda: {name: row["status"] for name, row in library.members().items()}, expected)
+        expect_equal(library.explain("mover")["status"], status, "the explanation")
+
+    expect_mover("alive")
+    expect_equal(library.explain("directory"), {"status": "alive"}, "the explanation of another cell's member")
+    mover.do("leave")
+    mover.expect_exit(0, 10)
+    expect_mover("left")
+    mover.command += ["-cell=hub"]
+    fleet.start(mover)
+    expect_mover("alive")
+
+
 @check(90)
 def cells_take_over_a_running_serf_cluster(stage):
     """Follows the migration in docs/guides/capacity.md, with Serf, flat and library members in the first cell."""

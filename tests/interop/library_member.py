@@ -33,6 +33,8 @@ def run_command(node, words):
             node.check_ready()
         case ["counters"]:
             return node.counters().items()
+        case ["explain", name]:
+            return node.explain(name).items()
         case ["tag", key, value]:
             node.set_tags({key: value})
         case ["keys", "0"]:

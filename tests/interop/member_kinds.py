@@ -169,6 +169,10 @@ class LibraryMember:
     def check_ready(self):
         self._ask("ready")
 
+    def explain(self, name):
+        """Only for the kind "python"."""
+        return {key: " ".join(value) for key, *value in self._ask("explain", name)}
+
     def set_tag(self, key, value):
         self._ask("tag", key, value)
 

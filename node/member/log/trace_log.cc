@@ -166,8 +166,7 @@ TraceLine trace_line(const events::Trace& trace, std::string_view own_name) {
                                  trace.number, trace.name, trace.text)};
     case TraceKind::quorum_short:
       return {debug,
-              format_text("memberlist: Quorum probe lacks a majority: responded={} member={}",
-                          trace.number, trace.name)};
+              format_text("memberlist: Quorum probe lacks a majority: member={}", trace.name)};
     case TraceKind::heartbeat_failed:
       return {info,
               format_text(

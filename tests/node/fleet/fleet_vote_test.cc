@@ -1,5 +1,7 @@
 #include "node/fleet/fleet_vote.h"
 
+#include <ranges>
+
 #include "tests/node/fleet/whole_fleet.h"
 
 namespace starling::fleet {
@@ -10,12 +12,6 @@ struct FleetVoteTest : WholeFleetTest {
     for (std::size_t machine = 0; machine < size; ++machine) cut_power(machine);
     detect = "1s";
     return form(std::move(letters));
-  }
-  bool was_isolated(std::size_t machine) {
-    const incidents::Report& report = host(machine)->node.incident_list.report();
-    return std::ranges::count(report.open, "isolated", &incidents::Incident::kind) +
-               std::ranges::count(report.ended, "isolated", &incidents::Incident::kind) >
-           0;
   }
 };
 
@@ -41,6 +37,19 @@ TEST_F(FleetVoteTest, HalfOfACellFailsFastAndIsolatesNoSurvivor) {
   }
 }
 
+TEST_F(FleetVoteTest, DirectoryThatFailsWithMostOfItsCellIsolatesNoSurvivor) {
+  zones = "xxxyyyyy";
+  for (const char* const time : {"", "1s", "60s"}) {
+    for (std::size_t machine = 0; machine < size; ++machine) cut_power(machine);
+    detect = time;
+    ASSERT_TRUE(form("AaaBbbbb"));
+    run_for(2min);
+    for (const std::size_t victim : {3, 4, 5}) cut_power(victim);
+    run_for(2min);
+    for (const std::size_t survivor : {6, 7}) EXPECT_FALSE(was_isolated(survivor)) << time;
+  }
+}
+
 TEST_F(FleetVoteTest, MemberThatLosesOnlyItsCellIsIsolatedAndAccusesNoPeer) {
   ASSERT_TRUE(form_with_fast_detection("Aaaabbbb"));
   block([](std::size_t one, std::size_t other) { return one % size == 7 && other % size >= 4; });
@@ -56,6 +65,20 @@ TEST_F(FleetVoteTest, DirectoryInTheMinorityDoesNotSupportItsSide) {
   run_for(2s);
   for (std::size_t peer = 3; peer < size; ++peer)
     EXPECT_EQ(status_at(1, peer), MemberStatus::alive);
+}
+
+TEST_F(FleetVoteTest, PartitionThatEndsDuringAVoteFailsNoMemberOfTheMajority) {
+  ASSERT_TRUE(form_with_fast_detection("Abbbbbbb"));
+  for (Duration outage = 1s; outage < 3s; outage += 50ms) {
+    cut_off(3);
+    run_for(outage);
+    world.links().heal_all();
+    ASSERT_FALSE(within(20s, [&] {
+      return std::ranges::any_of(std::views::iota(3uz, size), [&](std::size_t peer) {
+        return status_at(1, peer) != MemberStatus::alive;
+      });
+    })) << outage / 1ms;
+  }
 }
 
 TEST_F(FleetVoteTest, MemberWithoutAnyPeerIsIsolatedWithinTwoDetectionTimes) {

@@ -73,7 +73,7 @@ TEST_F(IncidentExchangeTest, BothSidesNameACellThatIsCutOff) {
   run_for(6s);
   EXPECT_EQ(open_at(4), Titles{"cell-down c"});
   run_for(2min);
-  EXPECT_EQ(open_at(7), Titles{"cut-off c"});
+  EXPECT_EQ(open_at(7), (Titles{"isolated n007", "cut-off c"}));
   EXPECT_TRUE(report_at(7).incomplete.starts_with("no directory responds"));
   world.links().heal_all();
   run_for(1min);
@@ -122,7 +122,9 @@ TEST_F(IncidentExchangeTest, EveryMemberOfACutOffCellKnowsItBeforeAnyFailure) {
         [&, machine](const events::Member& row, MemberStatus) {
           if (row.change != MemberEventKind::failed) return;
           ++failures;
-          EXPECT_EQ(own(machine), Titles{"cut-off a"}) << machine;
+          EXPECT_EQ(own(machine),
+                    (Titles{"isolated " + sim::name_of(sim::node_id(machine)), "cut-off a"}))
+              << machine;
         }));
   }
   cut_off(4);
@@ -136,6 +138,39 @@ TEST_F(IncidentExchangeTest, EveryMemberOfACutOffCellKnowsItBeforeAnyFailure) {
                                  &incidents::Incident::kind),
               1);
   }
+}
+
+TEST_F(IncidentExchangeTest, MajorityOfACellIsIsolatedIfItIsCutOffWithoutItsBridges) {
+  NodeCluster large(
+      {.seed = 1, .nodes = 16, .backbones = true, .stats_interval = {}, .checked = false});
+  for (std::size_t machine = 0; machine < 16; ++machine) {
+    large.start(machine,
+                {.options = {.detect = "1s", .retry_join = {"n000"}},
+                 .cell = FleetOptions{.cell = machine < 8 ? "a" : "b", .directory = machine == 0},
+                 .kv = false});
+  }
+  large.run_for(2min);
+  std::vector<std::uint8_t> sides(32);
+  for (std::size_t machine = 8; machine < 16; ++machine)
+    sides[machine] = sides[16 + machine] = !large.host(machine)->cell->fleet.topology.bridge_rank();
+  large.world.links().split(0, sides);
+  large.run_for(5s);
+  for (std::size_t machine = 0; machine < 16; ++machine) {
+    const incidents::Report& report = large.host(machine)->node.incident_list.report();
+    EXPECT_EQ(std::ranges::count(report.open, "isolated", &incidents::Incident::kind),
+              sides[machine])
+        << machine;
+  }
+}
+
+TEST_F(IncidentExchangeTest, BlockedBackbonePortIsolatesNoMember) {
+  ASSERT_TRUE(form("AaaaBbbb"));
+  block([](std::size_t one, std::size_t other) {
+    return one >= size && one < size + 4 && other >= size + 4;
+  });
+  run_for(2min);
+  for (std::size_t machine = 0; machine < size; ++machine)
+    EXPECT_FALSE(was_isolated(machine)) << machine;
 }
 
 TEST_F(IncidentExchangeTest, LostCellCountsAllOfItsMembers) {

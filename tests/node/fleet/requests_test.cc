@@ -231,6 +231,49 @@ TEST_F(RequestsTest, AcksBeyondTheLimitAreCountedOrReportedPerCell) {
   EXPECT_EQ(counted, (decltype(counted){{"cell-1", 8}, {"cell-2", 8}, {"cell-3", 8}}));
 }
 
+TEST_F(WholeFleetTest, RequestFailsIfItReachesOnlyOnePartOfASplitCell) {
+  ASSERT_TRUE(form("Aabbbbbb"));
+  block([](std::size_t one, std::size_t other) {
+    return one >= 2 && one < 5 && other >= 5 && other < size;
+  });
+  run_for(1min);
+  std::string reason;
+  host(1)->node.send_query(
+      {.name = "any"}, node::Scope::fleet,
+      {.on_incomplete = [&](std::string_view, std::string_view text) { reason = text; }},
+      [](const Error&) {});
+  run_for(20s);
+  EXPECT_EQ(reason, "the cell is split, and only one part has received the request");
+}
+
+TEST_F(RequestsTest, DefaultTimeoutIsThatOfAFlatClusterOfTheFleet) {
+  for (const std::size_t agent : {38, 39, 8, 9}) cluster.power_off(agent);
+  run_for(30s);
+  std::map<std::size_t, Duration> timeouts;
+  for (const std::size_t agent : {4, 14, 34}) {
+    cluster.host(agent).event_hook = [&, agent](const Event& event) {
+      if (const auto* query = event.as<events::Query>())
+        timeouts[agent] = query->deadline - event.at;
+    };
+  }
+  cluster.fleet_node(5).requests.send_query({.name = "any"}, {}, [](const auto&) {});
+  run_for(10s);
+  EXPECT_EQ(timeouts, (decltype(timeouts){{4, 6400ms}, {14, 6400ms}, {34, 6400ms}}));
+}
+
+TEST_F(RequestsTest, BusyBridgeLeavesFurtherQueriesToTheOthers) {
+  int ended = 0;
+  for (std::size_t sender = 0; sender < 15; ++sender, run_for(50ms)) {
+    cluster.fleet_node(sender).requests.send_query(
+        {.name = "any", .nodes = {layout.name_of(35)}, .timeout = 5s},
+        {.on_done = [&] { ++ended; },
+         .on_incomplete = [this](std::string_view, std::string_view why) { incomplete += why; }},
+        [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  }
+  EXPECT_TRUE(within(10s, [&] { return ended == 15; }));
+  EXPECT_EQ(incomplete, "");
+}
+
 // Machine 1 asks, and the members of cell b that are not bridges respond late.
 struct DepartingBridgeTest : WholeFleetTest, private sim::Client {
   DepartingBridgeTest() : Client(world) {}

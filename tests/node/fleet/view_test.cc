@@ -32,6 +32,34 @@ TEST_F(FleetTest, NameInTwoCellsStaysAliveWhileEitherListsItAlive) {
   EXPECT_EQ(report(1, MemberStatus::failed), MemberStatus::failed);
 }
 
+TEST_F(WholeFleetTest, SubscriberReportsAMemberThatMovesToItsCell) {
+  ASSERT_TRUE(form("Aaabbbb"));
+  std::vector<MemberEventKind> changes;
+  const auto handle = fleet_at(1).view.remote_changes.add(
+      [&](const events::Member& row, MemberStatus) { changes.push_back(row.change.value()); });
+  cut_power(6);
+  start(7, {.options = {.node_name = "n006", .tags = {{"svc.web", "80"}}, .retry_join = {"n000"}},
+            .cell = FleetOptions{.cell = "a"},
+            .kv = false});
+  run_for(1min);
+  EXPECT_EQ(changes, std::vector{MemberEventKind::update});
+}
+
+TEST_F(WholeFleetTest, MemberThatHasMovedAndFailedIsStillFailedAfterARestartOfTheDirectory) {
+  ASSERT_TRUE(form("Aabbbccc"));
+  for (const auto& [mover, cell] : {std::pair(4, 'c'), std::pair(7, 'b')}) {
+    exit(mover);
+    cells[mover] = cell;
+    boot(mover);
+    run_for(30s);
+  }
+  for (const std::size_t mover : {4, 7}) crash(mover);
+  run_for(30s);
+  boot(0);
+  run_for(30s);
+  for (const std::size_t mover : {4, 7}) EXPECT_EQ(status_at(0, mover), MemberStatus::failed);
+}
+
 TEST_F(FleetTest, MembersOfALostCellFailAndReturnWithEvents) {
   std::vector<MemberEventKind> changes;
   View& view = cluster.fleet_node(11).view;

@@ -53,6 +53,12 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
     const auto row = view.members().row_of(sim::name_of(sim::node_id(subject)));
     return row && view.retains(*row);
   }
+  bool was_isolated(std::size_t machine) {
+    const incidents::Report& report = host(machine)->node.incident_list.report();
+    return std::ranges::count(report.open, "isolated", &incidents::Incident::kind) +
+               std::ranges::count(report.ended, "isolated", &incidents::Incident::kind) >
+           0;
+  }
   Node& fleet_at(std::size_t machine) { return host(machine)->cell->fleet; }
   MemberStatus status_at(std::size_t observer, std::size_t subject) {
     return host(observer)
