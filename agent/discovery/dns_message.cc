@@ -114,6 +114,23 @@ void DnsAnswer::add_authority(std::string_view domain, bool as_answer) {
             86400U, ttl_seconds_});
 }
 
+void mark_stale(std::vector<std::byte>& answer, std::size_t bytes_max) {
+  constexpr std::size_t empty_edns_bytes = 11;  // the last record
+  if (answer.size() < header_bytes + empty_edns_bytes ||
+      answer.size() + extended_error_bytes > bytes_max)
+    return;
+  Reader record(Bytes(answer).last(empty_edns_bytes));
+  if (record.u8() != 0 || record.u16() != std::to_underlying(DnsType::opt) ||
+      Reader(Bytes(answer).last(2)).u16() != 0)
+    return;
+  answer.resize(answer.size() + extended_error_bytes);
+  Writer out(MutableBytes(answer).last(extended_error_bytes + 2));
+  for (const std::uint16_t word :
+       {extended_error_bytes, extended_error_option, std::uint16_t{sizeof(DnsExtendedError)},
+        std::to_underlying(DnsExtendedError::stale_answer)})
+    out.u16(word);
+}
+
 void DnsAnswer::add_edns() {
   const DnsWriter::Head head{"", DnsType::opt, static_cast<unsigned>(outcome_) >> 4 << 24,
                              own_bytes_max};

@@ -95,4 +95,8 @@ class DnsAnswer {
   std::size_t reserved_ = 0;  // bytes reserved for records that finish() writes
 };
 
+// Adds DnsExtendedError::stale_answer to a result of DnsAnswer::finish() that has EDNS but no
+// extended error, unless it would then exceed `bytes_max`.
+void mark_stale(std::vector<std::byte>& answer, std::size_t bytes_max);
+
 }  // namespace starling::agent

@@ -92,7 +92,12 @@ void extract_serf_copies(LogState& state, Instant now, SenderLog& log) {
 void store_serf_copy(LogState& state, Instant now, const log_shard_messages::SerfCopy& copy) {
   ShardState& shard = state.shard;
   const Decoded<LogEvent> decoded = decode_log_event(copy.record);
-  if (!decoded || decoded->time < shard.events.oldest_accepted()) return;
+  if (!decoded || decoded->time < shard.events.oldest_in_window()) return;
+  // A restart raises this node's minimum, but not that of the Serf members that depend on it.
+  const bool only_gossips = decoded->time < shard.events.oldest_accepted();
+  if (only_gossips && !(copy.head.log.is_fleet() && shard.peers_without_logs() > 0 &&
+                        now - std::chrono::milliseconds(copy.head.age_ms) >= state.joined()))
+    return;
   std::array<std::byte, log_head_bytes> head_buffer;
   Writer head(head_buffer);
   write_fields(copy.head, head);
@@ -107,7 +112,7 @@ void store_serf_copy(LogState& state, Instant now, const log_shard_messages::Ser
   const EventSource source = state.writer(copy.head.log) != nullptr ? EventSource::local
                              : copy.hops == 0                       ? EventSource::repaired
                                                                     : EventSource::tree;
-  if (!store_log_event(state.event_gossip, now, event, source, copy.hops)) return;
+  if (!only_gossips && !store_log_event(state.event_gossip, now, event, source, copy.hops)) return;
   const bool gossips = shard.peers_without_logs() > 0 || !shard.has_live_peers();
   if (!gossips && !copy.head.log.is_fleet()) return;  // another cell may have Serf members
   Instant& spent_until = state.budget.gossip_spent_until;

@@ -103,10 +103,13 @@ EventId EventBuffer::id_of(LamportTime time, const Event& event) {
   return EventId{hash_event(time, event.name, event.payload)};
 }
 
-LamportTime EventBuffer::oldest_accepted() const {
+LamportTime EventBuffer::oldest_in_window() const {
   const std::uint64_t now = to_number(clock_.time());
-  const LamportTime in_ring{now > slots_.size() ? now - slots_.size() : 0};
-  return std::max({in_ring, minimum_, kept_from_});
+  return LamportTime{now > slots_.size() ? now - slots_.size() : 0};
+}
+
+LamportTime EventBuffer::oldest_accepted() const {
+  return std::max({oldest_in_window(), minimum_, kept_from_});
 }
 
 EventBuffer::Held EventBuffer::held(Record& record) {

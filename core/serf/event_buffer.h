@@ -126,6 +126,8 @@ class EventBuffer {
   void newest_first(LamportTime before, OnEvent&& on_event);
   // Events before this time are rejected.
   LamportTime oldest_accepted() const;
+  // The same for a peer with this clock that has always been a member.
+  LamportTime oldest_in_window() const;
 
   // Returns the number of events that deliver() has not reported yet.
   std::uint32_t undelivered() const { return undelivered_; }

@@ -14,7 +14,12 @@ CellList::CellList(Topology& topology, Channels& channels)
                                  reply->send(encode_fields(cell));
                                reply->finish();
                              }}),
-      start_(channels.context(), [this] { start(); }) {}
+      start_(channels.context(), [this] { start(); }) {
+  // The called bridges may all have left.
+  bridges_ = topology.bridge_changes.add([this] {
+    if (call_ && !call_->server() && called_ != topology_.ranked_bridges()) start_.after({});
+  });
+}
 
 void CellList::fetch(Done done) {
   if (waiting_.empty()) start_.after({});
@@ -22,6 +27,8 @@ void CellList::fetch(Done done) {
 }
 
 void CellList::start() {
+  if (waiting_.empty() || (call_ && call_->server())) return;
+  called_ = topology_.ranked_bridges();
   if (topology_.connected()) return finish(topology_.cells());
   const auto add = [this](Bytes response) {
     received_.push_back(read_message<CellInfo>(response).value_or(CellInfo{}));
@@ -29,9 +36,10 @@ void CellList::start() {
   const auto end = [this](std::string_view error) {
     Result result = std::exchange(received_, {});
     if (!error.empty()) {
-      result = std::unexpected(member::format_text(
-          "no bridge of cell {} is connected to the backbone ({}); check the backbone port",
-          topology_.options().cell, error));
+      result = std::unexpected(
+          member::format_text("no bridge of cell {} is connected to the backbone ({}); retry if "
+                              "its bridges have just changed, or check the backbone port",
+                              topology_.options().cell, error));
     } else if (std::ranges::count(*result, "", &CellInfo::name) > 0) {
       result = std::unexpected(
           "a bridge has sent an invalid list of cells; run one version on all agents");

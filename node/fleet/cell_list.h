@@ -35,6 +35,8 @@ class CellList {
   std::vector<Done> waiting_;
   std::vector<CellInfo> received_;
   std::unique_ptr<Call> call_;
+  std::map<NameHash, Endpoint> called_;  // its servers
+  member::CallbackHandle bridges_;
 };
 
 }  // namespace starling::fleet

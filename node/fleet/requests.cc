@@ -104,8 +104,9 @@ void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string req
                      request = std::move(request)](const std::vector<Endpoint>& present) {
     if (!present.empty()) {
       call(id, {.name = cell.name, .bridges = present}, request);
-    } else if (open_.at(id).kind == ChannelKind::keys) {
-      omit_from_key_request(id, cell);
+    } else if (const ChannelKind kind = open_.at(id).kind;
+               kind == ChannelKind::keys || (kind == ChannelKind::query && cell.summary.serf)) {
+      omit_if_failed(id, cell);
     }
     finish_step(id);
   };
@@ -118,26 +119,27 @@ void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string req
                         .done = done});
 }
 
-// A roll call covers only a part of a large cell. The other members have failed if a directory has
-// seen that, or if none of them has become a bridge and no directory knows of a survivor.
-void Requests::omit_from_key_request(Id id, const CellInfo& info) {
+// A roll call covers only a part of a large cell, and no Serf member. The other members have failed
+// if a directory has seen that, or if none of them has become a bridge and no directory knows of a
+// survivor.
+void Requests::omit_if_failed(Id id, const CellInfo& info) {
   ++open_.at(id).pending;
   const auto has_survivor = std::make_shared<bool>();
   // Serf members never become bridges.
   const bool needs_directory = info.summary.serf || !roster_.directories().empty();
   const auto end = [=, this, cell = info.name, abandoned = info.abandoned](std::string_view error) {
     const bool unknown = error == cell_unknown || !needs_directory;
-    if (!*has_survivor && (error.empty() || (abandoned && unknown))) {
+    if (*has_survivor || !(error.empty() || (abandoned && unknown))) {
+      open_.at(id).on_failure(
+          cell, member::format_text("it has no bridge, but may have live members; retry later, or "
+                                    "if it will not return, run 'starling force-leave {}{}'",
+                                    cell_name_prefix, cell));
+    } else if (open_.at(id).kind == ChannelKind::keys) {
       channels_.context()
           .log.refused("failed cell")
           .warn(
               "fleet: A key request omits a failed cell: cell={}; it needs a current key to return",
               cell);
-    } else {
-      open_.at(id).on_failure(
-          cell, member::format_text("it has no bridge, but may have live members; retry later, or "
-                                    "if it will not return, run 'starling force-leave {}{}'",
-                                    cell_name_prefix, cell));
     }
     finish_step(id);
   };

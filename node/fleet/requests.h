@@ -61,7 +61,7 @@ class Requests {
   void call_again(Id id, const std::string& cell, const std::string& request,
                   const std::string& error);
   void call_without_bridges(Id id, const CellInfo& cell, std::string request);
-  void omit_from_key_request(Id id, const CellInfo& info);
+  void omit_if_failed(Id id, const CellInfo& info);
   void call_other_cells(Id id, const std::vector<CellInfo>& cells, const std::string& request);
   void finish_step(Id id);
   void await_named_members(Id id, const member::QueryParams& params,

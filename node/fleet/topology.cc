@@ -581,7 +581,7 @@ void Topology::update_role() {
              (!alive || now() >= needed_at_ + handover_time)) {
     // The last events of an agent that leaves still need routes.
     if (!alive && is_joining() && backbone_->mirror().living() <= 1) return;
-    if (!alive && delays_leave()) return;
+    if (!alive && delays_leave()) return bridges_.empty() ? publish_tags() : void();
     link_ = Link::leaving;
     backbone_->leave([this](const events::Done&) { link_ = Link::left; });
   }
@@ -671,8 +671,11 @@ member::Tags Topology::backbone_tags() {
   // A new member of a smaller part has seen no failure, and must not make the largest part yield.
   if (minority_ || (merge_has_failed() && !has_cell_table()))
     tags[minority_tag] = encode_fields(minority_.value_or(0));
+  // A sequencer that leaves its cell may fail on the backbone, where it would keep its topics.
+  const bool sequences = lists_alive(cell_, cell_.name());
   for (const auto& [key, value] : member::decode_tags(cell_.mirror().find(cell_.name())->tags)) {
-    if ((key == detect_tag && value != "off") || key.starts_with(order::sequencer_tag))
+    if ((key == detect_tag && value != "off") ||
+        (sequences && key.starts_with(order::sequencer_tag)))
       tags[key] = value;
   }
   auto summary = read_message<CellSummary>(as_bytes(summary_)).value_or(CellSummary{});

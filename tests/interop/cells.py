@@ -388,6 +388,25 @@ def cells_library_member_lists_and_explains_a_member_that_moves(stage):
 
 
 @check(90)
+def cells_serf_member_gets_the_events_that_its_only_bridge_missed(stage):
+    fleet = Fleet(stage)
+    directory = fleet.add("directory", "hub", "-view=all")
+    bridge = fleet.add("bridge", "legacy", "-cell-serf", f"-data-dir={stage.directory}/bridge")
+    serf = stage.started("serf", "serf", join=[bridge], key=fleet.key)
+    fleet.expect_formed(guests=[serf])
+    fleet.expect("the summary counts the Serf member", lambda: cells_of(directory)["legacy"]["Alive"], 2)
+    received = record(serf, "user")
+    bridge.process.send_signal(signal.SIGTERM)
+    bridge.process.wait(timeout=20)
+    directory.do("event", "step", "missed")
+    for number in range(5):
+        serf.do("event", "-coalesce=false", "step", str(number))
+    expect_error(directory.cli("query", "-timeout=1s", "whoami"), "legacy")
+    fleet.start(bridge)
+    fleet.expect("the event arrives", lambda: payloads(received), [*"01234", "missed"], 40)
+
+
+@check(90)
 def cells_take_over_a_running_serf_cluster(stage):
     """Follows the migration in docs/guides/capacity.md, with Serf, flat and library members in the first cell."""
     fleet = Fleet(stage)

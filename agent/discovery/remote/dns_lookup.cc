@@ -122,6 +122,9 @@ void DnsForwarder::answer(DnsAnswers& local, Bytes packet, const DnsAnswers::Req
   if (const auto found = by_key_.find(key); found != by_key_.end()) {
     Message cached = addressed_to(packet, *question, found->second->answer);
     if (context.host.now() < found->second->expires) return done(std::move(cached));
+    if (const auto udp_max = question->answer_bytes_max)
+      mark_stale(cached, requester.stream ? requester.bytes_max
+                                          : std::min<std::size_t>(requester.bytes_max, *udp_max));
     if (has_records(cached)) fallback = std::move(cached);
   }
   if (lookups_.size() >= lookups_max) {

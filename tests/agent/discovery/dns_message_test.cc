@@ -60,6 +60,21 @@ TEST(DnsAnswer, UnknownEdnsVersionGetsBadvers) {
   EXPECT_EQ(answer[answer.size() - 6], std::byte{1});  // the upper part of code 16
 }
 
+TEST(DnsAnswer, MarkStaleEqualsAnExtendedErrorIfThereIsEdnsAndSpace) {
+  for (const auto& packet :
+       {question_of({.name = "a", .edns_bytes = 1232}), question_of({.name = "a"})}) {
+    const DnsQuestion question = read_dns_question(packet).value();
+    DnsAnswer stale(question, 512, 0);
+    stale.set_extended_error(DnsExtendedError::stale_answer);
+    const auto expected = std::move(stale).finish(), fresh = DnsAnswer(question, 512, 0).finish();
+    auto marked = fresh;
+    mark_stale(marked, fresh.size() + 5);
+    EXPECT_EQ(marked, fresh);
+    for (int i = 0; i < 2; ++i) mark_stale(marked, 512);
+    EXPECT_EQ(marked, expected);
+  }
+}
+
 // Records that space() admits do fit, even beyond the range of compression pointers.
 TEST(DnsAnswer, StaysWithinSizeLimit) {
   const std::string host = "0a000001.addr.starling";

@@ -261,6 +261,29 @@ TEST_F(RequestsTest, DefaultTimeoutIsThatOfAFlatClusterOfTheFleet) {
   EXPECT_EQ(timeouts, (decltype(timeouts){{4, 6400ms}, {14, 6400ms}, {34, 6400ms}}));
 }
 
+TEST_F(WholeFleetTest, QueryWaitsForTheSuccessorsOfItsOwnBridges) {
+  ASSERT_TRUE(form("Abbbbbbb"));
+  std::size_t sender = 0;
+  for (std::size_t machine = 1; machine < size; ++machine) {
+    if (!fleet_at(machine).topology.bridge_rank()) sender = machine;
+  }
+  std::vector<std::size_t> bridges;
+  for (std::size_t machine = 1; machine < size; ++machine) {
+    if (fleet_at(machine).topology.bridge_rank()) bridges.push_back(machine);
+  }
+  for (const std::size_t bridge : bridges) crash(bridge);
+  std::string reason;
+  std::set<std::string> acks;
+  host(sender)->node.send_query(
+      {.name = "any", .want_acks = true}, node::Scope::fleet,
+      {.on_ack = [&](std::string_view from) { acks.emplace(from); },
+       .on_incomplete = [&](std::string_view, std::string_view text) { reason = text; }},
+      [](const Error&) {});
+  run_for(20s);
+  EXPECT_EQ(reason, "");
+  EXPECT_EQ(acks.size(), 5u);
+}
+
 TEST_F(RequestsTest, BusyBridgeLeavesFurtherQueriesToTheOthers) {
   int ended = 0;
   for (std::size_t sender = 0; sender < 15; ++sender, run_for(50ms)) {

@@ -42,5 +42,20 @@ TEST_F(WholeFleetTest, AgentThatWasBrieflyABridgeOfItsOwnLoadsTheRoster) {
   EXPECT_EQ(fleet_at(agent).roster.directories().size(), 1u);
 }
 
+TEST_F(WholeFleetTest, SequencerThatLeavesAsTheLastBridgeOfItsCellIsNoLongerListed) {
+  ASSERT_TRUE(form("Aa"));
+  start(2, {.options = {.tags = {{"sequencer", "all"}}, .retry_join = {"n000"}},
+            .cell = FleetOptions{.cell = "b", .sequencer = true},
+            .kv = false});
+  start(3, {.options = {.tags = {{bridge_tag, bridge_never}}, .retry_join = {"n000"}},
+            .cell = FleetOptions{.cell = "b"},
+            .kv = false});
+  run_for(30s);
+  ASSERT_TRUE(fleet_at(1).roster.address_of("n002"));
+  exit(2);
+  run_for(10s);
+  EXPECT_FALSE(fleet_at(1).roster.address_of("n002"));
+}
+
 }  // namespace
 }  // namespace starling::fleet
