@@ -59,6 +59,7 @@ FleetMajority::Verdict FleetMajority::verdict(std::string_view name) const {
 }
 
 void FleetMajority::poll(Polled done) {
+  lacks_voters_ &= !failures_.empty();
   polls_.push_back(std::move(done));
   check_.after({});
 }

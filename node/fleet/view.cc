@@ -759,8 +759,11 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
   std::optional<HeldRow> earlier;
   if (const auto held = feed.held.find(row.name); held != feed.held.end())
     earlier = std::move(feed.held.extract(held).mapped());
-  // A directory's copy of this agent's cell is never newer than the agent's own.
-  if (feed.cell.empty() && find_tag(row.tags, cell_tag) == topology_.options().cell) {
+  // The agent prefers its own row of a member of its cell. One that has just moved here may have
+  // none.
+  const bool arrives =
+      row.status == MemberStatus::alive && is_remote(row.name) && !hidden_.contains(row.name);
+  if (feed.cell.empty() && !arrives && find_tag(row.tags, cell_tag) == topology_.options().cell) {
     if (row.status == MemberStatus::failed) apply_directory_verdict(row);
     return apply({&feed, feed.attempts}, {.name = row.name});
   }
@@ -983,6 +986,8 @@ void View::apply_competing(Source source, const member::MemberView& row, std::ui
   if (listed.status == MemberStatus::left && row.status == MemberStatus::failed)
     return store(source, row, index);
   if (!member::is_live_status(row.status)) return;
+  if (source.feed == nullptr && find_tag(listed.tags, cell_tag) == topology_.options().cell)
+    return store(source, row, index);  // see apply_row()
   const bool stays = was_hidden || is_duplicate(listed, row);
   if (member::is_live_status(listed.status) && hidden_.size() < topology_.options().rows_max)
     hidden_.emplace(row.name,

@@ -50,6 +50,19 @@ TEST_F(FleetVoteTest, DirectoryThatFailsWithMostOfItsCellIsolatesNoSurvivor) {
   }
 }
 
+TEST_F(FleetVoteTest, DirectoryVotesAgainAfterMostOfTheFleetHasFailedAndReturned) {
+  ASSERT_TRUE(form_with_fast_detection("Abbbbbbb"));
+  for (std::size_t machine = 3; machine < size; ++machine) cut_power(machine);
+  run_for(5min);
+  for (std::size_t machine = 1; machine < size; ++machine) boot(machine);
+  run_for(2min);
+  bool supported = false;
+  Call::Options options = fleet_at(1).vote.majority_call();
+  options.on_end = [&](std::string_view error) { supported = error.empty(); };
+  const Call call(fleet_at(1).channels, std::move(options));
+  EXPECT_TRUE(within(1s, [&] { return supported; }));
+}
+
 TEST_F(FleetVoteTest, MemberThatLosesOnlyItsCellIsIsolatedAndAccusesNoPeer) {
   ASSERT_TRUE(form_with_fast_detection("Aaaabbbb"));
   block([](std::size_t one, std::size_t other) { return one % size == 7 && other % size >= 4; });

@@ -45,6 +45,27 @@ TEST_F(WholeFleetTest, SubscriberReportsAMemberThatMovesToItsCell) {
   EXPECT_EQ(changes, std::vector{MemberEventKind::update});
 }
 
+TEST_F(WholeFleetTest, MoveIsAnUpdateIfTheDirectoryKnowsItBeforeTheSubscribersCell) {
+  ASSERT_TRUE(form("Aaabbbb"));
+  std::vector<MemberEventKind> changes;
+  const auto handle = fleet_at(1).view.remote_changes.add(
+      [&](const events::Member& row, MemberStatus) { changes.push_back(row.change.value()); });
+  const auto report = [&](std::size_t machine, MemberStatus status) {
+    const std::string meta = *member::metadata_of({{cell_tag, "a"}, {"svc.web", "80"}}, 5);
+    events::Member row{.change = MemberEventKind::join, .status = status, .name = "n006"};
+    row.endpoint = fleet_at(6).topology.options().advertise;
+    row.meta = as_bytes(meta);
+    row.versions = host(0)->members().find("n006")->versions;
+    host(machine)->mirror.apply(row);
+    run_for(100ms);
+  };
+  report(0, MemberStatus::alive);
+  EXPECT_EQ(changes, std::vector{MemberEventKind::update});
+  report(1, MemberStatus::alive);
+  report(1, MemberStatus::left);
+  EXPECT_EQ(status_at(1, 6), MemberStatus::left);
+}
+
 TEST_F(WholeFleetTest, MemberThatHasMovedAndFailedIsStillFailedAfterARestartOfTheDirectory) {
   ASSERT_TRUE(form("Aabbbccc"));
   for (const auto& [mover, cell] : {std::pair(4, 'c'), std::pair(7, 'b')}) {
