@@ -63,7 +63,7 @@ Cell::Cell(Node& node, const EngineOptions& engine, const fleet::FleetOptions& o
     };
   };
   node_.set_fleet(*this);
-  node_.locator.is_supported = std::bind_front(&fleet::FleetVote::supports, &fleet.vote);
+  fleet.request_server.lacks_majority = [this] { return node_.locator.lacks_majority(); };
   if (node_.expects_peers()) fleet.topology.on_search(member::ClusterSearch::dialing);
   roles_ = fleet.topology.role_changes.add([this] { is_joined(); });  // before the peers depart
   bridge_tags_ = fleet.topology.bridge_tag_changes.add([this](const std::string& value) {

@@ -1,5 +1,7 @@
 #include "node/fleet/cell_list.h"
 
+#include <ranges>
+
 namespace starling::fleet {
 
 CellList::CellList(Topology& topology, Channels& channels)
@@ -17,7 +19,7 @@ CellList::CellList(Topology& topology, Channels& channels)
       start_(channels.context(), [this] { start(); }) {
   // The called bridges may all have left.
   bridges_ = topology.bridge_changes.add([this] {
-    if (call_ && !call_->server() && called_ != topology_.ranked_bridges()) start_.after({});
+    if (call_ && is_outdated()) start_.after({});
   });
 }
 
@@ -26,8 +28,15 @@ void CellList::fetch(Done done) {
   waiting_.push_back(std::move(done));
 }
 
+bool CellList::is_outdated() const {
+  const auto& bridges = topology_.ranked_bridges();
+  if (!call_->server()) return bridges != called_;
+  return std::ranges::count(std::views::values(bridges), *call_->server()) == 0;
+}
+
 void CellList::start() {
-  if (waiting_.empty() || (call_ && call_->server())) return;
+  if (waiting_.empty()) return;
+  received_.clear();
   called_ = topology_.ranked_bridges();
   if (topology_.connected()) return finish(topology_.cells());
   const auto add = [this](Bytes response) {
@@ -35,6 +44,8 @@ void CellList::start() {
   };
   const auto end = [this](std::string_view error) {
     Result result = std::exchange(received_, {});
+    // A bridge that has accepted the call may have exited.
+    if (!error.empty() && call_->server() && !std::exchange(repeated_, true)) return start();
     if (!error.empty()) {
       result = std::unexpected(
           member::format_text("no bridge of cell {} is connected to the backbone ({}); retry if "
@@ -54,6 +65,7 @@ void CellList::start() {
 
 void CellList::finish(const Result& result) {
   call_ = nullptr;
+  repeated_ = false;
   for (const Done& done : std::exchange(waiting_, {})) done(result);
 }
 

@@ -25,6 +25,7 @@ class CellList {
   std::size_t waiting() const { return waiting_.size(); }
 
  private:
+  bool is_outdated() const;  // the bridges have changed since `call_` began
   void start();
   void finish(const Result& result);
 
@@ -36,6 +37,7 @@ class CellList {
   std::vector<CellInfo> received_;
   std::unique_ptr<Call> call_;
   std::map<NameHash, Endpoint> called_;  // its servers
+  bool repeated_ = false;
   member::CallbackHandle bridges_;
 };
 

@@ -125,11 +125,15 @@ void CellMajority::judge_minority(const Names& failed, std::vector<Endpoint> pre
 
 // A rack that is cut off can have bridges of several cells, and so a backbone of its own.
 void CellMajority::call_backbone(const Names& failed) {
+  std::vector<Endpoint> agents = topology_.remote_members(minority_time);
+  if (agents.empty()) return finish(failed, Verdict::confirms);
+  const std::size_t enough = (std::min(agents.size(), RollCall::agents_max) + 1) / 2;
+  const auto done = [this, enough, failed](const std::vector<Endpoint>& present) {
+    finish(failed, present.size() >= enough ? Verdict::confirms : verdict_when_cut_off());
+  };
   call_ = std::make_unique<RollCall>(
       calls_,
-      RollCall::of_half(topology_.remote_members(minority_time), [this, failed](bool reached) {
-        finish(failed, reached ? Verdict::confirms : verdict_when_cut_off());
-      }));
+      RollCall::Options{.cell = {}, .agents = std::move(agents), .enough = enough, .done = done});
 }
 
 CellMajority::Verdict CellMajority::verdict_when_cut_off() const {

@@ -1,5 +1,7 @@
 #include "node/fleet/incident_exchange.h"
 
+#include <ranges>
+
 namespace starling::fleet {
 namespace {
 
@@ -12,8 +14,7 @@ constexpr Duration incident_step = std::chrono::milliseconds(250),
 // By default, the backbone replaces a paused bridge long before its cell would fail it.
 constexpr Duration tolerated_pause = std::chrono::seconds(4);
 // The cell must learn of its isolation before the members of other cells fail.
-constexpr Duration cut_off_roll_call_interval = std::chrono::milliseconds(50);
-constexpr Duration any_age = std::chrono::years(1);
+constexpr Duration cut_off_roll_call_interval = std::chrono::milliseconds(100);
 // A directory forgets a cell's incidents after three of these.
 constexpr Duration incident_refresh_interval = std::chrono::seconds(20);
 // A thousand cells with 16 failed hosts each take half of this, and are merged every 2 s.
@@ -27,6 +28,50 @@ bool is_cut_off(const Incident& incident) {
 bool is_local(const Incident& incident) {
   return incidents::info_of(incidents::kind_named(incident.kind)).local;
 }
+
+// The members for which each bridge of another cell stands in a roll call.
+class Weights {
+ public:
+  explicit Weights(Topology& topology) {
+    for (const CellInfo& cell : topology.cells()) {
+      if (cell.name == topology.options().cell) {
+        own_ = static_cast<double>(cell.summary.alive);
+        total_ += own_ + static_cast<double>(cell.summary.failed);
+        continue;
+      }
+      const std::span all(cell.bridges.empty() ? cell.candidates : cell.bridges);
+      add(all.first(std::min<std::size_t>(all.size(), Topology::bridges_per_cell)),
+          static_cast<double>(cell.summary.alive));
+    }
+    if (!others_.empty()) return;
+    // Without the backbone's table, half of the agent's contacts suffice.
+    const std::vector<Endpoint> contacts = topology.remote_agents();
+    own_ = total_ = 1;
+    add(contacts, static_cast<double>(contacts.size()));
+  }
+
+  std::vector<Endpoint> agents() const {
+    const auto keys = std::views::keys(others_);
+    return {keys.begin(), keys.end()};
+  }
+  // `present` is the result of a roll call of agents(), which may have been a sample.
+  bool is_majority(const std::vector<Endpoint>& present) const {
+    double reached = 0;
+    for (const Endpoint& agent : present) reached += others_.at(agent);
+    reached *= std::max(1.0, static_cast<double>(others_.size()) / RollCall::agents_max);
+    return 2 * (own_ + reached) > total_;
+  }
+
+ private:
+  void add(std::span<const Endpoint> agents, double members) {
+    total_ += members;
+    for (const Endpoint& agent : agents)
+      others_[agent] = members / static_cast<double>(agents.size());
+  }
+
+  std::map<Endpoint, double> others_;
+  double own_ = 0, total_ = 0;
+};
 
 }  // namespace
 
@@ -71,6 +116,7 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
     expired_ = view.cell_expired.add([this] { merge_.after(merge_pause_); });
     list.judge = std::bind_front(&incidents::Racks::judge, &*racks_);
   }
+  cell_locator.is_supported = std::bind_front(&FleetVote::supports, &vote);
   cell_locator.on_cut_off = std::bind_front(&IncidentExchange::on_cut_off, this);
   changes_ = list.changes.add([this](const Incident& incident) {
     if (locator_ && is_cut_off(incident)) share_.after({});
@@ -89,6 +135,7 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
 
 IncidentExchange::~IncidentExchange() {
   cell_locator_.on_cut_off = [](auto) {};
+  cell_locator_.is_supported = [](auto) { return false; };
   list_.judge = nullptr;
 }
 
@@ -101,9 +148,8 @@ bool IncidentExchange::may_be_cut_off() const {
                                           [](const auto&) { return true; });
 }
 
-// The cell is not cut off if the other bridges respond on the gossip port, because only the
-// backbone port is then blocked. Nor is it if they have failed, but a directory reaches most
-// members.
+// The cell is not cut off if most members' bridges respond on the gossip port, or if a directory
+// reaches most members.
 void IncidentExchange::share_cut_off() {
   const auto share = [this](bool cut_off) {
     backbone_call_ = nullptr;
@@ -114,12 +160,16 @@ void IncidentExchange::share_cut_off() {
     share_.after(incident_timeout);
   if (!may_be_cut_off()) return share(false);
   if (backbone_call_) return;
-  std::vector<Endpoint> agents = topology_.remote_members(any_age);
-  if (agents.empty()) agents = topology_.remote_agents();
-  RollCall::Options roll_call =
-      RollCall::of_half(std::move(agents), [share](bool reached) { share(!reached); });
-  roll_call.interval = cut_off_roll_call_interval;
-  backbone_call_ = std::make_unique<RollCall>(roll_calls_, std::move(roll_call));
+  const Weights weights(topology_);
+  backbone_call_ = std::make_unique<RollCall>(
+      roll_calls_,
+      RollCall::Options{.cell = {},
+                        .agents = weights.agents(),
+                        .enough = RollCall::agents_max,
+                        .interval = cut_off_roll_call_interval,
+                        .done = [share, weights](const std::vector<Endpoint>& present) {
+                          share(!weights.is_majority(present));
+                        }});
   Call::Options call = vote_.majority_call();
   call.on_end = [share](std::string_view error) {
     if (error.empty()) share(false);

@@ -12,10 +12,6 @@ namespace {
 
 constexpr std::size_t key_requests_max = 16, key_messages_max = 8, key_fingerprints_max = 64;
 
-std::string split_error(const Topology& topology) {
-  return topology.is_split() ? "the cell is split, and only one part has received the request" : "";
-}
-
 // Sends the results of one query to its caller. Destroying it cancels the query.
 struct QueryForwarder {
   ~QueryForwarder() {
@@ -38,7 +34,7 @@ struct QueryForwarder {
   void finish() {
     if (acks_omitted > 0)
       reply.send(encode_fields(CellQueryResult{true, {}, encode_fields(acks_omitted)}));
-    if (responses_omitted == 0) return reply.finish(split_error(topology));
+    if (responses_omitted == 0) return reply.finish(server.split_error());
     const std::string error = member::format_text(
         "{} further responses exceed the size limit; use a filter", responses_omitted);
     topology.cell()
@@ -48,6 +44,7 @@ struct QueryForwarder {
     reply.finish(error);
   }
 
+  const RequestServer& server;
   Topology& topology;
   Reply& reply;
   std::size_t ack_bytes_left, response_bytes_left;
@@ -114,11 +111,16 @@ CallServer::Options RequestServer::options_for(ChannelKind kind) {
               }};
 }
 
+std::string RequestServer::split_error() const {
+  if (!topology_.is_split() && !lacks_majority()) return {};
+  return "the cell is split, and only one part has received the request";
+}
+
 // The caller then tries another bridge. An eighth of the queries remains for the agent's own
 // clients.
 bool RequestServer::accepts(ChannelKind kind) const {
   member::Member& cell = topology_.cell();
-  if (collects_replies(kind) && !cell.stays()) return false;
+  if (collects_replies(kind) && (!cell.stays() || lacks_majority())) return false;
   if (kind != ChannelKind::query ||
       cell.queries().open() < cell.engine().options().capacity.open_queries_max * 7 / 8)
     return true;
@@ -159,7 +161,7 @@ void RequestServer::serve(CellQuery query, const std::shared_ptr<Reply>& reply) 
   params.timeout = Duration(query.timeout_ns);
   params.end_delay = std::chrono::milliseconds(query.end_delay_ms);
   const auto state = std::make_shared<QueryForwarder>(
-      topology_, *reply, std::min(query.ack_bytes_max, result_bytes_max),
+      *this, topology_, *reply, std::min(query.ack_bytes_max, result_bytes_max),
       std::min(query.response_bytes_max, result_bytes_max));
   reply->state = state;
   QueryForwarder& results = *state;
@@ -189,7 +191,7 @@ void RequestServer::serve(const CellKeyRequest& request, const std::shared_ptr<R
                  const auto open = weak.lock();
                  if (!open) return;
                  open->send(encode_fields(result_of(outcome)));
-                 open->finish(error.empty() ? split_error(topology_) : error);
+                 open->finish(error.empty() ? split_error() : error);
                });
 }
 

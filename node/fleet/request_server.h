@@ -116,6 +116,11 @@ class RequestServer {
   // to this agent, so they are lost if it exits. Once it departs, it accepts no further ones.
   bool is_collecting() const { return queries_.has_calls() || keys_.has_calls(); }
 
+  // Returns true if this agent has just lost most of its cell, so that it would miss their replies.
+  std::function<bool()> lacks_majority = [] { return false; };
+  // Returns why the replies that it has collected may cover only a part of the cell, or "".
+  std::string split_error() const;
+
  private:
   template <class Request>
   CallServer::Options options_for(ChannelKind kind);

@@ -46,14 +46,6 @@ Duration RollCall::interval_for(std::string_view tags) {
                                      : slow_interval;
 }
 
-RollCall::Options RollCall::of_half(std::vector<Endpoint> agents, std::function<void(bool)> done) {
-  const std::size_t enough = (std::min(agents.size(), agents_max) + 1) / 2;
-  return {.cell = {},
-          .agents = std::move(agents),
-          .enough = enough,
-          .done = [=](const std::vector<Endpoint>& present) { done(present.size() >= enough); }};
-}
-
 void RollCall::on_ack(std::size_t index) {
   if (index >= options_.agents.size() || std::ranges::count(present_, options_.agents[index]) > 0)
     return;

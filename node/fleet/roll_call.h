@@ -54,9 +54,6 @@ class RollCall {
   RollCall(RollCalls& calls, Options options);
   ~RollCall() { calls_.open_.erase(id_); }
 
-  // Returns the options of a roll call in any cell. `done` learns whether at least half have acked.
-  static Options of_half(std::vector<Endpoint> agents, std::function<void(bool)> done);
-
   bool is_fast() const { return options_.interval == fast_interval; }
   // Continues with fast_interval.
   void hurry() { timer_.after(options_.interval = fast_interval); }

@@ -142,7 +142,7 @@ class Topology final : member::Service {
   // Returns true if the backbone has live members of this cell that the cell lacks or lists as
   // failed.
   bool is_split() const { return backbone_ != nullptr && now() > whole_at_ + isolation_time; }
-  // Returns all cells, sorted by name. Requires connected(), and scans the backbone.
+  // Returns all cells, sorted by name. Scans the backbone, which must run. Complete if connected().
   std::vector<CellInfo> cells();
   // Returns a random live member of the backbone, unless the sample was a departed one.
   std::optional<Contact> random_contact();

@@ -163,6 +163,14 @@ TEST_F(IncidentExchangeTest, MajorityOfACellIsIsolatedIfItIsCutOffWithoutItsBrid
   }
 }
 
+TEST_F(IncidentExchangeTest, LossOfASmallerCellWithTheOnlyDirectoryIsolatesNoMember) {
+  ASSERT_TRUE(form("Aaabbbbb"));
+  for (const std::size_t machine : {0, 1, 2}) cut_power(machine);
+  run_for(2min);
+  for (std::size_t machine = 3; machine < size; ++machine)
+    EXPECT_FALSE(was_isolated(machine)) << machine;
+}
+
 TEST_F(IncidentExchangeTest, BlockedBackbonePortIsolatesNoMember) {
   ASSERT_TRUE(form("AaaaBbbb"));
   block([](std::size_t one, std::size_t other) {

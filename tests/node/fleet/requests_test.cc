@@ -246,6 +246,26 @@ TEST_F(WholeFleetTest, RequestFailsIfItReachesOnlyOnePartOfASplitCell) {
   EXPECT_EQ(reason, "the cell is split, and only one part has received the request");
 }
 
+TEST_F(WholeFleetTest, BridgeThatHasJustLostItsCellReportsNoPartialResultAsComplete) {
+  detect = "1s";
+  ASSERT_TRUE(form("Abbbbbbb"));
+  const Endpoint first = fleet_at(0).topology.cells().back().bridges.front();
+  std::size_t bridge = 1;
+  while (fleet_at(bridge).topology.options().advertise != first) ++bridge;
+  block([=](std::size_t one, std::size_t other) {
+    return one == bridge && other > 0 && other < size;
+  });
+  for (int i = 0; i < 10; ++i, run_for(300ms)) {
+    const auto acks = std::make_shared<int>();
+    host(0)->node.send_query({.name = "any", .timeout = 3s, .want_acks = true}, node::Scope::fleet,
+                             {.on_ack = [acks](std::string_view) { ++*acks; },
+                              .on_done = [acks, i] { EXPECT_GE(*acks, 7) << i; },
+                              .on_incomplete = [acks](auto, auto) { *acks = 7; }},
+                             [](const Error&) {});
+  }
+  run_for(20s);
+}
+
 TEST_F(RequestsTest, DefaultTimeoutIsThatOfAFlatClusterOfTheFleet) {
   for (const std::size_t agent : {38, 39, 8, 9}) cluster.power_off(agent);
   run_for(30s);
