@@ -103,9 +103,12 @@ class MemberCoalescer {
       held->second.member = std::move(member);
       return true;
     }
+    const bool returns_changed =
+        kind == MemberEventKind::join && !Same()(held->second.member, member);
     if (wait == Duration::zero()) {
       if (!gather(kind, name, std::move(member), now)) return false;
-    } else if (kind == MemberEventKind::join && !Same()(held->second.member, member)) {
+      latest_.find(name)->second.updated = returns_changed;
+    } else if (returns_changed) {
       // The failure and the recovery cancel out, but the changed tags must be reported.
       if (!gather(MemberEventKind::update, name, std::move(member), now)) return false;
     }

@@ -122,6 +122,11 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
     if (locator_ && is_cut_off(incident)) share_.after({});
     if (locator_) publish_.at(published_at_ + incident_step);
   });
+  rows_ = topology.cell().mirror().changes().add([this](const auto& change) {
+    if (change.event.change != MemberEventKind::join || !may_be_cut_off()) return;
+    backbone_call_ = nullptr;  // a partition may have ended
+    share_.after({});
+  });
   confirmed_ = view.confirmed_failures.add([this](std::uint32_t index) {
     member::MembersMirror::Walk walk(index);
     view_.members().visit_more(
@@ -193,7 +198,9 @@ void IncidentExchange::on_cut_off(std::span<const Endpoint> reporters) {
       make_incident(incidents::Kind::isolated, topology_.cell().name(), "its cell is cut off");
   isolation.members = incident.members;
   isolation.affected = 1;
-  list_.set(Source::bridges, {isolation, incident});
+  // After a partition, the other side briefly receives the old reports.
+  list_.set(Source::bridges, {isolation, incident}, 1,
+            incidents::info_of(incidents::Kind::cut_off).hold);
 }
 
 void IncidentExchange::publish() {

@@ -75,7 +75,7 @@ class IncidentExchange {
   CallServer report_server_, cell_server_;
   member::Timer publish_{context_, [this] { publish(); }},
       merge_{context_, [this] { merge_cells(); }}, share_{context_, [this] { share_cut_off(); }};
-  member::CallbackHandle backbone_, changes_, failures_, confirmed_, expired_;
+  member::CallbackHandle backbone_, rows_, changes_, failures_, confirmed_, expired_;
 };
 
 }  // namespace starling::fleet

@@ -198,6 +198,15 @@ TEST(MemberCoalescer, HeldFailureAndRecoveryCancelOut) {
   EXPECT_EQ(flushed_at(coalescer, soon), Reports{R"(member-join:["a with tags"])"});
 }
 
+TEST(MemberCoalescer, OrdinaryJoinThatEndsAHeldFailureReportsItsChange) {
+  Members coalescer(periods, {});
+  coalescer.add(MemberEventKind::join, "a", "a", start);
+  ASSERT_EQ(flushed_at(coalescer, seconds(1)), Reports{R"(member-join:["a"])"});
+  coalescer.add(MemberEventKind::failed, "a", "a", start, soon);
+  coalescer.add(MemberEventKind::join, "a", "a in another cell", start);
+  EXPECT_EQ(flushed_at(coalescer, seconds(1)), Reports{R"(member-update:["a in another cell"])"});
+}
+
 TEST(MemberCoalescer, UrgentFailureReplacesOlderPendingEvent) {
   Members coalescer(periods, {});
   coalescer.add(MemberEventKind::join, "a", "a", start);
