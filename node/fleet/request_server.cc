@@ -113,7 +113,8 @@ CallServer::Options RequestServer::options_for(ChannelKind kind) {
 
 std::string RequestServer::split_error() const {
   if (!topology_.is_split() && !lacks_majority()) return {};
-  return "the cell is split, and only one part has received the request";
+  return "the cell is split, and only one part has received the request; repair its network, or "
+         "force-leave the failed part";
 }
 
 // The caller then tries another bridge. An eighth of the queries remains for the agent's own

@@ -85,7 +85,7 @@ std::optional<int> change_key(sim::FleetCluster& cluster, std::size_t at, std::s
   return responses;
 }
 
-TEST_F(FleetTest, KeyChangeInASplitCellOmitsOnlyFailedMembers) {
+TEST_F(FleetTest, KeyChangeInASplitCellFailsUntilTheOtherPartIsRemoved) {
   auto side = in_last_cell(sim::FleetRole::ordinary);
   side.resize(4);
   cut([side](std::size_t one, std::size_t other) {
@@ -94,8 +94,13 @@ TEST_F(FleetTest, KeyChangeInASplitCellOmitsOnlyFailedMembers) {
   run_for(1min);
   ASSERT_TRUE(std::ranges::any_of(
       side, [&](std::size_t agent) { return cluster.fleet_node(agent).topology.connected(); }));
+  EXPECT_EQ(change_key(cluster, 5, "install-key"), std::nullopt);
+  for (const std::size_t agent : side) {
+    EXPECT_EQ(status_at(0, agent), MemberStatus::failed);
+    cluster.fleet_node(5).requests.force_leave(layout.name_of(agent), false, [](const Error&) {});
+  }
+  run_for(10s);
   EXPECT_EQ(change_key(cluster, 5, "install-key"), 36);
-  for (const std::size_t agent : side) EXPECT_EQ(status_at(0, agent), MemberStatus::failed);
 }
 
 TEST_F(FleetTest, MinorityOfTheFleetCannotSwitchTheKey) {

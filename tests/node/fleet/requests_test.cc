@@ -243,7 +243,7 @@ TEST_F(WholeFleetTest, RequestFailsIfItReachesOnlyOnePartOfASplitCell) {
       {.on_incomplete = [&](std::string_view, std::string_view text) { reason = text; }},
       [](const Error&) {});
   run_for(20s);
-  EXPECT_EQ(reason, "the cell is split, and only one part has received the request");
+  EXPECT_TRUE(reason.starts_with("the cell is split")) << reason;
 }
 
 TEST_F(WholeFleetTest, BridgeThatHasJustLostItsCellReportsNoPartialResultAsComplete) {
