@@ -215,8 +215,9 @@ void on_direct_ack(DetectorState& detector, Instant now, HeartbeatTarget& row, b
   schedule_regular_heartbeat(detector, now, row);
 }
 
+// `outside_voters` support the verdict without being members of this cluster.
 void declare_target_dead(DetectorState& detector, Instant now, HeartbeatTarget& row,
-                         const QuorumOutcome& outcome) {
+                         const QuorumOutcome& outcome, std::uint32_t outside_voters = 0) {
   ShardState& shard = detector.shard;
   row.decided_at = now;
   if (row.time.dry_run) {
@@ -230,7 +231,8 @@ void declare_target_dead(DetectorState& detector, Instant now, HeartbeatTarget& 
                   .partial = !exited && is_partial(outcome.tally, shard.nodes())};
   ++(exited ? shard.counters.process_exits_detected : shard.counters.heartbeat_failures);
   shard.report.trace(now, exited ? TraceKind::process_ended : TraceKind::heartbeat_failed,
-                     {.name = dead.node, .number = outcome.tally.replied}, shard.counters);
+                     {.name = dead.node, .number = outcome.tally.replied + outside_voters},
+                     shard.counters);
   if (outcome.result != QuorumResult::gone)
     return apply_unconfirmed_death(detector.membership, now, dead);
   suspect_host(detector, now,
@@ -437,10 +439,9 @@ void apply_outside_verdict(DetectorState& detector, Instant now, NameHash member
       !is_exposed(members.state(row->slot)) ||
       members.incarnation(row->slot) != row->probed_incarnation)
     return;
-  // The outside majority counts as one more voter.
   declare_target_dead(detector, now, *row,
-                      {.result = QuorumResult::gone,
-                       .tally = {.voters = row->voters + 1u, .replied = row->voters_replied + 1u}});
+                      {.result = QuorumResult::gone, .tally = {row->voters, row->voters_replied}},
+                      /*outside_voters=*/1);
 }
 
 }  // namespace starling
