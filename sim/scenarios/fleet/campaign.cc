@@ -100,14 +100,17 @@ void cold_boot(const FleetLayout& layout, std::uint64_t seed, FleetReport& repor
           std::make_unique<NodeHost>(world, node_id(agent), boot_setup(layout, agent, random));
     });
   }
-  world.run_until(start + 10s);
+  const auto is_ready = [](const auto& host) { return host && host->ready(); };
   const auto await = [&](const std::string& what, std::size_t agents, const auto& done) {
     while (world.now() <= start + 120s &&
-           !std::ranges::all_of(std::span(hosts).first(agents), done))
+           !std::ranges::all_of(std::span(hosts).first(agents), done)) {
       world.run_until(world.now() + 1s);
+      report.figure(member::format_text("ready after {} s", (world.now() - start) / 1s),
+                    real(std::ranges::count_if(hosts, is_ready)), "");
+    }
     report.goal(what, in_ms(world.now() - start), "ms", 120'000);
   };
-  await("all agents are ready after", hosts.size(), [](const auto& host) { return host->ready(); });
+  await("all agents are ready after", hosts.size(), is_ready);
   await("all directories list them after", fleet_seeds,
         [&](const auto& host) { return host->members().living() == hosts.size(); });
   CellSizes sizes;
