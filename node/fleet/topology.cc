@@ -303,7 +303,16 @@ bool Topology::declines() const {
   return !cell_.mirror().row_of(cell_.name()) || own_bridge_tag() == bridge_never;
 }
 
+void Topology::expect_other_cells() {
+  other_cells_ = std::max(other_cells_,
+                          has_backbone_table() ? OtherCells::unmerged : OtherCells::expected);
+}
+
 std::string Topology::loading() const {
+  if (other_cells_ == OtherCells::unmerged) {
+    return "joining the backbone of another cell, whose seed has responded; allow TCP and UDP on "
+           "the backbone port, or restart this agent if that cell is gone";
+  }
   if (!lacks_bridge()) return {};
   return "no member of the cell can be a bridge: cell=" + options_.cell +
          "; start an agent or a managed node in it";
@@ -758,6 +767,7 @@ void Topology::start_backbone() {
   runner_ = std::move(*runner);
   backbone_ = &runner_->member();
   link_ = Link::joining;
+  backbone_->join_monitor().on_update([this] { update_role_.after({}); });
   backbone_rows_ = backbone_->mirror().changes().add([this, &log](const auto& change) {
     const events::Member& row = change.event;
     if (row.change)
@@ -888,7 +898,7 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
   const bool keeps_earlier = backbone_ != nullptr || (knows_other_cells() && !contacts_.empty() &&
                                                       now() < started_ + 2 * start_delay);
   if (!keeps_earlier) other_cells_ = OtherCells::unseen;
-  if (has_other_cells) expect_other_cells();
+  if (has_other_cells) other_cells_ = std::max(other_cells_, OtherCells::expected);
   // A bridge keeps its earlier contacts if the sender is a new bridge that has none. It needs the
   // sender's contacts if the sender's backbone port is blocked.
   if (has_other_cells ? !has_listed_other_cells() : !keeps_earlier) contacts_ = std::move(contacts);
@@ -919,7 +929,7 @@ void Topology::join_backbone(const Contact& peer) {
       [this, peer, outside = peer.cell != options_.cell](const events::Done& done) {
         joining_.erase(peer.name);
         if (outside && done.result == CommandResult::ok) other_cells_ = OtherCells::joined;
-        update_role_.after(std::chrono::milliseconds(100));  // the join monitor's interval
+        update_role_.after({});
         if (done.result == CommandResult::ok) return;
         cell_.context()
             .log.refused("backbone join")

@@ -71,8 +71,8 @@ class Topology final : member::Service {
   void add_seeds(std::vector<Endpoint> seeds, const std::string& target = {});
   // Lets a bridge start at once, because it founds its cell or has events for other cells.
   void end_start_delay();
-  // Records that the fleet has another cell; see connected().
-  void expect_other_cells() { other_cells_ = std::max(other_cells_, OtherCells::expected); }
+  // Records that an established seed is in another cell; see connected() and loading().
+  void expect_other_cells();
   // Follows the node's search for its cell, which is over unless reported otherwise.
   void on_search(member::ClusterSearch search) override;
   // Returns the time since that search first reached a member, or zero.
@@ -112,7 +112,7 @@ class Topology final : member::Service {
   // Returns true if every live member of the cell declines with bridge_never, or none is listed
   // yet.
   bool lacks_bridge() const { return bridges_.empty() && declines(); }
-  // Explains lacks_bridge(), or returns "".
+  // Explains lacks_bridge(), or a backbone that has yet to merge with a seed's. Otherwise "".
   std::string loading() const override;
   // Returns the gossip addresses of the cell's bridges, in random order.
   std::vector<Endpoint> bridges();
@@ -184,6 +184,7 @@ class Topology final : member::Service {
   enum class OtherCells : std::uint8_t {
     unseen,
     expected,  // a seed or a contact has named one
+    unmerged,  // a seed has, after this agent founded a backbone of its own
     listed,    // the backbone has had a row of one
     joined,    // a push/pull with one has succeeded
   };

@@ -162,6 +162,24 @@ TEST_F(WholeFleetTest, NewDirectoryInTheMinorityOfItsCellIsNotReady) {
   EXPECT_TRUE(all_ready());
 }
 
+TEST_F(WholeFleetTest, SeedsThatEachFoundABackboneAreNotBothReadyUntilTheyMerge) {
+  cells = "AB";
+  for (Duration stagger{}; stagger < 1s; stagger += 50ms) {
+    SCOPED_TRACE(stagger / 1ms);
+    cut_power(1);
+    block([](std::size_t one, std::size_t other) { return one == size && other == size + 1; });
+    boot(0);
+    run_for(stagger);
+    boot(1);
+    run_for(8s);
+    EXPECT_FALSE(all_ready());
+    world.links().heal_all();
+    run_for(20s);
+    EXPECT_TRUE(all_ready());
+    EXPECT_EQ(status_at(0, 1), MemberStatus::alive);
+  }
+}
+
 TEST_F(WholeFleetTest, DirectoryWithoutItsCellAndTheBackboneFailsNoLiveMember) {
   ASSERT_TRUE(form("Aaaabb"));
   View& view = fleet_at(4).view;
