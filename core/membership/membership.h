@@ -68,6 +68,9 @@ void apply_unconfirmed_death(MembershipState& membership, Instant now, const Dea
 
 // ---- status.cc ----------------------------------------------------------------------------------
 
+// Returns false for a starling member, whose own dead message announces its leave, because its
+// intent may be late or have an outdated time. A Serf member keeps Serf's rule.
+bool needs_leave_intent(const ShardState& shard, Slot slot);
 // Both return true if the intent is new and should be rebroadcast. Push/pull ignores the result.
 // See SerfMembers::LeaveOptions for `wins_tie`.
 bool apply_leave_intent(MembershipState& membership, Instant now, const LeaveIntent& intent,

@@ -55,11 +55,19 @@ bool witness_intent(ShardState& shard, Instant now, LamportTime time, std::strin
 
 }  // namespace
 
+bool needs_leave_intent(const ShardState& shard, Slot slot) {
+  return !shard.digests || !speaks_extensions(shard.members.versions(slot));
+}
+
 void serf_joined(MembershipState& membership, Instant now, Slot slot) {
   ShardState& shard = membership.shard;
   const MemberStatus before = shard.serf.status(slot);
   std::optional<RecentIntent> recent;
   if (shard.recent_intents.size() > 0) recent = shard.recent_intents.find(shard.members.hash(slot));
+  // The leave may be that of an earlier run.
+  if (recent && recent->kind == IntentKind::leave && !shard.is_self(slot) &&
+      !needs_leave_intent(shard, slot))
+    recent.reset();
   const Outcome outcome = shard.serf.joined(slot, now, recent);
   if (before == MemberStatus::left && recent && recent->kind == IntentKind::join)
     static_cast<void>(shard.serf.join_intent(slot, recent->time));
@@ -75,11 +83,9 @@ void serf_gone(MembershipState& membership, Instant now, Slot slot) {
   MemberStatus before = membership.shard.serf.status(slot);
   if (before == MemberStatus::none) return;
   ShardState& shard = membership.shard;
-  // A member's own dead message announces its leave. memberlist has no intents, and that of a
-  // starling member may be late or have an outdated time. A Serf member keeps Serf's rule.
-  const bool needs_no_intent =
-      shard.options.plain_memberlist() || (before == MemberStatus::alive && shard.digests &&
-                                           speaks_extensions(shard.members.versions(slot)));
+  // memberlist has no intents.
+  const bool needs_no_intent = shard.options.plain_memberlist() ||
+                               (before == MemberStatus::alive && !needs_leave_intent(shard, slot));
   if (needs_no_intent && shard.members.state(slot) == MemberState::left) {
     const LamportTime time{to_number(shard.serf.status_time(slot)) + 1};
     const Outcome intent = shard.serf.leave_intent(slot, time, {});

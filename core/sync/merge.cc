@@ -266,6 +266,12 @@ void apply_listed_leave(SyncState& sync, Instant now, const ListedStatus& status
   // The leave may have arrived earlier as a join with the same time. Serf therefore adds 1, but a
   // late state can then override the member's next join. A refutation must exceed Serf's result.
   const bool is_own = sync.shard.hosted.find(status.name) != nullptr;
+  // A row that is still alive after the peer's row has been merged belongs to a later run. That
+  // member would never see the intent, and so could not refute it.
+  const std::optional<Slot> slot = sync.shard.members.find(status.hash, status.name);
+  if (!is_own && slot && sync.shard.members.state(*slot) == MemberState::alive &&
+      !needs_leave_intent(sync.shard, *slot))
+    return;
   apply_leave_intent(
       sync.membership, now,
       {.time = LamportTime{to_number(status.time) + (is_own ? 1 : 0)}, .node = status.name}, true);

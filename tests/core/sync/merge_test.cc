@@ -108,6 +108,24 @@ TEST_F(Merging, LeftMemberBecomesLeaveIntentThatWinsATie) {
   EXPECT_EQ(node_.intent_queue.size(), 0u) << "merged intents must not be rebroadcast";
 }
 
+TEST_F(Merging, EarlierLeaveOfAStarlingMemberDoesNotMarkItsNextRun) {
+  MergeSink sink(shard_.sync(), Instant{}, session_);
+  const auto rejoin = [&](const Peer& peer) {
+    Alive alive = peer.alive(2);
+    alive.abilities = ability_extensions;
+    apply_alive(shard_.membership(), Instant{}, alive, {});
+  };
+  rejoin({.name = "before", .host = 2});
+  sink.on_push_pull_header({});
+  for (const char* const name : {"before", "after"}) {
+    sink.on_left_member(name);
+    sink.on_status(name, LamportTime{5});
+  }
+  rejoin({.name = "after", .host = 3});
+  for (const char* const name : {"before", "after"})
+    EXPECT_EQ(node_.serf.status(*node_.members.find(hash_name(name), name)), MemberStatus::alive);
+}
+
 TEST_F(Merging, TimeOfLeaveDoesNotGrowWithEachState) {
   MergeSink sink(shard_.sync(), Instant{}, session_);
   sink.on_node(state_of({.name = "a", .host = 2}, 0));
