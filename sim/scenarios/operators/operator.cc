@@ -325,6 +325,8 @@ void Operator::start_without_seeds(Exit how) {
   await_settled();
   const NodeId node = world_.running_nodes().back();
   if (site_.is_seed(node) || !site_.has(Feature::data_dir)) return;
+  // The last restart would otherwise wait while the node is outside the cluster.
+  if (site_.has(Feature::detect)) wait(spared_until_[node] - world_.now());
   exit({node}, how);
   site_.unseeded = node;
   start({node}, 3s);
