@@ -47,6 +47,7 @@ STARLING_API void starling_interrupt(starling_node* node);
 /* Leaves the cluster and frees `node`, which may be NULL. Blocks for at most `leave_timeout_ms`
    while sent events and the leave spread. With 0, the node stops at once, and peers report it as
    failed. With "data_dir", it also saves the unread user events, and waits up to 5 s for the disk.
+   The bridge of a cell spends up to half of the timeout on the open queries of other cells.
    No other thread may be using the node.
 
    Returns STARLING_OK, STARLING_ETIMEOUT if peers may lack the leave, events or KV writes, or
