@@ -315,8 +315,10 @@ bool Cell::announce_leave() {
 
 bool Cell::removes_locally(std::string_view name) {
   const auto row = node_.member().mirror().find(name);
-  // A failed sequencer keeps its topics until it has also left the backbone.
-  return row && !fleet::find_tag(row->tags, order::sequencer_tag);
+  // A failed sequencer keeps its topics until it has also left the backbone. A member that has left
+  // may since have failed in another cell.
+  return row && row->status != MemberStatus::left &&
+         !fleet::find_tag(row->tags, order::sequencer_tag);
 }
 
 ViewStatus Cell::view() {

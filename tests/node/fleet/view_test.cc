@@ -66,6 +66,19 @@ TEST_F(WholeFleetTest, MoveIsAnUpdateIfTheDirectoryKnowsItBeforeTheSubscribersCe
   EXPECT_EQ(status_at(1, 6), MemberStatus::left);
 }
 
+TEST_F(WholeFleetTest, ForcedLeaveInTheFormerCellReachesAMemberThatHasMoved) {
+  ASSERT_TRUE(form("Aaabbbb"));
+  ASSERT_EQ(exit(6).text, "");
+  start(7, {.options = {.node_name = "n006", .retry_join = {"n000"}},
+            .cell = FleetOptions{.cell = "a"},
+            .kv = false});
+  run_for(10s);
+  cut_power(7);
+  ASSERT_TRUE(within(1min, [&] { return status_at(0, 6) == MemberStatus::failed; }));
+  host(3)->node.force_leave("n006", false, [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  EXPECT_TRUE(within(5s, [&] { return status_at(0, 6) == MemberStatus::left; }));
+}
+
 TEST_F(WholeFleetTest, MemberThatHasMovedAndFailedIsStillFailedAfterARestartOfTheDirectory) {
   ASSERT_TRUE(form("Aabbbccc"));
   for (const auto& [mover, cell] : {std::pair(4, 'c'), std::pair(7, 'b')}) {
