@@ -86,6 +86,8 @@ struct CellInfo {
 
 // A directory's error for ChannelKind::cell_failure if it has never listed the cell's members.
 inline constexpr std::string_view cell_unknown = "unknown";
+// Its response while some of them may still respond to its roll calls.
+inline constexpr std::string_view cell_responds = "live";
 
 struct Contacts {
   Packed<Contact> contacts;

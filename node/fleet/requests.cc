@@ -104,8 +104,7 @@ void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string req
                      request = std::move(request)](const std::vector<Endpoint>& present) {
     if (!present.empty()) {
       call(id, {.name = cell.name, .bridges = present}, request);
-    } else if (const ChannelKind kind = open_.at(id).kind;
-               kind == ChannelKind::keys || (kind == ChannelKind::query && cell.summary.serf)) {
+    } else if (collects_replies(open_.at(id).kind)) {
       omit_if_failed(id, cell);
     }
     finish_step(id);
@@ -121,15 +120,19 @@ void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string req
 
 // A roll call covers only a part of a large cell, and no Serf member. The other members have failed
 // if a directory has seen that, or if none of them has become a bridge and no directory knows of a
-// survivor.
+// survivor. A query omits a cell of agents unless a directory suspects one.
 void Requests::omit_if_failed(Id id, const CellInfo& info) {
   ++open_.at(id).pending;
   const auto has_survivor = std::make_shared<bool>();
+  const bool needs_proof = open_.at(id).kind == ChannelKind::keys || info.summary.serf;
+  const auto on_response = [=](Bytes state) {
+    *has_survivor = needs_proof || as_text(state) == cell_responds;
+  };
   // Serf members never become bridges.
   const bool needs_directory = info.summary.serf || !roster_.directories().empty();
   const auto end = [=, this, cell = info.name, abandoned = info.abandoned](std::string_view error) {
     const bool unknown = error == cell_unknown || !needs_directory;
-    if (*has_survivor || !(error.empty() || (abandoned && unknown))) {
+    if (*has_survivor || (needs_proof && !(error.empty() || (abandoned && unknown)))) {
       open_.at(id).on_failure(
           cell, member::format_text("it has no bridge, but may have live members; retry later, or "
                                     "if it will not return, run 'starling force-leave {}{}'",
@@ -143,14 +146,14 @@ void Requests::omit_if_failed(Id id, const CellInfo& info) {
     }
     finish_step(id);
   };
-  if (info.summary.alive <= info.candidates.size()) return end({});
-  open_.at(id).calls.emplace_back(
-      channels_, Call::Options{.kind = ChannelKind::cell_failure,
-                               .servers = roster_.directories(),
-                               .request = info.name,
-                               .failover = true,
-                               .on_response = [has_survivor](Bytes) { *has_survivor = true; },
-                               .on_end = end});
+  if (info.summary.alive <= info.candidates.size() || !(needs_proof || needs_directory))
+    return end({});
+  open_.at(id).calls.emplace_back(channels_, Call::Options{.kind = ChannelKind::cell_failure,
+                                                           .servers = roster_.directories(),
+                                                           .request = info.name,
+                                                           .failover = true,
+                                                           .on_response = on_response,
+                                                           .on_end = end});
 }
 
 void Requests::call_other_cells(Id id, const std::vector<CellInfo>& cells,

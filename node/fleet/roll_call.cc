@@ -34,7 +34,7 @@ RollCall::RollCall(RollCalls& calls, Options options)
       timer_(calls.topology_.cell().context(), [this] { next_round(); }) {
   std::vector<Endpoint>& agents = options_.agents;
   calls_.rng_.shuffle(std::span(agents).subspan(options_.preferred));
-  agents.resize(std::min(agents.size(), agents_max));
+  agents.resize(std::min<std::size_t>(agents.size(), options_.called_max));
   agents.shrink_to_fit();
   calls_.open_[id_] = this;
   timer_.after({});
@@ -60,8 +60,8 @@ void RollCall::next_round() {
     return std::exchange(options_.done, {})(std::exchange(present_, {}));
   }
   timer_.after(options_.interval);
-  const std::size_t pings =
-      std::min({(2 * options_.enough - 1) << round_, (round_ + 1) * agents.size(), agents_max});
+  const std::size_t pings = std::min<std::size_t>(
+      {(2 * options_.enough - 1) << round_, (round_ + 1) * agents.size(), options_.called_max});
   if (++round_ == rounds) return;
   for (std::size_t i = 0; i < pings; ++i) {
     const auto index = static_cast<std::uint16_t>(pings_++ % agents.size());

@@ -43,9 +43,10 @@ class RollCall {
   struct Options {
     std::string cell;  // empty: any cell
     // Gossip addresses. The first `preferred` are called first, and the others in random order, up
-    // to agents_max in all.
+    // to `called_max` in all. A value above agents_max needs an `enough` of at least a 32nd of it.
     std::vector<Endpoint> agents;
     std::size_t preferred = 0;
+    std::uint16_t called_max = agents_max;
     std::size_t enough = 1;  // acks that end the roll call early
     Duration interval = fast_interval;
     // Called once, never during the constructor. It may destroy the roll call.
@@ -54,6 +55,7 @@ class RollCall {
   RollCall(RollCalls& calls, Options options);
   ~RollCall() { calls_.open_.erase(id_); }
 
+  std::size_t size() const { return options_.agents.size(); }
   bool is_fast() const { return options_.interval == fast_interval; }
   // Continues with fast_interval.
   void hurry() { timer_.after(options_.interval = fast_interval); }

@@ -304,8 +304,8 @@ bool Topology::declines() const {
 }
 
 void Topology::expect_other_cells() {
-  other_cells_ = std::max(other_cells_,
-                          has_backbone_table() ? OtherCells::unmerged : OtherCells::expected);
+  other_cells_ =
+      std::max(other_cells_, has_backbone_table() ? OtherCells::unmerged : OtherCells::expected);
 }
 
 std::string Topology::loading() const {

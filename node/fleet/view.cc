@@ -32,6 +32,8 @@ constexpr Duration left_cell_time = std::chrono::minutes(1);
 constexpr std::size_t cell_rows_bytes_max = 64u << 20;
 // Per feed. A server that contradicts more failures is on another side of its cell, and not late.
 constexpr std::size_t held_rows_max = 256;
+// In the roll calls of all cells that are larger than a sample.
+constexpr std::size_t called_members_max = 8192;
 // Per feed_retry_delay.
 constexpr std::size_t row_requests_max = 1024;
 // About a quarter of a millisecond with a million rows.
@@ -121,8 +123,9 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   const auto judge = [this](Bytes cell, const std::shared_ptr<Reply>& reply) {
     const auto feed = feeds_.find(as_text(cell));
     if (feed == feeds_.end()) return reply->finish(cell_unknown);
-    const bool failed = feed->second.state >= CellState::failed;
-    if (!failed) reply->send("live");
+    const bool responds = feed->second.state <= CellState::silent || !feed->second.present.empty();
+    const bool failed = feed->second.state >= CellState::failed && !responds;
+    if (!failed) reply->send(responds ? cell_responds : "retained");
     reply->finish(failed && !feed->second.loaded ? cell_unknown : "");
   };
   failure_server_.emplace(channels,
@@ -428,6 +431,8 @@ void View::connect_feeds() {
       feeds_, [](const auto& entry) { return entry.second.channel && !entry.second.current; });
   auto copies =
       std::ranges::count_if(feeds_, [](const auto& entry) { return entry.second.copy != nullptr; });
+  std::size_t called = 0;
+  for (const auto& [cell, feed] : feeds_) called += feed.roll_call ? feed.roll_call->size() : 0;
   const Instant now = context_.host.now();
   update_status();
   if (directory && retained_rows_ > 0) {
@@ -444,8 +449,12 @@ void View::connect_feeds() {
       feed.roll_call = nullptr;
       feed.copy = nullptr;
       feed.present = {feed.server};
+      feed.answers = false;
     } else if (feed.state == CellState::live) {
-      if (!feed.roll_call && now >= feed.state_at + feed_retry_delay) call_roll(feed);
+      if (!feed.roll_call && now >= feed.state_at + feed_retry_delay) {
+        call_roll(feed, called_members_max - std::min(called, called_members_max));
+        called += feed.roll_call->size();
+      }
       // A cell whose bridges all refuse connections has not merely paused.
       if (feed.roll_call && !feed.roll_call->is_fast() && !feed.bridges.empty() &&
           std::ranges::all_of(feed.bridges,
@@ -460,6 +469,8 @@ void View::connect_feeds() {
       continue;
     } else if (expire_cell(feed)) {
       return connect_.after({});  // one cell per poll, because a zone has hundreds
+    } else if (!feed.roll_call && !feed.present.empty()) {
+      call_survivors(feed);
     }
     if (feed.current && now >= feed.review_at) {
       review_missing_rows(feed);
@@ -495,17 +506,10 @@ void View::remove_left_bridges(const Feed& feed) {
   }
 }
 
-void View::call_roll(Feed& feed) {
-  RollCall::Options options{.cell = std::string(feed.cell),
-                            .done = [this, &feed](const std::vector<Endpoint>& present) {
-                              feed.roll_call = nullptr;
-                              feed.present = present;
-                              if (present.empty()) {
-                                feed.state = feed.loaded ? CellState::silent : CellState::copying;
-                                feed.failures = 0;
-                              }
-                              connect_.after({});
-                            }};
+// A sample would miss the few survivors of a large cell. They need long to detect all failures, so
+// the directory fails the other members itself.
+void View::call_roll(Feed& feed, std::size_t called_max) {
+  RollCall::Options options{.cell = std::string(feed.cell), .agents = {}, .done = {}};
   if (feed.channel) options.agents = {feed.server};
   options.preferred = options.agents.size();
   for (const auto& [name, bridge] : feed.bridges) {
@@ -515,16 +519,56 @@ void View::call_roll(Feed& feed) {
       std::ranges::copy(summary_of(*row).successors, std::back_inserter(options.agents));
   }
   if (feed.weight > 0) options.interval = RollCall::slow_interval;
+  std::vector<Endpoint> agents;  // the members that ack
   for (const std::uint32_t index : feed.rows) {
     const member::MemberView row = row_at(index);
     if (!sources_[index].weighs || is_serf_member(row)) continue;
+    if (!sources_[index].cell_only) agents.push_back(row.endpoint);
     options.agents.push_back(row.endpoint);
     options.interval = std::min(options.interval, RollCall::interval_for(row.tags));
   }
+  const bool is_large = feed.loaded && agents.size() > RollCall::agents_max;
+  if (is_large && !feed.answers && agents.size() <= called_max) {
+    options.called_max = static_cast<std::uint16_t>(agents.size());
+    options.enough = agents.size() / 8;
+    options.preferred = 0;
+    options.agents = std::move(agents);
+  } else if (is_large && !feed.answers) {
+    context_.log.refused("limit:roll_call_members")
+        .warn("fleet: Too many cells lack bridges to call all their members: cell={}", feed.cell);
+  }
+  options.done = [=, this, &feed, enough = options.enough](const std::vector<Endpoint>& present) {
+    feed.roll_call = nullptr;
+    feed.present = present;
+    const bool repeats = std::exchange(feed.answers, present.size() >= enough) && is_large;
+    if (!feed.answers && !repeats) {
+      feed.state = feed.loaded ? CellState::silent : CellState::copying;
+      feed.failures = 0;
+    }
+    connect_.after({});
+  };
   feed.state_at = context_.host.now();
   feed.roll_call = std::make_unique<RollCall>(roll_calls_, std::move(options));
   probe_.after(feed_probe_delay);
   accept_notices(feed);
+}
+
+// Each roll call takes all its rounds, which paces the next one.
+void View::call_survivors(Feed& feed) {
+  const auto done = [this, &feed](const std::vector<Endpoint>& present) {
+    feed.roll_call = nullptr;
+    if (present.size() < feed.present.size()) feed.state = CellState::silent;
+    feed.present = present;
+    connect_.after({});
+  };
+  const std::size_t count = feed.present.size();
+  feed.roll_call = std::make_unique<RollCall>(
+      roll_calls_, RollCall::Options{.cell = std::string(feed.cell),
+                                     .agents = feed.present,
+                                     .called_max = static_cast<std::uint16_t>(count),
+                                     .enough = count + 1,
+                                     .interval = RollCall::slow_interval,
+                                     .done = done});
 }
 
 // A directory that has started since a cell fell silent takes its rows from another directory. The
@@ -659,6 +703,10 @@ bool View::expire_cell(Feed& feed) {
             : "; its services stay listed, because this agent reaches no majority of the fleet");
   }
   disconnect(feed, {});
+  if (state >= CellState::left) {
+    feed.present.clear();
+    feed.roll_call = nullptr;
+  }
   feed.state_at = context_.host.now();
   feed.refused = false;
   feed.loaded &= state != CellState::removed;
@@ -1142,6 +1190,8 @@ void View::expire_rows(Feed& feed, CellState state, bool confirmed) {
     if (sources_[index].attempt == feed.attempts) continue;
     if (state < CellState::left && !sources_[index].weighs) continue;
     member::MemberView row = row_at(index);
+    if (row.status == MemberStatus::alive && std::ranges::count(feed.present, row.endpoint) > 0)
+      continue;
     // A live member that could have sent a notice may have crashed just before its cell left.
     const bool leaves =
         is_leaving(row) || (state == CellState::left &&

@@ -73,8 +73,8 @@ class View {
   enum class CellState : std::uint8_t {
     live,
     copying,   // it has ignored a roll call, and only other directories may have its rows
-    silent,    // it has ignored a roll call, and its rows have yet to change
-    retained,  // its members have failed, and discovery serves some or all of them
+    silent,    // all but Feed::present have ignored a roll call, and the rows have yet to change
+    retained,  // those members have failed, and discovery serves some or all of them
     failed,
     left,  // the backbone has no failed bridge of it
     removed,
@@ -108,7 +108,8 @@ class View {
     Instant state_at{};             // its last change, or the start of the last roll call
     std::unique_ptr<RollCall> roll_call;
     std::unique_ptr<Call> copy;     // see copy_rows()
-    std::vector<Endpoint> present;  // at the last roll call; they replace the bridges
+    std::vector<Endpoint> present;  // at the last roll call; in a live cell, they replace bridges
+    bool answers = false;           // enough members have, so that a sample suffices for the next
     std::size_t weight = 0;         // its live and retained rows
     std::size_t retained = 0;
     bool forgotten = false;  // its last bridge was an inherited row, and has not left
@@ -166,7 +167,9 @@ class View {
   FeedRow exported(const member::MemberView& row, bool merged) const;
   member::MemberView row_at(std::uint32_t index) const;
   void remove_left_bridges(const Feed& feed);
-  void call_roll(Feed& feed);
+  // Calls all members if there are at most `called_max`, and otherwise a sample.
+  void call_roll(Feed& feed, std::size_t called_max);
+  void call_survivors(Feed& feed);
   void copy_rows(Feed& feed);
   void serve_leaves(Bytes cell, Reply& reply);
   void serve_failures(Bytes cell, Reply& reply);

@@ -92,6 +92,45 @@ TEST_F(RequestsTest, FailedCellDoesNotCount) {
   EXPECT_EQ(incomplete, "");
 }
 
+TEST(LargeCell, OnlySurvivorStaysAliveAndCountsInRequests) {
+  const sim::FleetLayout layout{.cells = 4, .cell_size = 150, .compress = false};
+  sim::FleetCluster cluster(layout, 1);
+  ASSERT_TRUE(cluster.form());
+  const auto within = [&](Duration limit, const std::function<bool()>& done) {
+    return cluster.await(limit, 10ms, done).has_value();
+  };
+  within(3s, [] { return false; });
+  const auto last_cell = std::views::iota(layout.first_of(3), layout.agents());
+  // It is the last to become a bridge.
+  const std::size_t survivor = std::ranges::max(
+      last_cell, {}, [&](std::size_t agent) { return hash_name(layout.name_of(agent)); });
+  for (const std::size_t agent : last_cell) {
+    if (agent != survivor) cluster.power_off(agent);
+  }
+  const auto directories_list = [&](std::size_t alive) {
+    return std::ranges::all_of(std::views::iota(0u, 3u), [&](std::size_t cell) {
+      return cluster.fleet_node(layout.first_of(cell)).view.members().living() == alive;
+    });
+  };
+  EXPECT_TRUE(within(3s, [&] { return directories_list(451); }));
+
+  std::string incomplete;
+  std::optional<std::string> key_error;
+  cluster.fleet_node(5).requests.send_query(
+      {.name = "_serf_ping"},
+      {.on_incomplete = [&](std::string_view cell, std::string_view) { incomplete += cell; }},
+      [](const Error&) {});
+  cluster.host(5).node.request_keys(
+      std::nullopt, "", [&](const auto&, const Error& error) { key_error = error.text; });
+  EXPECT_TRUE(within(10s, [&] { return key_error && !incomplete.empty(); }));
+  EXPECT_EQ(incomplete, "cell-3");
+  EXPECT_EQ(key_error, "1/4 cells reported failure");
+  EXPECT_TRUE(directories_list(451));
+
+  cluster.power_off(survivor);
+  EXPECT_TRUE(within(13s, [&] { return directories_list(450); })) << "two slow roll calls";
+}
+
 TEST_F(RequestsTest, QueryReachesACellWhoseBridgesAreCutOffFromTheFleet) {
   run_for(30s);
   cut([bridges = in_last_cell(sim::FleetRole::bridge)](std::size_t one, std::size_t other) {
