@@ -155,6 +155,7 @@ struct Fail {
 // effect unless this node observes the member, and its last quorum probe has found it unreachable.
 struct ConfirmFailure {
   std::string_view name;
+  bool unobserved = false;  // instead, checks the member as for a peer's partial verdict
   static constexpr auto views = std::tuple(&ConfirmFailure::name);
 };
 

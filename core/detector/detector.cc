@@ -118,8 +118,17 @@ void Detector::ping(Instant now, std::uint64_t request_id, const commands::PingM
   ping_by_datagram(state_, now, request_id, command);
 }
 
-void Detector::confirm_failure(Instant now, NameHash member) {
-  apply_outside_verdict(state_, now, member);
+void Detector::confirm_failure(Instant now, const commands::ConfirmFailure& command) {
+  const NameHash member = hash_name(command.name);
+  if (!command.unobserved) return apply_outside_verdict(state_, now, member);
+  ShardState& shard = state_.shard;
+  const std::optional<Slot> slot = shard.members.find(member, command.name);
+  if (!slot || shard.is_self(*slot)) return;
+  receive_verdict(state_, now,
+                  {.incarnation = shard.members.incarnation(*slot),
+                   .node = command.name,
+                   .from = shard.representative_name(),
+                   .partial = true});
 }
 
 void Detector::on_progress(Instant now, const ProgressReport& report) {

@@ -45,7 +45,7 @@ class Detector final : private ShardListener {
   // Executes a commands::PingMember that has `datagram` set.
   void ping(Instant now, std::uint64_t request_id, const commands::PingMember& command);
   // Executes a commands::ConfirmFailure for a member that this shard owns.
-  void confirm_failure(Instant now, NameHash member);
+  void confirm_failure(Instant now, const commands::ConfirmFailure& command);
 
   // Handlers for memberlist's probe messages. `from` is the source of the datagram.
   void on_ping(Instant now, const Ping& ping, const PingOrigin& origin);

@@ -60,7 +60,7 @@ struct CommandVisitor {
     declare_failed(*components.membership, now, request_id, command);
   }
   void operator()(const commands::ConfirmFailure& command) {
-    components.detector.confirm_failure(now, hash_name(command.name));
+    components.detector.confirm_failure(now, command);
     shard.report.done(now, request_id, CommandResult::ok);
   }
   void operator()(const commands::Stats&) {

@@ -153,7 +153,10 @@ void FeedServer::send_row(std::string_view name) {
   const member::MemberView row = rows_.find(removal.name).value_or(removal);
   std::vector<ClientId> ids = subscribers_of(row.tags);
   for (const ClientId id : std::exchange(earlier_subscribers_, {})) {
-    if (!std::ranges::binary_search(ids, id)) send_change(id, encode_row(removal));
+    if (std::ranges::binary_search(ids, id)) continue;
+    // Its handlers see the update that has dropped the tag, as in a flat cluster.
+    if (row.status != MemberStatus::none) send_change(id, encode_fields(exported_(row)));
+    if (clients_.contains(id)) send_change(id, encode_row(removal));
   }
   ids.insert(ids.end(), unfiltered_.begin(), unfiltered_.end());
   if (ids.empty()) return;

@@ -19,6 +19,8 @@ constexpr std::size_t open_votes_max = 16;
 // Each pass is a roll call of the fleet, and then one of the member. With a single one, an outage
 // of the directory could begin just after the majority has responded.
 constexpr unsigned vote_passes = 2;
+// The engine checks this many at a time. The next vote names the others again.
+constexpr std::size_t unobserved_verdicts_max = 512;
 
 }  // namespace
 
@@ -29,6 +31,7 @@ FleetVote::FleetVote(Topology& topology, Channels& channels, const Roster& roste
       roster_(roster),
       roll_calls_(roll_calls),
       view_(view),
+      forget_unobserved_(channels.context(), [this] { unobserved_.clear(); }),
       server_(channels,
               {.kind = ChannelKind::fleet_vote,
                .calls_max = 4096,
@@ -88,7 +91,10 @@ void FleetVote::ask(const std::string& name, Duration round) {
   const bool judges = topology_.can_bridge(*row);
   Call::Options options = majority_call();
   if (judges) options.request = encode_fields(VoteRequest{topology_.cell().name(), name});
-  options.on_response = [this, &vote](Bytes) { vote.supported_at = now(); };
+  options.on_response = [this, &vote](Bytes lost) {
+    vote.supported_at = now();
+    if (!lost.empty()) confirm_unobserved(as_text(lost));
+  };
   options.on_end = [this, name, judges, &vote](std::string_view error) {
     const auto ended = std::move(vote.call);
     if (!error.empty()) return void(refused_at_ = now());
@@ -98,6 +104,16 @@ void FleetVote::ask(const std::string& name, Duration round) {
   vote.call = std::make_unique<Call>(channels_, std::move(options));
 }
 
+// A survivor observes only a few members at a time, and would need minutes for a large cell.
+void FleetVote::confirm_unobserved(std::string_view name) {
+  const auto row = topology_.cell().mirror().find(name);
+  if (!row || row->status != MemberStatus::alive || unobserved_.size() == unobserved_verdicts_max ||
+      !unobserved_.emplace(name).second)
+    return;
+  topology_.cell().commands().send(commands::ConfirmFailure{.name = name, .unobserved = true}, {});
+  forget_unobserved_.after(RollCall::fast_interval);
+}
+
 void FleetVote::serve(Bytes message, const std::shared_ptr<Reply>& reply) {
   const auto request = read_message<VoteRequest>(message);
   if (!request) return reply->finish("invalid request");
@@ -105,7 +121,7 @@ void FleetVote::serve(Bytes message, const std::shared_ptr<Reply>& reply) {
   const auto observer = view_.members().find(request->observer);
   const auto member = view_.members().find(request->member);
   if (!observer || !member) return reply->finish("unknown member");
-  start_pass(reply, {member->endpoint, observer->endpoint});
+  start_pass(reply, {member->endpoint, observer->endpoint, request->observer});
 }
 
 // The roll calls need not outlast a pause of the member, because the observer's quorum probe does.
@@ -120,7 +136,10 @@ void FleetVote::start_pass(const std::weak_ptr<Reply>& call, Ballot ballot) {
     const auto judge = [=, this](const std::vector<Endpoint>& present) {
       if (present != std::vector{ballot.observer})
         return call.lock()->finish("the member responds, or its observer does not");
-      ballot.passes == vote_passes ? call.lock()->finish() : start_pass(call, ballot);
+      if (ballot.passes < vote_passes) return start_pass(call, ballot);
+      for (const std::string& name : view_.lost_peers_of(ballot.observer_name))
+        call.lock()->send(name);
+      call.lock()->finish();
     };
     reply->state = std::make_shared<RollCall>(
         roll_calls_, RollCall::Options{.cell = {},

@@ -4,7 +4,8 @@
 // observer therefore also asks a directory. The directory responds once a roll call has reached
 // most of the fleet, which shows that the observer is not isolated. It ends the call successfully
 // if the member has since ignored the roll calls that the observer has acked. The observer then
-// declares the member failed. Control thread only.
+// declares the member failed. If the directory has failed most of the cell, it also names those
+// members. Control thread only.
 #pragma once
 
 #include "node/fleet/view.h"
@@ -43,6 +44,7 @@ class FleetVote final : member::Service {
   // The directory's state of one call.
   struct Ballot {
     Endpoint member, observer;
+    std::string observer_name;
     unsigned passes = 0;
   };
 
@@ -51,6 +53,7 @@ class FleetVote final : member::Service {
   bool take(const events::User&) override { return false; }
   // `round` is the length of a round of the member's running quorum probe, or zero.
   void ask(const std::string& name, Duration round);
+  void confirm_unobserved(std::string_view name);
   void serve(Bytes message, const std::shared_ptr<Reply>& reply);
   void start_pass(const std::weak_ptr<Reply>& call, Ballot ballot);
   Instant now() const { return channels_.context().host.now(); }
@@ -62,6 +65,8 @@ class FleetVote final : member::Service {
   View& view_;
   std::map<std::string, Vote, std::less<>> votes_;  // by member
   Instant refused_at_ = Instant::min();             // the end of the last failed call
+  std::set<std::string> unobserved_;                // the latest such verdicts
+  member::Timer forget_unobserved_;
   CallServer server_;
 };
 

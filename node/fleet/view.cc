@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/backoff.h"
 #include "node/fleet/request_server.h"
 #include "node/fleet/table_check.h"
 #include "node/incidents/path_gossip.h"
@@ -12,6 +13,8 @@ namespace starling::fleet {
 namespace {
 
 constexpr Duration feed_retry_delay = std::chrono::milliseconds(500);
+// A new bridge refuses feeds until it has its tables, which normally takes milliseconds.
+constexpr Backoff feed_backoff{feed_retry_delay / 8, 2 * feed_retry_delay};
 // More concurrent snapshots would overflow the directory's socket buffer.
 constexpr std::ptrdiff_t loading_feeds_max = 256;
 // One directory serves all copies, and queues each at once.
@@ -391,6 +394,14 @@ std::vector<std::string> View::failed_in_silent_cell(std::string_view cell) cons
   return names;
 }
 
+std::vector<std::string> View::lost_peers_of(std::string_view survivor) const {
+  if (!is_remote(survivor) || rows_->find(survivor)->status != MemberStatus::alive) return {};
+  std::vector<std::string> names =
+      failed_in_silent_cell(sources_[*rows_->row_of(survivor)].feed->cell);
+  std::erase_if(names, [this](const std::string& name) { return retains(*rows_->row_of(name)); });
+  return names;
+}
+
 bool View::force_leave(std::string_view name, bool prune) {
   if (!is_remote(name)) return false;
   const std::uint32_t index = *rows_->row_of(name);
@@ -485,8 +496,12 @@ void View::connect_feeds() {
       feed.retry_at = now;
     }
     ++entry;
-    if (feed.channel || servers.empty() || now < feed.retry_at) continue;
-    if (loading++ < loading_feeds_max) connect(feed, servers[feed.failures % servers.size()]);
+    if (feed.channel || servers.empty()) continue;
+    if (now < feed.retry_at) {
+      connect_.at(std::max(feed.retry_at, now + feed_backoff.first));
+    } else if (loading++ < loading_feeds_max) {
+      connect(feed, servers[feed.failures % servers.size()]);
+    }
   }
 }
 
@@ -736,7 +751,8 @@ void View::connect(Feed& feed, const Endpoint& server) {
               "cells: directories={}; repair or add directories",
               roster_.directories().size());
     }
-    disconnect(feed, feed_retry_delay);
+    disconnect(feed, feed_backoff.delay(feed.failures - 1));
+    connect_.at(feed.retry_at);
   };
   feed.channel->send(
       encode_fields(options.directory ? std::vector<std::string>() : options.subscriptions));
@@ -1028,10 +1044,11 @@ void View::apply_competing(Source source, const member::MemberView& row, std::ui
   const bool was_hidden = earlier != last;
   if (was_hidden) hidden_.erase(earlier);
   const member::MemberView listed = *rows_->find(row.name);
-  if (listed.status == MemberStatus::alive) end_failure(source, row);
+  const bool has_moved = source.feed != nullptr && source.feed->moved.erase(std::string(row.name));
+  if (listed.status == MemberStatus::alive || has_moved) end_failure(source, row);
   if (row.status == MemberStatus::alive) end_failure(sources_[index], listed);
-  // Each move ends with a leave, so a failure is the later of the two.
-  if (listed.status == MemberStatus::left && row.status == MemberStatus::failed)
+  // Any other move has ended with a leave, so a failure is the later of the two.
+  if (listed.status == MemberStatus::left && row.status == MemberStatus::failed && !has_moved)
     return store(source, row, index);
   if (!member::is_live_status(row.status)) return;
   if (source.feed == nullptr && find_tag(listed.tags, cell_tag) == topology_.options().cell)
@@ -1049,6 +1066,7 @@ void View::end_failure(const Source& former, const member::MemberView& row) {
   if (row.status != MemberStatus::failed || !topology_.options().directory) return;
   if (former.feed == nullptr)
     return void(context_.commands.send(commands::ForceLeave{.name = row.name}, {}));
+  former.feed->moved.emplace(row.name);  // the cell may be cut off
   if (!former.feed->channel || duplicate_checks_.size() >= duplicate_checks_max) return;
   recheck_.after(duplicate_check_interval);
   duplicate_checks_.emplace_back(
@@ -1113,6 +1131,8 @@ void View::list_rival(const NameConflict& conflict, const Endpoint& loser) {
 void View::store(Source source, member::MemberView row, std::optional<std::uint32_t> index) {
   const member::MemberView old = index ? *rows_->find(row.name) : member::MemberView{};
   const bool was_remote = index && sources_[*index].feed != nullptr;
+  if (source.feed != nullptr && !source.feed->moved.empty())
+    source.feed->moved.erase(std::string(row.name));
   bool ends_withholding = false;  // see exported()
   if (!source.asks_fleet || row.status != MemberStatus::failed) {
     ends_withholding = failures_->verdict(row.name) == FleetMajority::Verdict::pending;

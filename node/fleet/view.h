@@ -53,6 +53,8 @@ class View {
   std::vector<std::string> unreachable_cells() const;
   // On a directory, returns the failed agents of a cell that has ignored its roll call.
   std::vector<std::string> failed_in_silent_cell(std::string_view cell) const;
+  // Returns those whose failure the fleet has confirmed, if `survivor` has responded to it.
+  std::vector<std::string> lost_peers_of(std::string_view survivor) const;
   // On a directory, calls FleetMajority::poll().
   void poll_majority(FleetMajority::Polled done) { failures_->poll(std::move(done)); }
   // On a directory, marks or removes a member that no cell lists any longer. Otherwise returns
@@ -117,8 +119,9 @@ class View {
     bool loaded = false;     // a snapshot has ended at some time
     bool current = false;    // the snapshot of `channel` has ended
     std::map<std::string, HeldRow, std::less<>> held;  // by name
-    bool refused = false;             // a row of `channel` exceeded FleetOptions::rows_max
-    std::vector<std::uint32_t> rows;  // those whose source it is
+    std::set<std::string, std::less<>> moved;  // its failed members that have run in another cell
+    bool refused = false;                      // a row of `channel` exceeded FleetOptions::rows_max
+    std::vector<std::uint32_t> rows;           // those whose source it is
 
     std::vector<Endpoint> live_bridges() const;
   };

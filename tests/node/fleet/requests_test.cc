@@ -92,27 +92,45 @@ TEST_F(RequestsTest, FailedCellDoesNotCount) {
   EXPECT_EQ(incomplete, "");
 }
 
-TEST(LargeCell, OnlySurvivorStaysAliveAndCountsInRequests) {
-  const sim::FleetLayout layout{.cells = 4, .cell_size = 150, .compress = false};
-  sim::FleetCluster cluster(layout, 1);
-  ASSERT_TRUE(cluster.form());
-  const auto within = [&](Duration limit, const std::function<bool()>& done) {
+// The last cell loses all members but the one that is the last to become a bridge.
+struct OnlySurvivorTest : testing::Test {
+  void SetUp() override { ASSERT_TRUE(cluster.form()); }
+  bool within(Duration limit, const std::function<bool()>& done) {
     return cluster.await(limit, 10ms, done).has_value();
-  };
-  within(3s, [] { return false; });
-  const auto last_cell = std::views::iota(layout.first_of(3), layout.agents());
-  // It is the last to become a bridge.
-  const std::size_t survivor = std::ranges::max(
-      last_cell, {}, [&](std::size_t agent) { return hash_name(layout.name_of(agent)); });
-  for (const std::size_t agent : last_cell) {
-    if (agent != survivor) cluster.power_off(agent);
   }
-  const auto directories_list = [&](std::size_t alive) {
+  void cut_power() {
+    cluster.world().run_until(cluster.world().now() + 3s);
+    for (const std::size_t agent : last_cell) {
+      if (agent != survivor) cluster.power_off(agent);
+    }
+  }
+  bool directories_list(std::size_t alive) {
     return std::ranges::all_of(std::views::iota(0u, 3u), [&](std::size_t cell) {
       return cluster.fleet_node(layout.first_of(cell)).view.members().living() == alive;
     });
-  };
-  EXPECT_TRUE(within(3s, [&] { return directories_list(451); }));
+  }
+
+  const sim::FleetLayout layout{.cells = 4, .cell_size = 100, .compress = false};
+  sim::FleetCluster cluster{layout, 1};
+  const std::ranges::iota_view<std::size_t, std::size_t> last_cell{300, 400};
+  const std::size_t survivor = std::ranges::max(
+      last_cell, {}, [this](std::size_t agent) { return hash_name(layout.name_of(agent)); });
+};
+
+TEST_F(OnlySurvivorTest, StaysAliveAndSoonServesItsCell) {
+  cut_power();
+  EXPECT_TRUE(within(3s, [&] { return directories_list(301); }));
+  EXPECT_TRUE(within(3s, [&] { return cluster.fleet_node(survivor).topology.connected(); }));
+  EXPECT_FALSE(within(10s, [&] { return !directories_list(301); }));
+}
+
+TEST_F(OnlySurvivorTest, CountsInRequestsWithoutABridgeUntilItFails) {
+  member::Tags tags = layout.tags_of(survivor);
+  tags.insert({{cell_tag, "cell-3"}, {bridge_tag, bridge_never}});
+  cluster.host(survivor).member().commands().send(
+      commands::SetMeta{.meta = as_bytes(*member::metadata_of(tags, 5))}, {});
+  cut_power();
+  EXPECT_TRUE(within(3s, [&] { return directories_list(301); }));
 
   std::string incomplete;
   std::optional<std::string> key_error;
@@ -125,10 +143,10 @@ TEST(LargeCell, OnlySurvivorStaysAliveAndCountsInRequests) {
   EXPECT_TRUE(within(10s, [&] { return key_error && !incomplete.empty(); }));
   EXPECT_EQ(incomplete, "cell-3");
   EXPECT_EQ(key_error, "1/4 cells reported failure");
-  EXPECT_TRUE(directories_list(451));
+  EXPECT_TRUE(directories_list(301));
 
   cluster.power_off(survivor);
-  EXPECT_TRUE(within(13s, [&] { return directories_list(450); })) << "two slow roll calls";
+  EXPECT_TRUE(within(13s, [&] { return directories_list(300); })) << "two slow roll calls";
 }
 
 TEST_F(RequestsTest, QueryReachesACellWhoseBridgesAreCutOffFromTheFleet) {

@@ -79,6 +79,25 @@ TEST_F(WholeFleetTest, ForcedLeaveInTheFormerCellReachesAMemberThatHasMoved) {
   EXPECT_TRUE(within(5s, [&] { return status_at(0, 6) == MemberStatus::left; }));
 }
 
+TEST_F(WholeFleetTest, MemberThatHasMovedAndLeftDoesNotFailWhenItsFormerCellReturns) {
+  ASSERT_TRUE(form("Aaaabbb"));
+  block([](std::size_t one, std::size_t other) {
+    return one % size >= 4 && one % size < 7 && (other % size < 4 || other % size == 7);
+  });
+  cut_power(6);
+  run_for(1min);
+  start(7, {.options = {.node_name = "n006", .retry_join = {"n000"}},
+            .cell = FleetOptions{.cell = "a"},
+            .kv = false});
+  ASSERT_TRUE(within(10s, [&] { return status_at(0, 6) == MemberStatus::alive; }));
+  run_for(5s);
+  exit(7);
+  run_for(1s);
+  world.links().heal_all();
+  EXPECT_FALSE(within(1min, [&] { return status_at(0, 6) != MemberStatus::left; }));
+  EXPECT_EQ(status_at(4, 6), MemberStatus::left);
+}
+
 TEST_F(WholeFleetTest, MemberThatHasMovedAndFailedIsStillFailedAfterARestartOfTheDirectory) {
   ASSERT_TRUE(form("Aabbbccc"));
   for (const auto& [mover, cell] : {std::pair(4, 'c'), std::pair(7, 'b')}) {
