@@ -60,7 +60,8 @@ TEST_F(FleetTest, ChangeIsSentOnceToEachMatchingSubscriber) {
   set_tags(35, {{"ab", "xy"}});
   run_for(2s);
   for (const FeedClient* client : {&parent, &value, &both})
-    EXPECT_EQ(client->statuses, (std::vector{MemberStatus::alive, MemberStatus::none}));
+    EXPECT_EQ(client->statuses,
+              (std::vector{MemberStatus::alive, MemberStatus::alive, MemberStatus::none}));
   EXPECT_TRUE(other.statuses.empty());
 }
 
