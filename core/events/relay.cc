@@ -256,7 +256,10 @@ void probe_link(LogState& state, Instant now, const SenderLog& log, TreeLink& li
 
 // A child that has failed or left explains the silence only if its branch has no other relay.
 void report_silent_link(LogState& state, Instant now, const SenderLog& log, const TreeLink& link) {
-  if (link.repair || is_candidate(state, link)) {
+  // A former bridge has lost its branches, although their members may run.
+  const bool retired =
+      link.of_cells && level_of(link.branch) < own_bridges_level && needs_bridge(state);
+  if (link.repair || retired || is_candidate(state, link)) {
     state.report_stall(now, link.child.at, link.heard_at > link.retried_at);
   } else if (!link.direct && tree_of(state, link).size(link.branch) > 0) {
     state.report_stall(now, choose_relay(state, now, log, link).at, false);

@@ -131,6 +131,7 @@ void EventRoutes::update() {
   for (const auto& [branch, lost] : lost_) {
     if (lost.bridge) table.try_emplace(branch, Table::mapped_type{{0, *lost.bridge}});
   }
+  if (topology_.is_retiring()) table.clear();  // its table is no longer current
   if (!table.empty()) return install(std::move(table));
   constexpr Branch own_bridges{own_bridges_level, 0}, contacts{own_bridges_level, 1};
   // A bridge that knows no other cell acks its senders, although it has nothing to do.

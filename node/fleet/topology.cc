@@ -593,6 +593,7 @@ void Topology::update_role() {
     if (!alive && delays_leave()) return bridges_.empty() ? publish_tags() : void();
     link_ = Link::leaving;
     backbone_->leave([this](const events::Done&) { link_ = Link::left; });
+    bridge_changes.notify();
   }
   if (backbone_ == nullptr || is_leaving()) return;
   publish_tags();

@@ -128,6 +128,8 @@ class Topology final : member::Service {
   bool has_serf_members() const { return has_serf_members_; }
   // Returns true if the agent is on the backbone, has its table and reaches its members.
   bool connected() const { return link_ == Link::serving; }
+  // Returns true if the agent stays in its cell, and has begun to leave the running backbone.
+  bool is_retiring() const { return backbone_ != nullptr && is_leaving() && cell_.stays(); }
   // Like connected(), but also while no member responds.
   bool has_backbone_table() const { return link_ == Link::serving || link_ == Link::isolated; }
   // Returns true once the agent has the table of an established cell, of which the backbone shows
