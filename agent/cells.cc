@@ -35,7 +35,15 @@ void Cells::on_remote_change(const events::Member& event, MemberStatus before) {
   const auto matches = [&](const std::string& subscription) {
     return fleet::has_subscribed_tag(as_text(event.meta.subspan(1)), subscription);
   };
-  if (std::ranges::any_of(options.subscriptions, matches)) parts_.on_subscribed(event, before);
+  // Any other agent receives only its subscribed members, and the update that drops the tag.
+  if (options.directory) {
+    const bool subscribed = std::ranges::any_of(options.subscriptions, matches);
+    const bool was_subscribed = !subscribed_.empty() && subscribed_.erase(hash_name(event.name));
+    if (subscribed && event.change != MemberEventKind::reap)
+      subscribed_.insert(hash_name(event.name));
+    if (!subscribed && !was_subscribed) return;
+  }
+  parts_.on_subscribed(event, before);
 }
 
 std::unique_ptr<ChunkSource> Cells::remote_members(const MembersFilteredRequest& request) {

@@ -45,6 +45,7 @@ class Cells {
   node::Cell cell_;
   fleet::Node& node_ = cell_.fleet;
   Directories directories_{node_};
+  std::set<NameHash> subscribed_;  // on a directory, the members of other cells that match
   CallbackHandle remote_changes_;
 };
 

@@ -222,6 +222,26 @@ def cells_do_not_reap_a_member_that_has_moved(stage):
 
 
 @check(60)
+def cells_report_the_update_that_drops_a_subscribed_tag(stage):
+    fleet = Fleet(stage)
+    subscribers = [
+        fleet.add("directory", "east", "-view=all", "-subscribe=web"),
+        fleet.add("balancer", "east", "-subscribe=web"),
+    ]
+    web = fleet.add("web", "west", "-tag=web=80")
+    fleet.expect_formed()
+
+    def last_change(agent):
+        return [kind for kind, name in agent.member_events() if name == "web" and kind != "member-reap"][-1:]
+
+    for agent in subscribers:
+        fleet.expect(f"the join at {agent.name}", lambda: last_change(agent), ["member-join"])
+    web.do("tags", "-delete=web")
+    for agent in subscribers:
+        fleet.expect(f"the update at {agent.name}", lambda: last_change(agent), ["member-update"])
+
+
+@check(60)
 def cells_reconnect_from_their_snapshots(stage):
     fleet = Fleet(stage)
     for cell in ("east", "west"):
