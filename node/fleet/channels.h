@@ -53,6 +53,7 @@ enum class ChannelKind : std::uint32_t {
   cell_leaves = 30,
   confirmed_failures = 31,
   fleet_vote = 32,
+  silent_members = 33,
 };
 
 class Channels;

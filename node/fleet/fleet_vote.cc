@@ -19,8 +19,12 @@ constexpr std::size_t open_votes_max = 16;
 // Each pass is a roll call of the fleet, and then one of the member. With a single one, an outage
 // of the directory could begin just after the majority has responded.
 constexpr unsigned vote_passes = 2;
-// The engine checks this many at a time. The next vote names the others again.
+// In a smaller cell, the survivors soon observe all lost members.
+constexpr std::size_t observed_members_max = 8;
+// The engine checks this many at a time.
 constexpr std::size_t unobserved_verdicts_max = 512;
+// Other members fail in later votes, each of which requests a census again.
+constexpr std::size_t census_members_max = 8192, censuses_max = 16;
 
 }  // namespace
 
@@ -31,12 +35,15 @@ FleetVote::FleetVote(Topology& topology, Channels& channels, const Roster& roste
       roster_(roster),
       roll_calls_(roll_calls),
       view_(view),
-      forget_unobserved_(channels.context(), [this] { unobserved_.clear(); }),
-      server_(channels,
-              {.kind = ChannelKind::fleet_vote,
-               .calls_max = 4096,
-               .available = [this] { return topology_.options().directory && !view_.loading(); },
-               .handler = std::bind_front(&FleetVote::serve, this)}) {
+      confirm_silent_(channels.context(), [this] { confirm_silent(); }),
+      census_server_(channels, {.kind = ChannelKind::silent_members,
+                                .calls_max = 4096,
+                                .available = [this] { return serves(); },
+                                .handler = std::bind_front(&FleetVote::serve_census, this)}),
+      server_(channels, {.kind = ChannelKind::fleet_vote,
+                         .calls_max = 4096,
+                         .available = [this] { return serves(); },
+                         .handler = std::bind_front(&FleetVote::serve, this)}) {
   topology.cell().attach(*this);
 }
 
@@ -91,27 +98,71 @@ void FleetVote::ask(const std::string& name, Duration round) {
   const bool judges = topology_.can_bridge(*row);
   Call::Options options = majority_call();
   if (judges) options.request = encode_fields(VoteRequest{topology_.cell().name(), name});
-  options.on_response = [this, &vote](Bytes lost) {
-    vote.supported_at = now();
-    if (!lost.empty()) confirm_unobserved(as_text(lost));
-  };
+  options.on_response = [this, &vote](Bytes) { vote.supported_at = now(); };
   options.on_end = [this, name, judges, &vote](std::string_view error) {
     const auto ended = std::move(vote.call);
     if (!error.empty()) return void(refused_at_ = now());
     vote.supported_at = now();
-    if (judges) topology_.cell().commands().send(commands::ConfirmFailure{.name = name}, {});
+    if (!judges) return;
+    topology_.cell().commands().send(commands::ConfirmFailure{.name = name}, {});
+    request_census(*ended->server());
   };
   vote.call = std::make_unique<Call>(channels_, std::move(options));
 }
 
 // A survivor observes only a few members at a time, and would need minutes for a large cell.
-void FleetVote::confirm_unobserved(std::string_view name) {
-  const auto row = topology_.cell().mirror().find(name);
-  if (!row || row->status != MemberStatus::alive || unobserved_.size() == unobserved_verdicts_max ||
-      !unobserved_.emplace(name).second)
-    return;
-  topology_.cell().commands().send(commands::ConfirmFailure{.name = name, .unobserved = true}, {});
-  forget_unobserved_.after(RollCall::fast_interval);
+void FleetVote::request_census(const Endpoint& directory) {
+  if (census_ || topology_.cell().mirror().living() <= observed_members_max) return;
+  const auto add = [this](Bytes name) {
+    silent_.emplace_back(as_text(name));
+    if (silent_.size() == 1) confirm_silent_.after({});
+  };
+  census_ = std::make_unique<Call>(
+      channels_, Call::Options{.kind = ChannelKind::silent_members,
+                               .servers = {directory},
+                               .request = topology_.cell().name(),
+                               .response_timeout = 2 * RollCall::rounds * RollCall::slow_interval,
+                               .on_response = add,
+                               .on_end = [this](std::string_view) { census_ = nullptr; }});
+}
+
+void FleetVote::confirm_silent() {
+  for (std::size_t sent = 0; sent < unobserved_verdicts_max && !silent_.empty(); ++sent) {
+    topology_.cell().commands().send(
+        commands::ConfirmFailure{.name = silent_.front(), .unobserved = true}, {});
+    silent_.pop_front();
+  }
+  if (!silent_.empty()) confirm_silent_.after(RollCall::fast_interval);
+}
+
+// One caller per cell suffices, because gossip spreads its verdicts.
+void FleetVote::serve_census(Bytes caller, const std::shared_ptr<Reply>& reply) {
+  const auto observer = view_.members().find(as_text(caller));
+  if (!observer) return reply->finish("unknown member");
+  const std::string cell(find_tag(observer->tags, cell_tag).value_or(""));
+  std::erase_if(censuses_, [](const auto& entry) { return entry.second.expired(); });
+  if (censuses_.contains(cell) || censuses_.size() == censuses_max) return reply->finish("busy");
+  RollCall::Options options{.cell = cell, .agents = {}, .done = {}};
+  std::map<Endpoint, std::string> names;
+  view_.visit_agents(cell, [&](const member::MemberView& row) {
+    if (row.status == MemberStatus::left || names.size() == census_members_max ||
+        !names.emplace(row.endpoint, row.name).second)
+      return;
+    options.agents.push_back(row.endpoint);
+    options.interval = std::max(options.interval, RollCall::interval_for(row.tags));
+  });
+  options.enough = options.called_max = static_cast<std::uint16_t>(names.size());
+  // The reply owns the roll call, and so outlives it.
+  options.done = [&call = *reply, silent = std::move(names),
+                  at = observer->endpoint](const std::vector<Endpoint>& present) mutable {
+    if (std::ranges::count(present, at) == 0) return call.finish("the caller is silent");
+    for (const Endpoint& agent : present) silent.erase(agent);
+    for (const auto& [agent, name] : silent) call.send(name);
+    call.finish();
+  };
+  const auto roll_call = std::make_shared<RollCall>(roll_calls_, std::move(options));
+  reply->state = roll_call;
+  censuses_[cell] = roll_call;
 }
 
 void FleetVote::serve(Bytes message, const std::shared_ptr<Reply>& reply) {
@@ -121,7 +172,7 @@ void FleetVote::serve(Bytes message, const std::shared_ptr<Reply>& reply) {
   const auto observer = view_.members().find(request->observer);
   const auto member = view_.members().find(request->member);
   if (!observer || !member) return reply->finish("unknown member");
-  start_pass(reply, {member->endpoint, observer->endpoint, request->observer});
+  start_pass(reply, {member->endpoint, observer->endpoint});
 }
 
 // The roll calls need not outlast a pause of the member, because the observer's quorum probe does.
@@ -136,10 +187,7 @@ void FleetVote::start_pass(const std::weak_ptr<Reply>& call, Ballot ballot) {
     const auto judge = [=, this](const std::vector<Endpoint>& present) {
       if (present != std::vector{ballot.observer})
         return call.lock()->finish("the member responds, or its observer does not");
-      if (ballot.passes < vote_passes) return start_pass(call, ballot);
-      for (const std::string& name : view_.lost_peers_of(ballot.observer_name))
-        call.lock()->send(name);
-      call.lock()->finish();
+      ballot.passes == vote_passes ? call.lock()->finish() : start_pass(call, ballot);
     };
     reply->state = std::make_shared<RollCall>(
         roll_calls_, RollCall::Options{.cell = {},

@@ -4,8 +4,8 @@
 // observer therefore also asks a directory. The directory responds once a roll call has reached
 // most of the fleet, which shows that the observer is not isolated. It ends the call successfully
 // if the member has since ignored the roll calls that the observer has acked. The observer then
-// declares the member failed. If the directory has failed most of the cell, it also names those
-// members. Control thread only.
+// declares the member failed. It also requests a census, in which the directory names all
+// silent agents of the cell. Control thread only.
 #pragma once
 
 #include "node/fleet/view.h"
@@ -44,7 +44,6 @@ class FleetVote final : member::Service {
   // The directory's state of one call.
   struct Ballot {
     Endpoint member, observer;
-    std::string observer_name;
     unsigned passes = 0;
   };
 
@@ -53,7 +52,10 @@ class FleetVote final : member::Service {
   bool take(const events::User&) override { return false; }
   // `round` is the length of a round of the member's running quorum probe, or zero.
   void ask(const std::string& name, Duration round);
-  void confirm_unobserved(std::string_view name);
+  void request_census(const Endpoint& directory);
+  void confirm_silent();
+  bool serves() const { return topology_.options().directory && !view_.loading(); }
+  void serve_census(Bytes caller, const std::shared_ptr<Reply>& reply);
   void serve(Bytes message, const std::shared_ptr<Reply>& reply);
   void start_pass(const std::weak_ptr<Reply>& call, Ballot ballot);
   Instant now() const { return channels_.context().host.now(); }
@@ -65,9 +67,11 @@ class FleetVote final : member::Service {
   View& view_;
   std::map<std::string, Vote, std::less<>> votes_;  // by member
   Instant refused_at_ = Instant::min();             // the end of the last failed call
-  std::set<std::string> unobserved_;                // the latest such verdicts
-  member::Timer forget_unobserved_;
-  CallServer server_;
+  std::unique_ptr<Call> census_;
+  std::deque<std::string> silent_;  // its names that the engine has yet to check
+  std::map<std::string, std::weak_ptr<RollCall>> censuses_;  // on a directory, by cell
+  member::Timer confirm_silent_;
+  CallServer census_server_, server_;
 };
 
 }  // namespace starling::fleet

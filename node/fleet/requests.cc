@@ -48,6 +48,16 @@ Duration fleet_query_timeout(member::Member& own, const std::vector<CellInfo>& c
          retransmit_limit(options.serf.query_timeout_mult, static_cast<std::uint32_t>(members));
 }
 
+// A member that moves during a query can reply in both cells.
+template <class... Rest>
+void drop_repeats(std::function<void(std::string_view, Rest...)>& report) {
+  if (!report) return;
+  report = [report, seen = std::make_shared<std::set<NameHash>>()](std::string_view from,
+                                                                   Rest... rest) {
+    if (seen->insert(hash_name(from)).second) report(from, rest...);
+  };
+}
+
 void report_query_result(const member::QueryCallbacks& callbacks, std::string_view cell,
                          Bytes response) {
   const auto result = read_message<CellQueryResult>(response);
@@ -174,6 +184,8 @@ member::QueryTicket Requests::send_query(const member::QueryParams& params,
   const Id id = ++last_id_;
   const std::size_t ack_bytes_max = callbacks.named_ack_bytes_max;
   if (!callbacks.on_incomplete) callbacks.on_incomplete = [](std::string_view, std::string_view) {};
+  drop_repeats(callbacks.on_ack);
+  drop_repeats(callbacks.on_response);
   if (!params.nodes.empty()) await_named_members(id, params, callbacks);
   open_[id] = {ChannelKind::query, std::bind_front(report_query_result, callbacks),
                callbacks.on_incomplete, callbacks.on_done};

@@ -47,6 +47,10 @@ bool is_serf_member(const member::MemberView& row) {
   return row.versions.abilities == 0;
 }
 
+bool declines_bridge(const member::MemberView& row) {
+  return find_tag(row.tags, bridge_tag) == bridge_never;
+}
+
 bool is_duplicate(const member::MemberView& listed, const member::MemberView& rival) {
   return listed.status == MemberStatus::alive && listed.endpoint != rival.endpoint;
 }
@@ -394,12 +398,18 @@ std::vector<std::string> View::failed_in_silent_cell(std::string_view cell) cons
   return names;
 }
 
-std::vector<std::string> View::lost_peers_of(std::string_view survivor) const {
-  if (!is_remote(survivor) || rows_->find(survivor)->status != MemberStatus::alive) return {};
-  std::vector<std::string> names =
-      failed_in_silent_cell(sources_[*rows_->row_of(survivor)].feed->cell);
-  std::erase_if(names, [this](const std::string& name) { return retains(*rows_->row_of(name)); });
-  return names;
+void View::visit_agents(std::string_view cell,
+                        const std::function<void(const member::MemberView&)>& visit) const {
+  if (const auto feed = feeds_.find(cell); feed != feeds_.end()) {
+    for (const std::uint32_t index : feed->second.rows) {
+      if (!sources_[index].cell_only && !is_serf_member(row_at(index))) visit(row_at(index));
+    }
+  } else if (cell == topology_.options().cell) {
+    member::MembersMirror::Walk walk;
+    topology_.cell().mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
+      if (topology_.can_bridge(row) && !is_serf_member(row)) visit(row);
+    });
+  }
 }
 
 bool View::force_leave(std::string_view name, bool prune) {
@@ -461,6 +471,7 @@ void View::connect_feeds() {
       feed.copy = nullptr;
       feed.present = {feed.server};
       feed.answers = false;
+      feed.orphans.clear();
     } else if (feed.state == CellState::live) {
       if (!feed.roll_call && now >= feed.state_at + feed_retry_delay) {
         call_roll(feed, called_members_max - std::min(called, called_members_max));
@@ -480,7 +491,7 @@ void View::connect_feeds() {
       continue;
     } else if (expire_cell(feed)) {
       return connect_.after({});  // one cell per poll, because a zone has hundreds
-    } else if (!feed.roll_call && !feed.present.empty()) {
+    } else if (!feed.roll_call && !(feed.present.empty() && feed.orphans.empty())) {
       call_survivors(feed);
     }
     if (feed.current && now >= feed.review_at) {
@@ -542,6 +553,7 @@ void View::call_roll(Feed& feed, std::size_t called_max) {
     options.agents.push_back(row.endpoint);
     options.interval = std::min(options.interval, RollCall::interval_for(row.tags));
   }
+  feed.interval = options.interval;
   const bool is_large = feed.loaded && agents.size() > RollCall::agents_max;
   if (is_large && !feed.answers && agents.size() <= called_max) {
     options.called_max = static_cast<std::uint16_t>(agents.size());
@@ -568,22 +580,34 @@ void View::call_roll(Feed& feed, std::size_t called_max) {
   accept_notices(feed);
 }
 
-// Each roll call takes all its rounds, which paces the next one.
+// A roll call of survivors takes all its rounds, which paces the next one. Only its ack shows that
+// an orphan has returned.
 void View::call_survivors(Feed& feed) {
   const auto done = [this, &feed](const std::vector<Endpoint>& present) {
     feed.roll_call = nullptr;
-    if (present.size() < feed.present.size()) feed.state = CellState::silent;
+    const auto responds = [&](const Endpoint& at) { return std::ranges::count(present, at) > 0; };
+    if (!std::ranges::all_of(feed.present, responds)) feed.state = CellState::silent;
     feed.present = present;
     connect_.after({});
+    if (present.empty()) return;
+    for (const std::uint32_t index : std::vector(feed.rows)) {
+      member::MemberView row = row_at(index);
+      if (row.status != MemberStatus::failed || !responds(row.endpoint) || !declines_bridge(row))
+        continue;
+      row.status = MemberStatus::alive;
+      apply({&feed, sources_[index].attempt}, row);
+    }
   };
-  const std::size_t count = feed.present.size();
+  std::set<Endpoint> agents = feed.orphans;
+  agents.insert(feed.present.begin(), feed.present.end());
   feed.roll_call = std::make_unique<RollCall>(
-      roll_calls_, RollCall::Options{.cell = std::string(feed.cell),
-                                     .agents = feed.present,
-                                     .called_max = static_cast<std::uint16_t>(count),
-                                     .enough = count + 1,
-                                     .interval = RollCall::slow_interval,
-                                     .done = done});
+      roll_calls_,
+      RollCall::Options{.cell = std::string(feed.cell),
+                        .agents = {agents.begin(), agents.end()},
+                        .called_max = static_cast<std::uint16_t>(agents.size()),
+                        .enough = feed.present.empty() ? 1 + agents.size() / 32 : agents.size() + 1,
+                        .interval = feed.present.empty() ? RollCall::slow_interval : feed.interval,
+                        .done = done});
 }
 
 // A directory that has started since a cell fell silent takes its rows from another directory. The
@@ -720,6 +744,7 @@ bool View::expire_cell(Feed& feed) {
   disconnect(feed, {});
   if (state >= CellState::left) {
     feed.present.clear();
+    feed.orphans.clear();
     feed.roll_call = nullptr;
   }
   feed.state_at = context_.host.now();
@@ -1210,6 +1235,8 @@ void View::expire_rows(Feed& feed, CellState state, bool confirmed) {
     if (sources_[index].attempt == feed.attempts) continue;
     if (state < CellState::left && !sources_[index].weighs) continue;
     member::MemberView row = row_at(index);
+    if (state < CellState::left && declines_bridge(row) && feed.orphans.size() < called_members_max)
+      feed.orphans.insert(row.endpoint);
     if (row.status == MemberStatus::alive && std::ranges::count(feed.present, row.endpoint) > 0)
       continue;
     // A live member that could have sent a notice may have crashed just before its cell left.

@@ -53,8 +53,9 @@ class View {
   std::vector<std::string> unreachable_cells() const;
   // On a directory, returns the failed agents of a cell that has ignored its roll call.
   std::vector<std::string> failed_in_silent_cell(std::string_view cell) const;
-  // Returns those whose failure the fleet has confirmed, if `survivor` has responded to it.
-  std::vector<std::string> lost_peers_of(std::string_view survivor) const;
+  // On a directory, visits the members of any cell that would ack its roll calls.
+  void visit_agents(std::string_view cell,
+                    const std::function<void(const member::MemberView&)>& visit) const;
   // On a directory, calls FleetMajority::poll().
   void poll_majority(FleetMajority::Polled done) { failures_->poll(std::move(done)); }
   // On a directory, marks or removes a member that no cell lists any longer. Otherwise returns
@@ -111,6 +112,8 @@ class View {
     std::unique_ptr<RollCall> roll_call;
     std::unique_ptr<Call> copy;     // see copy_rows()
     std::vector<Endpoint> present;  // at the last roll call; in a live cell, they replace bridges
+    std::set<Endpoint> orphans;     // the members of a lost cell that cannot become bridges
+    Duration interval{};            // of its roll calls
     bool answers = false;           // enough members have, so that a sample suffices for the next
     std::size_t weight = 0;         // its live and retained rows
     std::size_t retained = 0;

@@ -104,6 +104,12 @@ struct OnlySurvivorTest : testing::Test {
       if (agent != survivor) cluster.power_off(agent);
     }
   }
+  void cut_off_survivor() {
+    cluster.world().links().add_rule(
+        1, {.action = [this](sim::NodeId, sim::NodeId to, sim::LinkProtocol) {
+          return index_of(to) == survivor ? sim::LinkAction::drop : sim::LinkAction::pass;
+        }});
+  }
   bool directories_list(std::size_t alive) {
     return std::ranges::all_of(std::views::iota(0u, 3u), [&](std::size_t cell) {
       return cluster.fleet_node(layout.first_of(cell)).view.members().living() == alive;
@@ -113,7 +119,7 @@ struct OnlySurvivorTest : testing::Test {
   const sim::FleetLayout layout{.cells = 4, .cell_size = 100, .compress = false};
   sim::FleetCluster cluster{layout, 1};
   const std::ranges::iota_view<std::size_t, std::size_t> last_cell{300, 400};
-  const std::size_t survivor = std::ranges::max(
+  std::size_t survivor = std::ranges::max(
       last_cell, {}, [this](std::size_t agent) { return hash_name(layout.name_of(agent)); });
 };
 
@@ -124,7 +130,7 @@ TEST_F(OnlySurvivorTest, StaysAliveAndSoonServesItsCell) {
   EXPECT_FALSE(within(10s, [&] { return !directories_list(301); }));
 }
 
-TEST_F(OnlySurvivorTest, CountsInRequestsWithoutABridgeUntilItFails) {
+TEST_F(OnlySurvivorTest, CountsInRequestsWithoutABridgeWhileItResponds) {
   member::Tags tags = layout.tags_of(survivor);
   tags.insert({{cell_tag, "cell-3"}, {bridge_tag, bridge_never}});
   cluster.host(survivor).member().commands().send(
@@ -145,8 +151,18 @@ TEST_F(OnlySurvivorTest, CountsInRequestsWithoutABridgeUntilItFails) {
   EXPECT_EQ(key_error, "1/4 cells reported failure");
   EXPECT_TRUE(directories_list(301));
 
-  cluster.power_off(survivor);
-  EXPECT_TRUE(within(13s, [&] { return directories_list(300); })) << "two slow roll calls";
+  cut_off_survivor();
+  EXPECT_TRUE(within(3s, [&] { return directories_list(300); }));
+  cluster.world().links().heal_all();
+  EXPECT_TRUE(within(3s, [&] { return directories_list(301); }));
+}
+
+TEST_F(OnlySurvivorTest, BridgeReportsAllFailuresOfItsCell) {
+  survivor = *std::ranges::find(last_cell, sim::FleetRole::bridge,
+                                [this](std::size_t agent) { return cluster.role(agent); });
+  cut_power();
+  EXPECT_TRUE(within(6s, [&] { return directories_list(301); }));
+  EXPECT_FALSE(within(10s, [&] { return !directories_list(301); }));
 }
 
 TEST_F(RequestsTest, QueryReachesACellWhoseBridgesAreCutOffFromTheFleet) {
