@@ -35,15 +35,13 @@ void Cells::on_remote_change(const events::Member& event, MemberStatus before) {
   const auto matches = [&](const std::string& subscription) {
     return fleet::has_subscribed_tag(as_text(event.meta.subspan(1)), subscription);
   };
-  // Any other agent receives only its subscribed members, and the update that drops the tag.
-  if (options.directory) {
-    const bool subscribed = std::ranges::any_of(options.subscriptions, matches);
-    const bool was_subscribed = !subscribed_.empty() && subscribed_.erase(hash_name(event.name));
-    if (subscribed && event.change != MemberEventKind::reap)
-      subscribed_.insert(hash_name(event.name));
-    if (!subscribed && !was_subscribed) return;
-  }
-  parts_.on_subscribed(event, before);
+  const bool subscribed = std::ranges::any_of(options.subscriptions, matches);
+  const bool reaps = event.change == MemberEventKind::reap;
+  // The update that drops the tag is the last event, because coalescing would keep only the reap of
+  // its row. An agent other than a directory receives no further rows without the tag.
+  const bool drops_tag = options.directory ? subscribed_.erase(hash_name(event.name)) > 0 : !reaps;
+  if (options.directory && subscribed && !reaps) subscribed_.insert(hash_name(event.name));
+  if (subscribed || drops_tag) parts_.on_subscribed(event, before);
 }
 
 std::unique_ptr<ChunkSource> Cells::remote_members(const MembersFilteredRequest& request) {

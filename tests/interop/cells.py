@@ -232,7 +232,7 @@ def cells_report_the_update_that_drops_a_subscribed_tag(stage):
     fleet.expect_formed()
 
     def last_change(agent):
-        return [kind for kind, name in agent.member_events() if name == "web" and kind != "member-reap"][-1:]
+        return [kind for kind, name in agent.member_events() if name == "web"][-1:]
 
     for agent in subscribers:
         fleet.expect(f"the join at {agent.name}", lambda: last_change(agent), ["member-join"])
