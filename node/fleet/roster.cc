@@ -10,6 +10,8 @@ namespace {
 
 // The roster fits one message, even with the largest names and tags.
 constexpr std::size_t roster_bytes_max = Call::message_bytes_max - 4096;
+// By then, a new first bridge has normally broadcast its roster.
+constexpr Duration announcement_time = Topology::start_delay + std::chrono::seconds(1);
 
 }  // namespace
 
@@ -32,9 +34,12 @@ Roster::Roster(Topology& topology, Channels& channels, RollCalls& roll_calls)
     on_backbone_.clear();
     doubted_.clear();
     // It has ignored the broadcasts of its cell, although its backbone may have been a part.
-    if (backbone == nullptr) return fetch_.after({});
+    if (backbone == nullptr) return fetch_.at(refresh_at_ = {});
     backbone_rows_ = backbone->mirror().changes().add(
         [this](const auto& change) { on_backbone_member(change.event); });
+  });
+  bridges_ = topology.bridge_changes.add([this] {
+    if (!follows_first_bridge()) fetch_.after(announcement_time);
   });
   fetch_.after({});
 }
@@ -117,14 +122,23 @@ void Roster::publish() {
       commands::UserEvent{.payload = as_bytes(payload), .stamp = stamp, .auxiliary = true}, {});
 }
 
+// Only that bridge is sure to broadcast each later change of its roster.
+bool Roster::follows_first_bridge() const {
+  const auto& bridges = topology_.ranked_bridges();
+  return !bridges.empty() && source_ == bridges.begin()->second;
+}
+
 void Roster::fetch() {
   if (topology_.connected()) return fetch_.after(refresh_interval);
   if (topology_.cell().mirror().living() <= 1) return fetch_.after(Call::attempt_interval);
+  if (follows_first_bridge() && channels_.context().host.now() < refresh_at_)
+    return fetch_.at(refresh_at_);
   const auto end = [this](std::string_view error) {
-    fetch_.after(error.empty() ? refresh_interval : std::chrono::seconds(1));
+    source_ = error.empty() ? call_->server() : std::nullopt;
+    refresh_at_ = channels_.context().host.now() + refresh_interval;
+    fetch_.after(std::chrono::seconds(1));
     call_ = nullptr;
   };
-  // The first one that is connected broadcasts each later change.
   std::vector<Endpoint> bridges;
   for (const auto& [hash, gossip] : topology_.ranked_bridges()) bridges.push_back(gossip);
   call_ = std::make_unique<Call>(
@@ -145,7 +159,8 @@ bool Roster::take(const events::User& event) {
   const auto& bridges = topology_.ranked_bridges();
   const bool is_ordered = !bridges.empty() && to_number(bridges.begin()->first) == event.sender;
   if (is_ordered && loaded_) receive(event.payload);
-  if (was_fetching || !loaded_ || (differs && !is_ordered)) fetch_.after({});
+  if (is_ordered) source_ = bridges.begin()->second;
+  if (was_fetching || !loaded_ || (differs && !is_ordered)) fetch_.at(refresh_at_ = {});
   return true;
 }
 

@@ -37,6 +37,7 @@ class Roster final : member::Service {
   void call_directory(const Contact& directory);
   void list(member::MemberView row, bool directory);
   void publish();
+  bool follows_first_bridge() const;
   void fetch();
   void receive(Bytes encoded);
   void apply(Rows rows);
@@ -49,12 +50,14 @@ class Roster final : member::Service {
   std::map<std::string, RollCall> doubted_;  // the listed directories that the backbone has failed
   Rows rows_, on_backbone_;
   std::vector<Endpoint> directories_;
+  std::optional<Endpoint> source_;  // the bridge that has last sent its roster
+  Instant refresh_at_{};
   bool loaded_ = false;
   bool announced_ = false;  // this agent is the first bridge, and has broadcast rows_
   CallServer server_;
   std::unique_ptr<Call> call_;
   member::Timer fetch_, publish_;
-  member::CallbackHandle roles_, backbone_, backbone_rows_;
+  member::CallbackHandle roles_, bridges_, backbone_, backbone_rows_;
 };
 
 }  // namespace starling::fleet

@@ -391,6 +391,9 @@ void Topology::on_backbone_member(std::string_view name) {
     seeds_.forget(contact->gossip);
     std::erase(contacts_, *contact);
   }
+  if (contact) unsucceeded_.erase(contact->cell);
+  if (contact && row->status == MemberStatus::failed && contact->cell != options_.cell)
+    unsucceeded_[contact->cell] = contact->name;
   if (contact && !member::is_live_status(row->status) && find_tag(row->tags, directory_tag))
     lost_directories_[contact->name] = contact->gossip;
   if (find_tag(row->tags, cell_tag) != options_.cell) {
@@ -800,6 +803,7 @@ void Topology::stop_backbone() {
   backbone_ = nullptr;
   siblings_.clear();
   lost_directories_.clear();
+  unsucceeded_.clear();
   failed_at_.clear();
   joining_.clear();
   dialed_seeds_.clear();
@@ -829,6 +833,7 @@ void Topology::repair_backbone() {
   seek_lost_seeds(draw);
   if (draw <= seed_lookups_per_tick && now() > backbone_started_) dial_seed();
   if (draw > repairs_per_tick) return;
+  seek_successor();
   // A directory that restarts without seeds would soon take its own cell for the whole fleet.
   if (!lost_directories_.empty()) {
     const auto count = static_cast<std::uint32_t>(lost_directories_.size());
@@ -837,6 +842,18 @@ void Topology::repair_backbone() {
   const auto row = random_backbone_row();
   if (!row || row->status != MemberStatus::failed) return;
   if (const auto contact = contact_of(*row)) request_contacts(contact->gossip);
+}
+
+// A failed bridge may have been the only contact of its successors.
+void Topology::seek_successor() {
+  if (unsucceeded_.empty()) return;
+  const auto cell =
+      std::next(unsucceeded_.begin(), rng_.below(static_cast<std::uint32_t>(unsucceeded_.size())));
+  const auto row = backbone_->mirror().find(cell->second);
+  const std::vector<Endpoint> successors =
+      row ? summary_of(*row).successors : std::vector<Endpoint>();
+  if (successors.empty()) return void(unsucceeded_.erase(cell));
+  request_contacts(successors[rng_.next() % successors.size()]);
 }
 
 // `draw` is uniform up to the backbone's size, and selects the few members that act in this tick.

@@ -231,6 +231,7 @@ class Topology final : member::Service {
   void start_backbone();
   void stop_backbone();
   void repair_backbone();
+  void seek_successor();
   void seek_lost_seeds(std::uint32_t draw);
   void dial_seed();
   void on_contacts(std::vector<Contact> contacts);
@@ -259,6 +260,7 @@ class Topology final : member::Service {
   Instant backbone_started_{}, next_summary_{}, acked_at_{}, whole_at_{};
   std::map<std::string, Endpoint> siblings_;  // the live backbone members with this cell's name
   std::map<std::string, Endpoint> lost_directories_;  // failed or left
+  std::map<std::string, std::string> unsucceeded_;    // by cell, a failure that is its last change
   std::map<NameHash, Instant> failed_at_;             // of the failed rows of the backbone
   std::vector<Endpoint> requesters_;  // of contacts, the latest ones while is_joining()
   Instant founds_at_{};               // when the agent takes its backbone for the only one

@@ -439,10 +439,13 @@ void View::on_backbone_member(const events::Member& event) {
   if (!contact || cell.empty() || cell == topology_.options().cell) return;
   bridge_cells_[name] = cell;
   if (feeds_[cell].state == CellState::removed) feeds_.erase(cell);
-  if (event.change == MemberEventKind::join) feeds_[cell].joined_at = context_.host.now();
-  stale_ |= feeds_[cell].attempts == 0;
-  feeds_[cell].bridges[name] = {contact->gossip, member::is_live_status(row->status),
-                                summary_of(*row).alive};
+  Feed& feed = feeds_[cell];
+  if (event.change == MemberEventKind::join) feed.joined_at = feed.retry_at = context_.host.now();
+  // A server that has restarted resets its earlier channel, which would idle until a keepalive.
+  if (feed.channel && feed.server == contact->gossip) feed.channel->send({});
+  stale_ |= feed.attempts == 0;
+  feed.bridges[name] = {contact->gossip, member::is_live_status(row->status),
+                        summary_of(*row).alive};
 }
 
 void View::connect_feeds() {
@@ -776,7 +779,7 @@ void View::connect(Feed& feed, const Endpoint& server) {
               "cells: directories={}; repair or add directories",
               roster_.directories().size());
     }
-    disconnect(feed, feed_backoff.delay(feed.failures - 1));
+    disconnect(feed, feed.failures == 1 ? Duration{} : feed_backoff.delay(feed.failures - 2));
     connect_.at(feed.retry_at);
   };
   feed.channel->send(

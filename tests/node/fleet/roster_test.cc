@@ -42,6 +42,27 @@ TEST_F(WholeFleetTest, AgentThatWasBrieflyABridgeOfItsOwnLoadsTheRoster) {
   EXPECT_EQ(fleet_at(agent).roster.directories().size(), 1u);
 }
 
+TEST_F(WholeFleetTest, RosterOfABridgeInAMinorityDoesNotOutlastThePartition) {
+  ASSERT_TRUE(form("Abbbbcc"));
+  std::size_t agent = 1, bridge = 1;
+  while (fleet_at(agent).topology.bridge_rank()) ++agent;
+  while (fleet_at(bridge).topology.bridge_rank() != 2u) ++bridge;
+  const auto is_cut_off = [=](std::size_t port) {
+    return port % size == agent || port % size == bridge || port % size == 6;
+  };
+  cells[bridge] = 'B';  // a further seed for the agent
+  // In some rounds, the bridge loses the directory before it ranks first and broadcasts.
+  for (int round = 0; round < 30; ++round) {
+    block([=](std::size_t one, std::size_t other) { return is_cut_off(one) != is_cut_off(other); });
+    ASSERT_TRUE(within(1min, [&] { return fleet_at(bridge).roster.directories().empty(); }));
+    boot(agent);
+    within(2s, [&] { return host(agent)->ready(); });
+    world.links().heal_all();
+    run_for(30s);
+    EXPECT_EQ(fleet_at(agent).roster.directories().size(), 1u) << round;
+  }
+}
+
 TEST_F(WholeFleetTest, SequencerThatLeavesAsTheLastBridgeOfItsCellIsNoLongerListed) {
   ASSERT_TRUE(form("Aa"));
   start(2, {.options = {.tags = {{"sequencer", "all"}}, .retry_join = {"n000"}},

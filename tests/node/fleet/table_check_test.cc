@@ -219,6 +219,39 @@ TEST_F(WholeFleetTest, NewCellIsListedAsFastAsANewMember) {
     EXPECT_EQ(fleet_at(machine).topology.cells().size(), 3u);
 }
 
+TEST_F(WholeFleetTest, OnlyMemberOfACellIsListedOnceItIsReadyAfterALeave) {
+  ASSERT_TRUE(form("Aabbc"));
+  for (Duration downtime{}; downtime < 3s; downtime += 300ms) {
+    ASSERT_TRUE(exit(4).empty());
+    run_for(downtime);
+    boot(4);
+    ASSERT_TRUE(all_ready());
+    const Instant t0 = world.now();
+    within(5s, [&] { return status_at(0, 4) == MemberStatus::alive; });
+    EXPECT_LT((world.now() - t0) / 1ms, 100) << downtime / 1ms;
+    run_for(500ms);
+  }
+}
+
+TEST_F(WholeFleetTest, NewMemberKeepsTheFleetIfItsOnlyContactFails) {
+  cells = "Aabbcc";
+  subscribes = false;
+  for (Duration lifetime = 100ms; lifetime < 5s; lifetime += 400ms) {
+    SCOPED_TRACE(lifetime / 1ms);
+    for (std::size_t machine = 0; machine < cells.size(); ++machine) cut_power(machine);
+    boot(0);
+    ASSERT_TRUE(all_ready());
+    boot(1);
+    run_for(200ms);
+    for (std::size_t machine = 2; machine < cells.size(); ++machine) boot(machine);
+    ASSERT_TRUE(all_ready());
+    run_for(lifetime);
+    crash(0);
+    run_for(20s);
+    EXPECT_EQ(fleet_at(1).topology.cells().size(), 3u);
+  }
+}
+
 TEST_F(WholeFleetTest, FailedCellIsRemovedAlthoughOnlyOneBridgeHasSeenItFail) {
   for (const std::size_t oldest : {0, 1, 2}) {
     for (std::size_t machine = 0; machine < 4; ++machine) cut_power(machine);
