@@ -141,7 +141,16 @@ void FleetVote::serve_census(Bytes caller, const std::shared_ptr<Reply>& reply) 
   if (!observer) return reply->finish("unknown member");
   const std::string cell(find_tag(observer->tags, cell_tag).value_or(""));
   std::erase_if(censuses_, [](const auto& entry) { return entry.second.expired(); });
-  if (censuses_.contains(cell) || censuses_.size() == censuses_max) return reply->finish("busy");
+  const auto report_limit = [&] {
+    channels_.context()
+        .log.refused("limit:census")
+        .warn("fleet: Too many members to call: cell={}", cell);
+  };
+  if (censuses_.contains(cell)) return reply->finish("busy");
+  if (censuses_.size() == censuses_max) {
+    report_limit();
+    return reply->finish("busy");
+  }
   RollCall::Options options{.cell = cell, .agents = {}, .done = {}};
   std::map<Endpoint, std::string> names;
   view_.visit_agents(cell, [&](const member::MemberView& row) {
@@ -151,6 +160,7 @@ void FleetVote::serve_census(Bytes caller, const std::shared_ptr<Reply>& reply) 
     options.agents.push_back(row.endpoint);
     options.interval = std::max(options.interval, RollCall::interval_for(row.tags));
   });
+  if (names.size() == census_members_max) report_limit();
   options.enough = options.called_max = static_cast<std::uint16_t>(names.size());
   // The reply owns the roll call, and so outlives it.
   options.done = [&call = *reply, silent = std::move(names),
