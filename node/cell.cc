@@ -63,7 +63,11 @@ Cell::Cell(Node& node, const EngineOptions& engine, const fleet::FleetOptions& o
     };
   };
   node_.set_fleet(*this);
-  fleet.request_server.lacks_majority = [this] { return node_.locator.lacks_majority(); };
+  fleet.request_server.lacks_majority = [this] {
+    // No reply can be missing once neither the cell nor the backbone lists another live member.
+    return node_.locator.lacks_majority() &&
+           (node_.member().mirror().living() > 1 || !fleet.topology.siblings().empty());
+  };
   if (node_.expects_peers()) fleet.topology.on_search(member::ClusterSearch::dialing);
   roles_ = fleet.topology.role_changes.add([this] { is_joined(); });  // before the peers depart
   bridge_tags_ = fleet.topology.bridge_tag_changes.add([this](const std::string& value) {

@@ -339,6 +339,23 @@ TEST_F(WholeFleetTest, BridgeThatHasJustLostItsCellReportsNoPartialResultAsCompl
   run_for(20s);
 }
 
+TEST_F(WholeFleetTest, SurvivorOfAPairServesQueriesWithoutADirectory) {
+  detect = "1s";
+  ASSERT_TRUE(form("Aabb"));
+  cut_power(0);
+  run_for(3s);
+  int acks = 0;
+  std::string incomplete;
+  fleet_at(2).requests.send_query(
+      {.name = "ask", .timeout = 1s, .want_acks = true},
+      {.on_ack = [&](std::string_view) { ++acks; },
+       .on_incomplete = [&](std::string_view, std::string_view error) { incomplete = error; }},
+      [](const Error&) {});
+  run_for(15s);
+  EXPECT_EQ(acks, 3);
+  EXPECT_EQ(incomplete, "");
+}
+
 TEST_F(RequestsTest, DefaultTimeoutIsThatOfAFlatClusterOfTheFleet) {
   for (const std::size_t agent : {38, 39, 8, 9}) cluster.power_off(agent);
   run_for(30s);
