@@ -94,7 +94,7 @@ void StreamOutput::end_with_reload() {
   if (std::exchange(overflowed_, true)) return;
   // The rest of an event that the server has begun to send must stay.
   waiting_.resize(taken_ == 0 ? 0 : waiting_.find("\n\n", taken_ - 1) + 2);
-  waiting_ += "event: reload\ndata: {}\n\n";
+  waiting_ += EventStreams::reload;
   waiting_.shrink_to_fit();
   backlog_.resize(buffered());
   wake();

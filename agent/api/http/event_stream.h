@@ -82,6 +82,7 @@ class EventStreams {
   static constexpr std::string_view content_type = "text/event-stream";
   // The browser's reconnect delay in milliseconds. It gives a restarting agent time to come up.
   static constexpr std::string_view preamble = "retry: 2000\n\n";
+  static constexpr std::string_view reload = "event: reload\ndata: {}\n\n";
 
   // For all streams, because readers may need no token. A stream may use what the others leave,
   // and at least an equal share.

@@ -29,6 +29,9 @@ class Directories {
   bool stores(std::string_view subscription) const;
   bool stores_all() const { return node_.topology.options().directory && node_.view.complete(); }
   bool stores_service(std::string_view name) const;
+  bool lists(const Endpoint& directory) const {
+    return std::ranges::count(node_.roster.directories(), directory) > 0;
+  }
   // Calls the nearest directory that is ready. Sets `accept_timeout`, and `servers` unless given.
   std::unique_ptr<fleet::Call> call(fleet::Call::Options options);
 

@@ -43,18 +43,83 @@ void serve_from_table(std::uint64_t table, HttpRequest request, const HttpHandle
   local(request, std::move(done));
 }
 
-HttpResponse response_of(std::unique_ptr<RemoteBody> body) {
+HttpLookupHead head_of(const RemoteBody& body) {
+  return read_message<HttpLookupHead>(as_bytes(body.head().value_or("")))
+      .value_or(HttpLookupHead{});
+}
+
+// A directory's event stream, which continues at another directory if that one is lost. The client
+// has then missed changes, so it receives `reload` before the new initial state.
+class RemoteEventStream final : public ChunkSource {
+ public:
+  RemoteEventStream(Directories& directories, std::string request, std::unique_ptr<RemoteBody> body)
+      : directories_(directories), request_(std::move(request)), body_(std::move(body)) {
+    check_.after(check_interval);
+  }
+
+  Then read(std::string& out) override {
+    std::string chunk;
+    const Then then = body_->read(chunk);
+    if (reloads_) {
+      if (!body_->head() && then == Then::wait) return then;
+      reloads_ = false;
+      out = EventStreams::reload;
+      if (head_of(*body_).status != 200) return Then::end;
+    }
+    if (then == Then::failed) {
+      reopen();
+      return Then::wait;
+    }
+    partial_ += chunk;
+    if (const std::size_t end = partial_.rfind("\n\n"); end != std::string::npos) {
+      out.append(partial_, 0, end + 2);
+      partial_.erase(0, end + 2);
+    }
+    return partial_.size() > StreamOutput::waiting_bytes_max ? Then::end : then;
+  }
+  void on_wake(std::function<void()> wake) override { body_->on_wake(wake_ = std::move(wake)); }
+
+ private:
+  // The roster drops a directory long before its channel times out.
+  static constexpr Duration check_interval = std::chrono::milliseconds(250);
+
+  void check() {
+    check_.after(check_interval);
+    if (!reloads_ && !directories_.lists(*body_->server())) reopen();
+  }
+  void reopen() {
+    body_ = std::make_unique<RemoteBody>(directories_, fleet::ChannelKind::http_lookup, request_);
+    body_->on_wake(wake_);
+    partial_.clear();
+    reloads_ = true;
+  }
+
+  Directories& directories_;
+  const std::string request_;
+  std::unique_ptr<RemoteBody> body_;
+  std::string partial_;   // an incomplete event, which the next directory would not continue
+  bool reloads_ = false;  // read() has yet to see the status of `body_`
+  std::function<void()> wake_ = [] {};
+  member::Timer check_{directories_.channels().context(), [this] { check(); }};
+};
+
+HttpResponse response_of(std::unique_ptr<RemoteBody> body, Directories& directories,
+                         const std::string& request) {
   if (!body->head()) {
     std::string error;
     body->read(error);
     return http_busy(error);
   }
-  const auto head =
-      read_message<HttpLookupHead>(as_bytes(*body->head())).value_or(HttpLookupHead{});
+  const HttpLookupHead head = head_of(*body);
   const auto type = std::ranges::find(directory_types, head.type);
   if (type == directory_types.end() || head.status < 200 || head.status > 599)
     return http_error(502, "invalid response from a directory");
-  HttpResponse response{.status = head.status, .type = *type, .rest = std::move(body)};
+  HttpResponse response{.status = head.status, .type = *type};
+  if (*type == EventStreams::content_type) {
+    response.rest = std::make_unique<RemoteEventStream>(directories, request, std::move(body));
+  } else {
+    response.rest = std::move(body);
+  }
   if (head.stale) response.headers.emplace_back("Starling-Stale", "true");
   return response;
 }
@@ -128,15 +193,16 @@ void HttpForwarder::forward(const HttpRequest& request, HttpDone done) {
   const bool continues = request.number("from", 0, UINT64_MAX) > 0;
   std::vector<Endpoint> servers;
   if (continues && last_directory_) servers.push_back(*last_directory_);
+  const std::string lookup = encode_fields(HttpLookup{request});
   const auto entry = pending_.insert(
-      pending_.end(), std::make_unique<RemoteBody>(directories_, fleet::ChannelKind::http_lookup,
-                                                   encode_fields(HttpLookup{request}), servers));
-  (*entry)->on_wake([this, entry, done = std::move(done)] {
+      pending_.end(),
+      std::make_unique<RemoteBody>(directories_, fleet::ChannelKind::http_lookup, lookup, servers));
+  (*entry)->on_wake([this, entry, lookup, done = std::move(done)] {
     std::unique_ptr<RemoteBody> body = std::move(*entry);
     pending_.erase(entry);
     body->on_wake([] {});
     if (body->server()) last_directory_ = body->server();
-    done(response_of(std::move(body)));
+    done(response_of(std::move(body), directories_, lookup));
   });
 }
 

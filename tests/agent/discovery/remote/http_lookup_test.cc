@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "agent/api/http/event_stream.h"
 #include "agent/api/http/member_pages.h"
 #include "agent/discovery/remote/dns_lookup.h"
 #include "tests/agent/cells_fixture.h"
@@ -65,6 +66,44 @@ TEST_F(LookupTest, CursorIsValidOnlyAtItsDirectory) {
   const std::string next = page_at(0, "0")["next"].dump();
   EXPECT_EQ(page_at(0, next)["members"].size(), 15U);
   EXPECT_EQ(page_at(10, next), 410);
+}
+
+TEST_F(LookupTest, StreamContinuesAtAnotherDirectoryAfterAReload) {
+  std::list<std::string> first{"a\n\n", "cut"}, second{"b\n\n"};
+  const auto routes_of = [](std::list<std::string>& chunks) {
+    HttpRoutes routes;
+    routes.add({.method = "GET",
+                .path = "/v1/stream",
+                .handler = [&chunks](const HttpRequest&, const HttpDone& done) {
+                  done({.type = EventStreams::content_type,
+                        .rest = std::make_unique<ListedChunks>(chunks, ChunkSource::Then::wait)});
+                }});
+    return routes;
+  };
+  HttpRoutes near = routes_of(first), far = routes_of(second), local = routes_of(second);
+  serve(http_lookups(directory(), near));
+  std::optional<fleet::CallServer> other(std::in_place, cluster.fleet_node(10).channels,
+                                         http_lookups(cluster.host(10).member().context(), far));
+  HttpForwarder forwarder(client(), cluster.host(5).mirror, local);
+  HttpResponse response;
+  local.find("GET", "/v1/stream")
+      .route->handler({.path = "/v1/stream", .arguments = {{"topics", "members"}}},
+                      [&](HttpResponse given) { response = std::move(given); });
+  run_for(100ms);
+  std::string all;
+  const auto reads = [&](std::string_view expected) {
+    return within(3s, [&] {
+      std::string chunk;
+      EXPECT_EQ(response.rest->read(chunk), ChunkSource::Then::wait);
+      return (all += chunk) == expected;
+    });
+  };
+  EXPECT_TRUE(reads("a\n\n")) << all;
+  server.reset();
+  cluster.power_off(0);
+  EXPECT_TRUE(reads("a\n\nevent: reload\ndata: {}\n\nb\n\n")) << all;
+  other.reset();
+  EXPECT_EQ(read_all(*response.rest), EventStreams::reload);
 }
 
 TEST(MergedEventStreams, NeverSplitAnEvent) {
