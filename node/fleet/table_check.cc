@@ -23,6 +23,10 @@ std::string_view cell_in(const member::MemberView& row) {
   return find_tag(row.tags, cell_tag).value_or("");
 }
 
+bool is_in_roster(const member::MemberView& row) {
+  return find_tag(row.tags, directory_tag) || find_tag(row.tags, order::sequencer_tag);
+}
+
 std::set<std::string, std::less<>> cells_with_bridges(const member::MembersMirror& table,
                                                       std::string_view except = {}) {
   std::set<std::string, std::less<>> cells;
@@ -44,8 +48,7 @@ std::vector<std::uint32_t> required_of(const member::MembersMirror& table,
   table.any_of({.statuses = statuses}, [&](const member::MemberView& row) {
     if (row.name == except) return false;
     add(cell_in(row));
-    if (find_tag(row.tags, directory_tag) || find_tag(row.tags, order::sequencer_tag))
-      add(row.name);
+    if (is_in_roster(row)) add(row.name);
     return false;
   });
   std::ranges::sort(hashes);
@@ -100,8 +103,7 @@ void TableCheck::serve(Bytes request, Reply& reply) {
   std::set<std::string, std::less<>> served;
   table().any_of({.statuses = {MemberStatus::failed}}, [&](const member::MemberView& row) {
     if (served.empty()) served = cells_with_bridges(table(), caller->name);
-    if (!served.contains(cell_in(row)) || find_tag(row.tags, directory_tag))
-      reply.send(encode_row(row));
+    if (!served.contains(cell_in(row)) || is_in_roster(row)) reply.send(encode_row(row));
     return false;
   });
   reply.finish();
@@ -181,11 +183,8 @@ std::uint64_t TableCheck::expiry_of(const member::MemberView& row) {
 
 void TableCheck::inherit(member::MemberView row) {
   if (row.status != MemberStatus::failed || !contact_of(row) || table().row_of(row.name)) return;
-  member::Tags tags{{expiry_tag, encode_fields(expiry_of(row))}};  // without those of a sequencer
-  for (const std::string_view key :
-       {zone_tag, {cell_tag}, {gossip_tag}, {directory_tag}, {summary_tag}}) {
-    if (const auto value = find_tag(row.tags, key)) tags[std::string(key)] = *value;
-  }
+  member::Tags tags = member::decode_tags(row.tags);
+  tags[expiry_tag] = encode_fields(expiry_of(row));
   const std::string encoded = member::encode_tags(tags);
   row.tags = encoded;
   row.versions.protocol_max = row.versions.abilities = 0;

@@ -3,11 +3,11 @@
 // A push/pull proves little: the peer may be as new, and its suspects and failed rows are not
 // merged. The member therefore calls an established one on the gossip port, and waits until it
 // lists that peer, as many live members, and each of the peer's cells, directories and sequencers.
-// It also inherits the failed rows of directories and of cells without a live bridge, which may
-// have lost only the backbone. The engine does not know these rows, so it neither reaps them nor
-// applies a forced leave. Each stays in the mirror until a peer no longer lists it and its agents
-// ignore a roll call, or until the reconnect timeout has passed since a member first inherited it.
-// Control thread only.
+// It also inherits the failed rows of directories, sequencers and cells without a live bridge,
+// which may have lost only the backbone. The engine does not know these rows, so it neither reaps
+// them nor applies a forced leave. Each stays in the mirror until a peer no longer lists it and its
+// agents ignore a roll call, or until the reconnect timeout has passed since a member first
+// inherited it. Control thread only.
 #pragma once
 
 #include "node/fleet/name_conflicts.h"

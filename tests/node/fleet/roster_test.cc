@@ -78,5 +78,25 @@ TEST_F(WholeFleetTest, SequencerThatLeavesAsTheLastBridgeOfItsCellIsNoLongerList
   EXPECT_FALSE(fleet_at(1).roster.address_of("n002"));
 }
 
+TEST_F(WholeFleetTest, FailedSequencerStaysListedAcrossRestartsOfBridgesUntilItsForcedLeave) {
+  ASSERT_TRUE(form("Aabbbbc"));
+  start(7, {.options = {.tags = {{"sequencer", "billing"}}, .retry_join = {"n000"}},
+            .cell = FleetOptions{.cell = "c", .sequencer = true},
+            .kv = false});
+  run_for(30s);
+  cut_power(7);
+  run_for(30s);
+  for (std::size_t machine = 0; machine < 6; ++machine) {
+    ASSERT_TRUE(exit(machine, sim::Exit::stop).empty());
+    boot(machine);
+    run_for(20s);
+  }
+  const auto lists = [this](std::size_t at) { return fleet_at(at).roster.address_of("n007"); };
+  for (std::size_t machine = 0; machine < 6; ++machine) EXPECT_TRUE(lists(machine)) << machine;
+  host(2)->node.force_leave("n007", false, [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  run_for(1min);
+  for (std::size_t machine = 0; machine < 6; ++machine) EXPECT_FALSE(lists(machine)) << machine;
+}
+
 }  // namespace
 }  // namespace starling::fleet
