@@ -29,8 +29,9 @@ constexpr std::array bridge_ping{static_cast<std::byte>(DirectMessageKind::backb
 constexpr Duration founding_time = 4 * topology_tick;
 // Outlasts a call of TableCheck that times out at every requester.
 constexpr Duration other_cells_wait = 4 * founding_time;
-// By then, a member that leaves has heard of the leaves that began before its own.
-constexpr Duration concurrent_leave_time = std::chrono::milliseconds(300);
+// The ack of an agent that leaves or stops.
+constexpr std::array departing_ack{bridge_ack[0], std::byte{1}};
+constexpr Duration relief_ping_interval = std::chrono::milliseconds(100);
 constexpr Duration contacts_refresh_interval = std::chrono::seconds(30);
 // The first request is only the kind.
 constexpr std::array repeated_contacts_request{
@@ -136,10 +137,15 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
     on_contacts(contacts);
   });
   cell_.direct().read({DirectMessageKind::backbone_ping}, [this](const ReplyTo& from, Bytes) {
-    cell_.direct().reply(from, bridge_ack);
+    cell_.direct().reply(from, cell_.stays() ? Bytes(bridge_ack) : Bytes(departing_ack));
   });
-  cell_.direct().read({DirectMessageKind::backbone_ack}, [this](const ReplyTo& from, Bytes) {
-    if (from.proven) cell_ticks_ = 0;
+  cell_.direct().read({DirectMessageKind::backbone_ack}, [this](const ReplyTo& from, Bytes ack) {
+    if (!from.proven) return;
+    cell_ticks_ = 0;
+    if (cell_.stays() || ack.size() > 1 || std::ranges::count(serving_bridges(), from.at) == 0)
+      return;
+    relieved_ = true;
+    update_role_.after({});
   });
   tick_.after(std::chrono::milliseconds(rng_.below(1000)));
 }
@@ -333,7 +339,6 @@ void Topology::remove_if_left(std::string_view name) {
 void Topology::on_member(const events::Member& event) {
   track_seed(event.endpoint, event.status, Seeds::State::lost_in_cell);
   if (event.name == cell_.name()) update_role_.after({});
-  if (event.name == cell_.name() && event.status == MemberStatus::leaving) needed_at_ = now();
   if (event.change == MemberEventKind::leave) remove_if_left(event.name);
   // Its last events need current contacts if the bridges leave too.
   if (event.name == cell_.name() && event.status != MemberStatus::alive && backbone_ == nullptr) {
@@ -586,7 +591,8 @@ void Topology::update_role() {
   const bool alive = lists_alive(cell_, cell_.name());
   if (link_ == Link::left && alive)
     stop_backbone();  // an agent that leaves still takes the routes of its events from it
-  if (alive && (permanent || bridge_rank() || awaits_successor() || is_on_probation())) {
+  const bool awaits_successor = connected() && serving_bridges().empty();
+  if (alive && (permanent || bridge_rank() || awaits_successor || is_on_probation())) {
     needed_at_ = now();
     if (backbone_ == nullptr) start_backbone();
   } else if (backbone_ != nullptr && !is_leaving() &&
@@ -605,15 +611,18 @@ void Topology::update_role() {
 }
 
 // A cell whose bridges have all left the backbone has left the fleet. While it has other members, a
-// bridge therefore fails rather than leave before its successor has joined.
+// bridge therefore fails rather than leave before another one has responded that it stays. Of
+// bridges that leave together, the last one gets no such response.
 bool Topology::delays_leave() {
-  if (!connected() ||
+  if (!connected() || relieved_ ||
       !cell_.mirror().any_of({.statuses = {MemberStatus::alive}}, [](const auto&) { return true; }))
     return false;
-  if (now() < needed_at_ + concurrent_leave_time) {
-    update_role_.at(needed_at_ + concurrent_leave_time);
-    return true;
+  if (now() >= relief_ping_at_) {
+    for (const Endpoint& bridge : serving_bridges())
+      cell_.direct().reply({.at = bridge}, bridge_ping);
+    relief_ping_at_ = now() + relief_ping_interval;
   }
+  update_role_.at(relief_ping_at_);
   if (bridges_.empty()) {
     cell_.context()
         .log.refused("last bridge")
@@ -622,13 +631,15 @@ bool Topology::delays_leave() {
             "start an agent in that cell, and join one of them",
             options_.cell);
   }
-  return awaits_successor();
+  return true;
 }
 
-bool Topology::awaits_successor() const {
-  return connected() && std::ranges::none_of(siblings_, [this](const auto& sibling) {
-           return bridges_.contains(hash_name(sibling.first));
-         });
+std::vector<Endpoint> Topology::serving_bridges() const {
+  std::vector<Endpoint> all;
+  for (const auto& [name, gossip] : siblings_) {
+    if (bridges_.contains(hash_name(name))) all.push_back(gossip);
+  }
+  return all;
 }
 
 void Topology::update_link() {

@@ -202,8 +202,8 @@ class Topology final : member::Service {
 
   bool is_leaving() const { return link_ >= Link::leaving; }
   bool merge_has_failed() const { return merge_ >= Merge::failed; }
-  bool declines() const;  // the own row has bridge_never, or is missing
-  bool awaits_successor() const;
+  bool declines() const;                          // the own row has bridge_never, or is missing
+  std::vector<Endpoint> serving_bridges() const;  // the gossip addresses of those on the backbone
   bool delays_leave();
   Instant now() const { return cell_.context().host.now(); }
   void on_member(const events::Member& event) override;
@@ -274,6 +274,8 @@ class Topology final : member::Service {
   unsigned cell_ticks_ = 0;        // since the last ack of a successor
   bool dialing_ = false;           // see ping_cell()
   bool has_serf_members_ = false;  // as of the last summarize()
+  bool relieved_ = false;          // see delays_leave()
+  Instant relief_ping_at_{};
   Instant needed_at_{};            // when the agent last had a role on the backbone
   std::set<std::string> joining_;  // the peers of the joins in progress
   Instant join_started_{};         // of the latest join
