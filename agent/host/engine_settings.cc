@@ -19,7 +19,7 @@
 #include "io/errno_text.h"
 #include "io/storage/state_files.h"
 #include "io/storage/text_file.h"
-#include "node/fleet/topology.h"
+#include "node/cell.h"
 #include "node/member/keys/key_change.h"
 #include "node/member/mirror/tag_text.h"
 #include "node/member/services/order_policy.h"
@@ -178,14 +178,10 @@ Duration broadcast_timeout(const Config& config, std::size_t hosted) {
 }
 
 std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in) {
-  fleet::Labels labels{.cell = in.config.label};
-  if (!in.config.cell.empty())
-    labels = fleet::labels_of(
-        {.label = in.config.label, .cell = in.config.cell, .serf = in.config.cell_serf});
-  auto common = node::engine_options(in.config, labels.cell);
+  auto common = node::engine_options(in.config, in.config.label);
   if (!common) return common;
   EngineOptions options = std::move(*common);
-  options.fleet_label = labels.fleet;
+  if (!in.config.cell.empty()) fleet::adapt_to_cell(node::fleet_options_of(in.config), options);
   options.advertise = in.advertise;
   options.bind_port_or_zero = in.bind_port;
   if (const auto drawn = begin_run(options); !drawn) return std::unexpected(drawn.error());

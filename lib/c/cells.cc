@@ -25,10 +25,8 @@ Result<std::string> enter_cell(Settings& settings, NodeKind kind) {
   if (kind == NodeKind::polled) settings.tags[fleet::bridge_tag] = fleet::bridge_never;
   const auto meta = encode_own_tags(settings.saved_tags.applied_to(settings.tags), settings);
   if (!meta) return std::unexpected(meta.error());
-  const fleet::Labels labels = fleet::labels_of(options);
   settings.engine.meta = *meta;
-  settings.engine.label = labels.cell;
-  settings.engine.fleet_label = labels.fleet;
+  fleet::adapt_to_cell(options, settings.engine);
   return options.cell;
 }
 

@@ -122,11 +122,12 @@ std::string RequestServer::split_error() const {
 bool RequestServer::accepts(ChannelKind kind) const {
   member::Member& cell = topology_.cell();
   if (collects_replies(kind) && (!cell.stays() || lacks_majority())) return false;
-  if (kind != ChannelKind::query ||
-      cell.queries().open() < cell.engine().options().capacity.open_queries_max * 7 / 8)
-    return true;
-  cell.context().log.refused("limit:fleet_calls").warn("fleet: Too many queries of other cells");
-  return false;
+  const std::size_t queries_max = cell.engine().options().capacity.open_queries_max * 7 / 8;
+  const bool is_full = (kind == ChannelKind::query && cell.queries().open() >= queries_max) ||
+                       (kind == ChannelKind::keys && key_requests_ >= key_requests_max);
+  if (is_full)
+    cell.context().log.refused("limit:fleet_calls").warn("fleet: Too many requests of other cells");
+  return !is_full;
 }
 
 RequestServer::RequestServer(Topology& topology, Channels& channels, const CellMajority& majority,
@@ -183,7 +184,6 @@ void RequestServer::serve(CellQuery query, const std::shared_ptr<Reply>& reply) 
 }
 
 void RequestServer::serve(const CellKeyRequest& request, const std::shared_ptr<Reply>& reply) {
-  if (key_requests_ >= key_requests_max) return reply->finish("too many key requests in progress");
   ++key_requests_;
   request_keys(topology_.cell(), request,
                [this, weak = std::weak_ptr(reply)](const member::KeyOutcome& outcome,

@@ -97,6 +97,14 @@ Labels labels_of(const FleetOptions& options) {
           .fleet = hashed_label("fleet " + cluster, 6)};
 }
 
+void adapt_to_cell(const FleetOptions& options, EngineOptions& engine) {
+  const Labels labels = labels_of(options);
+  engine.label = labels.cell;
+  engine.fleet_label = labels.fleet;
+  // A cell's only bridge repeats each query of the fleet.
+  engine.capacity.open_queries_max += engine.capacity.answerable_queries_max;
+}
+
 Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptions options)
     : cell_(cell),
       options_(std::move(options)),

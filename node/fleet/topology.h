@@ -43,6 +43,8 @@ struct Labels {
 };
 // FleetOptions::label is the label that a flat cluster would have. It separates fleets.
 Labels labels_of(const FleetOptions& options);
+// Turns the options of a flat cluster's engine into those of a member of this cell. Call once.
+void adapt_to_cell(const FleetOptions& options, EngineOptions& engine);
 
 class Topology final : member::Service {
  public:

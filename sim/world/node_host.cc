@@ -70,8 +70,7 @@ NodeHost::Start NodeHost::prepare(World& world, NodeId id, NodeSetup setup) {
                      : gossip;
     };
     start.tags[fleet::cell_tag] = role.cell;
-    engine.label = fleet::labels_of(role).cell;
-    engine.fleet_label = fleet::labels_of(role).fleet;
+    fleet::adapt_to_cell(role, engine);
   }
   if (start.disk != nullptr) node::restore(start.earlier, engine);
   node::FittedTags fitted = node::with_option_tags(start.tags, options).value();

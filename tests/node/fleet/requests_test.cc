@@ -396,14 +396,30 @@ TEST_F(WholeFleetTest, QueryWaitsForTheSuccessorsOfItsOwnBridges) {
 
 TEST_F(RequestsTest, BusyBridgeLeavesFurtherQueriesToTheOthers) {
   int ended = 0;
-  for (std::size_t sender = 0; sender < 15; ++sender, run_for(50ms)) {
+  for (std::size_t sender = 0; sender < 30; ++sender, run_for(50ms)) {
     cluster.fleet_node(sender).requests.send_query(
         {.name = "any", .nodes = {layout.name_of(35)}, .timeout = 5s},
         {.on_done = [&] { ++ended; },
          .on_incomplete = [this](std::string_view, std::string_view why) { incomplete += why; }},
         [](const Error& error) { EXPECT_EQ(error.text, ""); });
   }
-  EXPECT_TRUE(within(10s, [&] { return ended == 15; }));
+  EXPECT_TRUE(within(10s, [&] { return ended == 30; }));
+  EXPECT_EQ(incomplete, "");
+}
+
+TEST_F(WholeFleetTest, OnlyBridgeOfACellServesMoreQueriesThanOneMemberMayOpen) {
+  ASSERT_TRUE(form("Abbbb"));
+  int ended = 0;
+  std::string incomplete;
+  for (std::size_t query = 0; query < 400; ++query, run_for(20ms)) {
+    fleet_at(1 + query % 4)
+        .requests.send_query(
+            {.name = "any", .timeout = 15s},
+            {.on_done = [&] { ++ended; },
+             .on_incomplete = [&](std::string_view, std::string_view why) { incomplete = why; }},
+            [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  }
+  EXPECT_TRUE(within(30s, [&] { return ended == 400; }));
   EXPECT_EQ(incomplete, "");
 }
 
