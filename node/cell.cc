@@ -317,12 +317,15 @@ bool Cell::announce_leave() {
   return leave_->finished(context_.host.now());
 }
 
-bool Cell::removes_locally(std::string_view name) {
+bool Cell::force_leave(const std::string& name, bool prune, const Done& done) {
   const auto row = node_.member().mirror().find(name);
   // A failed sequencer keeps its topics until it has also left the backbone. A member that has left
   // may since have failed in another cell.
-  return row && row->status != MemberStatus::left &&
-         !fleet::find_tag(row->tags, order::sequencer_tag);
+  const bool is_local =
+      row && row->status != MemberStatus::left && !fleet::find_tag(row->tags, order::sequencer_tag);
+  is_local ? fleet.requests.force_leave_at_directories(name, prune)
+           : fleet.requests.force_leave(name, prune, done);
+  return !is_local;
 }
 
 ViewStatus Cell::view() {

@@ -37,10 +37,7 @@ class Cell final : private Fleet {
   bool is_new_cell() const override { return new_cell_; }
   bool is_joined() override;
   ViewStatus view() override;
-  bool removes_locally(std::string_view name) override;
-  void force_leave(const std::string& name, bool prune, Done done) override {
-    fleet.requests.force_leave(name, prune, std::move(done));
-  }
+  bool force_leave(const std::string& name, bool prune, const Done& done) override;
   member::QueryTicket send_query(const member::QueryParams& params,
                                  member::QueryCallbacks callbacks, Done asked) override {
     return fleet.requests.send_query(params, std::move(callbacks), std::move(asked));

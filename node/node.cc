@@ -546,8 +546,7 @@ void Node::forget_query(member::QueryTicket ticket) {
 
 void Node::force_leave(const std::string& name, bool prune, Done done) {
   if (const Error error = admit(); !error.empty()) return done(error);
-  if (fleet_ != nullptr && !fleet_->removes_locally(name))
-    return fleet_->force_leave(name, prune, std::move(done));
+  if (fleet_ != nullptr && fleet_->force_leave(name, prune, done)) return;
   context_.commands.send(
       commands::ForceLeave{.name = name, .prune = prune}, [done](const events::Done& answer) {
         done(member::command_error(answer, "timed out broadcasting node removal"));

@@ -53,10 +53,9 @@ class Fleet {
   virtual bool is_joined() = 0;
   // Returns the state of the members of other cells that the node stores.
   virtual ViewStatus view() = 0;
-  // Returns whether a forced leave of `name` concerns only this cell.
-  virtual bool removes_locally(std::string_view name) = 0;
 
-  virtual void force_leave(const std::string& name, bool prune, Done done) = 0;
+  // Returns false, and does not call `done`, if the caller must remove the member from this cell.
+  virtual bool force_leave(const std::string& name, bool prune, const Done& done) = 0;
   virtual member::QueryTicket send_query(const member::QueryParams& params,
                                          member::QueryCallbacks callbacks, Done asked) = 0;
   virtual void fetch_incidents(ReportDone done) = 0;

@@ -80,10 +80,10 @@ void FeedServer::look_up(ClientId id, Bytes message) {
   if (!request || !missing_) return remove(id);
   const std::string name(request->name);
   const auto row = rows_.find(name);
+  if (!row && request->departed) return;
   if (!row) {
     return missing_(*request, [this, id, name](RowKind kind) {
-      if (clients_.contains(id) && !rows_.row_of(name))
-        send_change(id, std::string(1, static_cast<char>(kind)).append(name));
+      if (clients_.contains(id) && !rows_.row_of(name)) send_change(id, encode_name(kind, name));
     });
   }
   send_change(id, matches_any(clients_.at(id).keys, *row) ? encode_fields(exported_(*row))
@@ -162,6 +162,13 @@ void FeedServer::send_row(std::string_view name) {
   if (ids.empty()) return;
   const std::string message = encode_fields(exported_(row));
   for (const ClientId id : ids) send_change(id, message);
+}
+
+void FeedServer::send_to_subscribers(const std::string& message) {
+  for (auto next = clients_.begin(); next != clients_.end();) {
+    const auto& [id, client] = *next++;
+    if (!client.keys.empty()) send_change(id, message);
+  }
 }
 
 void FeedServer::send_change(ClientId id, const std::string& message) {

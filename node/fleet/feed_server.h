@@ -2,8 +2,8 @@
 //
 // A client's first message is the list of its subscriptions. With an empty list it receives all
 // rows. Each further message is a MissingRow, for which it receives the row, a removal if that does
-// not match, or the result of Missing. A client that falls backlog_bytes_max behind is
-// disconnected, and starts again with a snapshot. Control thread only.
+// not match, or unless it has departed, the result of Missing. A client that falls
+// backlog_bytes_max behind is disconnected, and starts again with a snapshot. Control thread only.
 #pragma once
 
 #include <map>
@@ -34,6 +34,8 @@ class FeedServer {
              Missing missing = nullptr);
   // Sends a row again, because the result of Export has changed.
   void send_row(std::string_view name);
+  // Sends a message about a name that the mirror lacks to all clients with subscriptions.
+  void send_to_subscribers(const std::string& message);
   void disconnect_all() {
     while (!clients_.empty()) remove(clients_.begin()->first);
   }

@@ -29,19 +29,23 @@ bool is_local(const Incident& incident) {
   return incidents::info_of(incidents::kind_named(incident.kind)).local;
 }
 
-// The members for which each bridge of another cell stands in a roll call.
+// The hosts for which each bridge of another cell stands in a roll call.
 class Weights {
  public:
   explicit Weights(Topology& topology) {
     for (const CellInfo& cell : topology.cells()) {
       if (cell.name == topology.options().cell) {
-        own_ = static_cast<double>(cell.summary.alive);
-        total_ += own_ + static_cast<double>(cell.summary.failed);
+        own_ = static_cast<double>(cell.summary.hosts);
+        total_ += own_;
+        topology.cell().mirror().any_of({.statuses = {MemberStatus::failed}}, [&](const auto& row) {
+          total_ += !incidents::is_hosted(row.versions);
+          return false;
+        });
         continue;
       }
       const std::span all(cell.bridges.empty() ? cell.candidates : cell.bridges);
       add(all.first(std::min<std::size_t>(all.size(), Topology::bridges_per_cell)),
-          static_cast<double>(cell.summary.alive));
+          static_cast<double>(cell.summary.hosts));
     }
     if (!others_.empty()) return;
     // Without the backbone's table, half of the agent's contacts suffice.

@@ -50,6 +50,7 @@ std::optional<Contact> contact_of(const member::MemberView& row);
 struct CellSummary {
   bool serf = false;  // see FleetOptions::serf
   std::uint64_t alive = 0, failed = 0;
+  std::uint64_t hosts = 0;  // `alive` without hosted members; the cell's weight in a majority
   // The gossip addresses of the agents that are next in line to become bridges. If those are all,
   // the other bridges follow, so that each row names the whole cell.
   std::vector<Endpoint> successors = {};
@@ -59,6 +60,7 @@ struct CellSummary {
     field("serf", self.serf);
     field("alive", self.alive, field::Varint{});
     field("failed", self.failed, field::Varint{});
+    field("hosts", self.hosts, field::Varint{});
     field("successors", self.successors);
   }
 };
@@ -178,17 +180,22 @@ struct FeedRow : member::MemberView {
 inline std::string encode_row(const member::MemberView& row) {
   return encode_fields(FeedRow{row});
 }
+inline std::string encode_name(RowKind kind, std::string_view name) {
+  return encode_fields(kind).append(name);
+}
 
 // A subscriber's request for a row that a snapshot has omitted, or whose evidence was too old.
 struct MissingRow {
   std::string_view name, cell;
   bool retained = false;
+  bool departed = false;  // the subscriber lists it as failed or left, and does not retain it
 
   static constexpr const char* label = "missing_row";
   static void fields(auto& self, auto&& field) {
     field("name", self.name, field::Sized{.max = 1024});
     field("cell", self.cell);
     field("retained", self.retained);
+    field("departed", self.departed);
   }
 };
 

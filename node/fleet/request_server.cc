@@ -72,12 +72,14 @@ CellKeyResult result_of(const member::KeyOutcome& outcome) {
 
 // Returns the members of `cluster` to which the request applies.
 std::vector<std::string> members_to_remove(member::Member& cluster, const CellForceLeave& request) {
+  // A bridge that has started since a failure lacks the row, which other members still have.
+  if (request.target == CellForceLeave::Target::cell) return {request.name};
   std::vector<std::string> names;
   member::MembersMirror::Walk walk;
   cluster.mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
-    if (request.on_backbone && row.status != MemberStatus::failed) return;
+    if (row.status != MemberStatus::failed) return;
     const bool in_named_cell =
-        request.on_backbone && request.name.starts_with(cell_name_prefix) &&
+        request.name.starts_with(cell_name_prefix) &&
         find_tag(row.tags, cell_tag) == request.name.substr(cell_name_prefix.size());
     if (row.name == request.name || in_named_cell) names.emplace_back(row.name);
   });
@@ -198,19 +200,24 @@ void RequestServer::serve(const CellKeyRequest& request, const std::shared_ptr<R
 
 // Responds with each name that it removes.
 void RequestServer::serve(const CellForceLeave& request, const std::shared_ptr<Reply>& reply) {
-  if (!request.moved && view_.force_leave(request.name, request.prune)) reply->send(request.name);
-  member::Member& cluster = request.on_backbone ? *topology_.backbone() : topology_.cell();
+  if (request.target == CellForceLeave::Target::directory) {
+    if (view_.force_leave(request.name, request.prune)) reply->send(request.name);
+    return reply->finish();
+  }
+  const bool on_backbone = request.target == CellForceLeave::Target::backbone;
+  member::Member& cluster = on_backbone ? *topology_.backbone() : topology_.cell();
   const std::vector<std::string> names = members_to_remove(cluster, request);
   if (names.empty()) return reply->finish();
   const auto pending = std::make_shared<std::size_t>(names.size());
   for (const std::string& name : names) {
-    if (request.on_backbone) reap_inherited(cluster.mirror(), name);
+    const bool listed = cluster.mirror().row_of(name).has_value();
+    if (on_backbone) reap_inherited(cluster.mirror(), name);
     cluster.commands().send(commands::ForceLeave{.name = name, .prune = request.prune},
-                            [pending, name, weak = std::weak_ptr(reply)](const events::Done& done) {
+                            [=, weak = std::weak_ptr(reply)](const events::Done& done) {
                               const std::string error = member::command_error(
                                   done, "timed out broadcasting node removal");
                               const auto open = weak.lock();
-                              if (open && error.empty()) open->send(name);
+                              if (open && listed && error.empty()) open->send(name);
                               if (open && (--*pending == 0 || !error.empty())) open->finish(error);
                             });
   }

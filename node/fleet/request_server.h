@@ -70,18 +70,19 @@ struct CellKeyResult {
 // A name with this prefix stands for the failed bridges of a cell.
 inline constexpr std::string_view cell_name_prefix = "cell:";
 struct CellForceLeave {
+  enum class Target : std::uint8_t { cell = 0, backbone = 1, directory = 2 };
+
   std::string name;
   bool prune = false;
-  bool on_backbone = false;  // apply it to the backbone instead of the cell
-  bool moved = false;        // it is alive in another cell, so a directory keeps its row
+  Target target = Target::cell;  // the server's table to which it applies
 
   static constexpr const char* label = "cell_force_leave";
   static void fields(auto& self, auto&& field) {
     field("name", self.name);
     field("prune", self.prune);
-    field("on_backbone", self.on_backbone);
-    field("moved", self.moved);
+    field("target", self.target);
   }
+  bool valid() const { return target <= Target::directory; }
 };
 
 // The response is the gossip address of the live starling member with this name, if there is one.

@@ -32,7 +32,7 @@ std::vector<std::string> lost_cells(const std::vector<CellInfo>& cells) {
 
 bool has_bridged_majority(const std::vector<CellInfo>& cells) {
   std::uint64_t reached = 0, lost = 0;
-  for (const CellInfo& cell : cells) (cell.bridges.empty() ? lost : reached) += cell.summary.alive;
+  for (const CellInfo& cell : cells) (cell.bridges.empty() ? lost : reached) += cell.summary.hosts;
   return reached > lost;
 }
 
@@ -156,7 +156,7 @@ void Requests::omit_if_failed(Id id, const CellInfo& info) {
     }
     finish_step(id);
   };
-  if (info.summary.alive <= info.candidates.size() || !(needs_proof || needs_directory))
+  if (info.summary.hosts <= info.candidates.size() || !(needs_proof || needs_directory))
     return end({});
   open_.at(id).calls.emplace_back(channels_, Call::Options{.kind = ChannelKind::cell_failure,
                                                            .servers = roster_.directories(),
@@ -404,13 +404,9 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
                         : outcome->by_cell    ? ""
                                               : outcome->cell_error);
                  }};
-    // Only directories list the members of a lost cell.
-    for (const Endpoint& directory : roster_.directories()) {
-      if (!names_cell)
-        call(id, {.bridges = {directory}}, encode_fields(CellForceLeave{name, prune, false}));
-    }
+    if (!names_cell) call_directories(id, name, prune);
     for (const CellInfo& cell : *cells) {
-      if (!names_cell) call(id, cell, encode_fields(CellForceLeave{name, prune, false}));
+      if (!names_cell) call(id, cell, encode_fields(CellForceLeave{name, prune}));
       if (cell.name != topology_.options().cell) continue;
       // A bridge that has inherited a row learns of no forced leave by gossip, so each one is
       // called.
@@ -418,7 +414,8 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
       const Endpoint& self = topology_.options().advertise;
       if (topology_.has_backbone_table() && std::ranges::count(bridges, self) == 0)
         bridges.push_back(self);
-      const std::string request = encode_fields(CellForceLeave{name, prune, true});
+      const std::string request =
+          encode_fields(CellForceLeave{name, prune, CellForceLeave::Target::backbone});
       if (!names_cell || bridges.empty()) {
         call(id, cell, request);
         continue;
@@ -428,6 +425,26 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
     }
     finish_step(id);
   });
+}
+
+// Only directories and their subscribers list the members of a lost cell, and those that departed
+// before their bridges restarted.
+void Requests::call_directories(Id id, const std::string& name, bool prune) {
+  const CellForceLeave request{name, prune, CellForceLeave::Target::directory};
+  for (const Endpoint& directory : roster_.directories())
+    call(id, {.bridges = {directory}}, encode_fields(request));
+}
+
+void Requests::force_leave_at_directories(const std::string& name, bool prune) {
+  const Id id = ++last_id_;
+  const auto warn = [this, name](std::string_view, std::string_view error) {
+    channels_.context()
+        .log.refused("forced leave")
+        .warn("fleet: A directory has missed a forced leave: name={}: {}; repeat it", name, error);
+  };
+  open_[id] = {ChannelKind::force_leave, [](std::string_view, Bytes) {}, warn, {}};
+  call_directories(id, name, prune);
+  finish_step(id);
 }
 
 void Requests::locate(const std::string& name, const Located& done) {

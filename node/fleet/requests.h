@@ -36,6 +36,8 @@ class Requests {
   void request_keys(const CellKeyRequest& request, member::KeyManager::Done done);
   // Marks a member of any cell as left. With cell_name_prefix, forgets a failed cell.
   void force_leave(const std::string& name, bool prune, Done done);
+  // Completes a forced leave in this cell. Logs each directory that misses it.
+  void force_leave_at_directories(const std::string& name, bool prune);
   // Finds the gossip address of a live starling member of another cell. Asks a directory, or all
   // cells if none responds. Fails with not_found only if the search was complete.
   using Located = std::function<void(const std::expected<Endpoint, Error>& address)>;
@@ -63,6 +65,7 @@ class Requests {
   void call_without_bridges(Id id, const CellInfo& cell, std::string request);
   void omit_if_failed(Id id, const CellInfo& info);
   void call_other_cells(Id id, const std::vector<CellInfo>& cells, const std::string& request);
+  void call_directories(Id id, const std::string& name, bool prune);
   void finish_step(Id id);
   void await_named_members(Id id, const member::QueryParams& params,
                            member::QueryCallbacks& callbacks);

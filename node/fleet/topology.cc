@@ -428,6 +428,7 @@ CellSummary Topology::summarize() {
   member::MembersMirror::Walk walk;
   cell_.mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
     summary.failed += row.status == MemberStatus::failed;
+    summary.hosts += member::is_live_status(row.status) && !incidents::is_hosted(row.versions);
     has_serf_members_ |=
         member::is_live_status(row.status) && (row.versions.abilities & ability_logs) == 0;
     if (!member::is_live_status(row.status) || !can_bridge(row)) return;
@@ -439,7 +440,7 @@ CellSummary Topology::summarize() {
     if (successors.size() > successors_max) successors.erase(std::prev(successors.end()));
   });
   for (const auto& [hash, gossip] : successors) summary.successors.push_back(gossip);
-  if (summary.alive > bridges_per_cell + successors_max) return summary;
+  if (summary.hosts > bridges_per_cell + successors_max) return summary;
   for (const auto& [hash, gossip] : bridges_) {
     if (gossip != options_.advertise) summary.successors.push_back(gossip);
   }
@@ -475,6 +476,7 @@ std::vector<CellInfo> Topology::cells() {
     info.abandoned &= now() >= failed_at_[hash] + succession_time;
     // A bridge that failed long ago may have known a much smaller cell.
     info.summary.alive = std::max(info.summary.alive, summary.alive);
+    info.summary.hosts = std::max(info.summary.hosts, summary.hosts);
     candidates.push_back(contact->gossip);
     for (const Endpoint& each : candidates) {
       if (info.candidates.size() < candidates_max && std::ranges::count(info.candidates, each) == 0)
@@ -680,15 +682,14 @@ bool Topology::has_cell_table() {
     return true;
   }
   // Of two parts that cannot merge, the larger one is the cell.
-  const bool whole =
-      cell_table_ == CellTable::found &&
-      std::ranges::all_of(siblings_, [this](const auto& sibling) {
-        const auto listed = cell_.mirror().find(sibling.first);
-        if (listed && listed->status != MemberStatus::failed) return true;
-        const member::MemberView row = *backbone_->mirror().find(sibling.first);
-        return (listed || merge_has_failed()) &&
-               minority_of(row).value_or(summary_of(row).alive) <= cell_.mirror().living();
-      });
+  const bool whole = cell_table_ == CellTable::found &&
+                     std::ranges::all_of(siblings_, [this](const auto& sibling) {
+                       const auto listed = cell_.mirror().find(sibling.first);
+                       if (listed && listed->status != MemberStatus::failed) return true;
+                       const member::MemberView row = *backbone_->mirror().find(sibling.first);
+                       return (listed || merge_has_failed()) &&
+                              minority_of(row).value_or(summary_of(row).hosts) <= summarize().hosts;
+                     });
   if (whole && has_backbone_table()) cell_table_ = CellTable::confirmed;
   return whole;
 }

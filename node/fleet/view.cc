@@ -29,7 +29,8 @@ constexpr std::uint32_t subscription_attempts = 32;
 constexpr Duration inquiry_turn = std::chrono::seconds(3);
 // Longer than a call to a silent member.
 constexpr Duration duplicate_check_interval = std::chrono::seconds(10);
-// The members of a cell that has left, and those that a snapshot lacks, stay listed for this long.
+// The members of a cell that has left, and those that a snapshot lacks, stay listed for at least
+// this long.
 constexpr Duration left_cell_time = std::chrono::minutes(1);
 // Far more than the rows of any cell.
 constexpr std::size_t cell_rows_bytes_max = 64u << 20;
@@ -45,6 +46,10 @@ constexpr std::size_t applied_rows_max = 64;
 // Such a member ignores roll calls.
 bool is_serf_member(const member::MemberView& row) {
   return row.versions.abilities == 0;
+}
+
+std::uint32_t seconds_of(Instant time) {
+  return static_cast<std::uint32_t>(time.time_since_epoch() / std::chrono::seconds(1));
 }
 
 bool declines_bridge(const member::MemberView& row) {
@@ -72,6 +77,11 @@ std::vector<Endpoint> View::Feed::live_bridges() const {
     if (bridge.live) live.push_back(bridge.gossip);
   }
   return live;
+}
+
+// A member that has exited is on neither side, so it breaks a tie.
+bool View::Feed::is_loss_confirmed() const {
+  return loaded && (loss == Loss::by_majority || (loss == Loss::by_exit && tied));
 }
 
 View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& roll_calls,
@@ -140,10 +150,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   const auto confirm = [this](Bytes request, const std::shared_ptr<Reply>& reply) {
     const auto cells = read_message<std::vector<std::string>>(request);
     const auto is_confirmed = [this](const std::string& cell) {
-      if (!feeds_.contains(cell) || !feeds_.at(cell).loaded) return false;
-      const Feed& feed = feeds_.at(cell);
-      // A member that has exited is on neither side, so it breaks a tie.
-      return feed.loss == Loss::by_majority || (feed.loss == Loss::by_exit && feed.tied);
+      return feeds_.contains(cell) && feeds_.at(cell).is_loss_confirmed();
     };
     reply->finish(cells && std::ranges::all_of(*cells, is_confirmed) ? "" : "unconfirmed");
   };
@@ -212,16 +219,17 @@ FleetMajority::Voters View::sample_voters() {
       if (contact.cell != options.cell) add(contact.gossip);
     }
   }
-  std::size_t missing = 0;
-  for (const auto& [cell, feed] : feeds_) missing += options.directory ? missing_members(feed) : 0;
-  const std::size_t all =
-      options.directory ? rows_->living() + retained_rows_ + missing : feeds_.at("").weight;
+  std::size_t missing = 0, known = options.directory ? own_votes_.weight : 0;
+  for (const auto& [cell, feed] : feeds_) {
+    known += feed.weight;
+    missing += options.directory ? missing_hosts(feed) : 0;
+  }
   const std::size_t step =
-      all / std::max<std::size_t>(RollCall::agents_max - voters.agents.size(), 1) + 1;
+      (known + missing) / std::max<std::size_t>(RollCall::agents_max - voters.agents.size(), 1) + 1;
   voters.unknown = missing / step;
   std::size_t skip = step / 2;
   const auto visit = [&](std::uint32_t index) {
-    if (!sources_[index].weighs) return;
+    if (!sources_[index].votes) return;
     if (skip > 0) return void(--skip);
     if (sources_[index].cell_only) return;  // it ignores roll calls, so the next agent votes
     const member::MemberView row = row_at(index);
@@ -240,7 +248,7 @@ FleetMajority::Voters View::sample_voters() {
       std::ranges::for_each(feed.rows, visit);
     }
   }
-  if (!options.directory || skip >= topology_.cell().mirror().size()) return voters;
+  if (!options.directory || skip >= own_votes_.weight) return voters;
   member::MembersMirror::Walk walk;
   topology_.cell().mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
     if (const auto index = rows_->row_of(row.name); index && sources_[*index].feed == nullptr)
@@ -312,14 +320,20 @@ member::MemberView View::row_at(std::uint32_t index) const {
   return row;
 }
 
-// Returns the members of a cell that count in a majority, but whose rows have not been loaded.
-std::size_t View::missing_members(const Feed& feed) const {
+// Returns the hosts of a cell that count in a majority, but whose rows have not been loaded.
+std::size_t View::missing_hosts(const Feed& feed) const {
   const bool expired =
       feed.state >= CellState::retained && context_.host.now() >= feed.state_at + minority_time;
   if (feed.loaded || expired || feed.loss != Loss::unconfirmed) return 0;
   std::size_t size = std::max(feed.weight, feed.bridges.size());
-  for (const auto& [name, bridge] : feed.bridges) size = std::max(size, bridge.cell_size);
+  for (const auto& [name, bridge] : feed.bridges) size = std::max(size, bridge.hosts);
   return size - feed.weight;
+}
+
+std::size_t View::live_hosts() const {
+  std::size_t hosts = own_votes_.weight - own_votes_.retained;
+  for (const auto& [cell, feed] : feeds_) hosts += feed.weight - feed.retained;
+  return hosts;
 }
 
 void View::judge_missing(const MissingRow& row, const FeedServer::Respond& respond) {
@@ -356,13 +370,13 @@ void View::update_status() {
   std::size_t missing = 0;
   for (const auto& [cell, feed] : feeds_) {
     loaded &= feed.loaded || feed.state > CellState::copying;
-    missing += missing_members(feed);
+    missing += missing_hosts(feed);
     usable &= !feed.refused;
     stale_ |= !feed.current && feed.state <= CellState::silent;
   }
   if (directory && loaded) {
     const Instant now = context_.host.now();
-    if (missing >= rows_->living() && !std::exchange(partial_until_, now + recovery_time)) {
+    if (missing >= live_hosts() && !std::exchange(partial_until_, now + recovery_time)) {
       context_.log.refused("partial directory")
           .warn(
               "fleet: Most members do not respond, and no other directory has their rows, so "
@@ -413,11 +427,15 @@ void View::visit_agents(std::string_view cell,
 }
 
 bool View::force_leave(std::string_view name, bool prune) {
+  if (directory_server_ && !rows_->row_of(name)) {
+    directory_server_->send_to_subscribers(prune ? encode_row({.name = name})
+                                                 : encode_name(RowKind::left, name));
+  }
   if (!is_remote(name)) return false;
   const std::uint32_t index = *rows_->row_of(name);
   const Source source = sources_[index];
   const bool missing = source.feed->current && source.attempt != source.feed->attempts;
-  if (!directory_server_ || (source.feed->state < CellState::retained && !missing)) return false;
+  if (source.feed->state < CellState::retained && !missing) return false;
   member::MemberView row = row_at(index);
   row.status = prune ? MemberStatus::none : MemberStatus::left;
   apply({source.feed, source.attempt}, row);
@@ -445,7 +463,7 @@ void View::on_backbone_member(const events::Member& event) {
   if (feed.channel && feed.server == contact->gossip) feed.channel->send({});
   stale_ |= feed.attempts == 0;
   feed.bridges[name] = {contact->gossip, member::is_live_status(row->status),
-                        summary_of(*row).alive};
+                        summary_of(*row).hosts};
 }
 
 void View::connect_feeds() {
@@ -461,7 +479,7 @@ void View::connect_feeds() {
   update_status();
   if (directory && retained_rows_ > 0) {
     if (compare_with_half(now - Channels::timeout, true) <= 0) minority_at_ = now;
-    if (rows_->living() <= 1) alone_at_ = now;
+    if (live_hosts() <= 1) alone_at_ = now;
   }
   for (auto entry = feeds_.begin(); entry != feeds_.end();) {
     Feed& feed = entry->second;
@@ -551,7 +569,7 @@ void View::call_roll(Feed& feed, std::size_t called_max) {
   std::vector<Endpoint> agents;  // the members that ack
   for (const std::uint32_t index : feed.rows) {
     const member::MemberView row = row_at(index);
-    if (!sources_[index].weighs || is_serf_member(row)) continue;
+    if (!sources_[index].votes || is_serf_member(row)) continue;
     if (!sources_[index].cell_only) agents.push_back(row.endpoint);
     options.agents.push_back(row.endpoint);
     options.interval = std::min(options.interval, RollCall::interval_for(row.tags));
@@ -619,7 +637,9 @@ void View::copy_rows(Feed& feed) {
   std::vector<Endpoint> others = roster_.directories();
   std::erase(others, topology_.options().advertise);
   const auto add = [this, &feed](Bytes response) {
-    if (const auto row = read_message<FeedRow>(response)) apply_row(feed, *row);
+    if (const auto row = read_message<FeedRow>(response)) return apply_row(feed, *row);
+    if (read_message<RowKind>(response) == RowKind::end_of_snapshot)
+      feed.row_at = context_.host.now();  // see expire_cell()
   };
   const auto end = [this, &feed, asked = others.size()](std::string_view error) {
     feed.loaded = error.empty();
@@ -680,6 +700,7 @@ void View::serve_rows(Bytes cell, Reply& reply) {
   if (feed == feeds_.end() || !feed->second.loaded) return reply.finish(cell_unknown);
   for (const std::uint32_t index : feed->second.rows)
     reply.send(encode_fields(FeedRow{row_at(index), retains(index)}));
+  if (feed->second.is_loss_confirmed()) reply.send(encode_fields(RowKind::end_of_snapshot));
   reply.finish();
 }
 
@@ -696,12 +717,11 @@ void View::probe_feeds() {
 }
 
 std::strong_ordering View::compare_with_half(Instant since, bool reaches_cell) const {
-  const std::size_t own = topology_.cell().mirror().living();
-  std::size_t all = own + retained_rows_, heard = reaches_cell ? own : 1;
+  std::size_t all = own_votes_.weight, heard = reaches_cell ? all - own_votes_.retained : 1;
   for (const auto& [cell, feed] : feeds_) {
-    const std::size_t members = feed.weight + missing_members(feed) - feed.retained;
-    all += members;
-    if (feed.heard_at >= since && feed.state == CellState::live) heard += members;
+    const std::size_t hosts = feed.weight + missing_hosts(feed);
+    all += hosts;
+    if (feed.heard_at >= since && feed.state == CellState::live) heard += hosts - feed.retained;
   }
   return 2 * heard <=> all;
 }
@@ -711,7 +731,7 @@ View::CellState View::next_state(const Feed& feed) const {
   const auto elapsed = [&](Instant since) {
     return context_.host.now() - std::max(since, feed.state_at);
   };
-  if (feed.state == left && elapsed({}) >= left_cell_time) return removed;
+  if (feed.state == left && context_.host.now() >= feed.review_at) return removed;
   const bool has_left = feed.bridges.empty() && !feed.forgotten;
   if (feed.bridges.empty() && !has_left && feed.state == failed && elapsed({}) >= left_cell_time)
     return removed;
@@ -733,13 +753,14 @@ bool View::expire_cell(Feed& feed) {
   const auto heard = compare_with_half(feed.state_at, majority_.reached_at() >= feed.state_at);
   const bool confirmed = heard > 0;
   if (state == CellState::retained) feed.tied = heard == 0;
-  // The cell's own majority has reported the departure of each member.
+  // The cell's own majority has reported the departure of each member, or a directory that has
+  // seen the fleet's majority confirm it.
   const bool emptied = feed.loaded && feed.weight == 0 && feed.row_at > feed.joined_at;
   if (state == CellState::retained && (emptied || (confirmed && (feed.weight > 0 || !feed.loaded))))
     feed.loss = Loss::by_majority;
   if (state == CellState::retained && feed.weight > 0) {
     context_.log.routine("cell").warn(
-        "fleet: Cell has failed: cell={} members={}{}", feed.cell, feed.weight,
+        "fleet: Cell has failed: cell={} hosts={}{}", feed.cell, feed.weight,
         confirmed
             ? ""
             : "; its services stay listed, because this agent reaches no majority of the fleet");
@@ -755,6 +776,11 @@ bool View::expire_cell(Feed& feed) {
   feed.loaded &= state != CellState::removed;
   ++feed.attempts;
   expire_rows(feed, state, confirmed);
+  if (state == CellState::left) {
+    feed.review_at = feed.state_at + left_cell_time;
+    for (const std::uint32_t index : feed.rows)
+      feed.review_at = std::max(feed.review_at, reap_time(index));
+  }
   cell_expired.notify();
   return true;
 }
@@ -835,8 +861,10 @@ void View::apply_message(Feed& feed, Bytes message) {
     return connect_.after({});
   }
   if (kind == RowKind::unknown || kind == RowKind::cut_off || kind == RowKind::left) {
-    const auto index = rows_->row_of(as_text(message.subspan(1)));
-    if (index && sources_[*index].feed == &feed && sources_[*index].weighs) depart(*index, kind);
+    const std::string_view name = as_text(message.subspan(1));
+    if (kind == RowKind::left && force_leave(name, false)) return;
+    const auto index = rows_->row_of(name);
+    if (index && sources_[*index].feed == &feed && sources_[*index].listed) depart(*index, kind);
     return;
   }
   const Decoded<FeedRow> row = read_message<FeedRow>(message);
@@ -894,7 +922,7 @@ bool View::is_outdated(const Feed& feed, const FeedRow& row) const {
   if (row.age_ms != FeedRow::age_unknown && evidence_at >= feed.earlier_row_at) return false;
   const auto index = rows_->row_of(row.name);
   if (!index || sources_[*index].feed != &feed) return false;
-  if (row.status == MemberStatus::failed) return !sources_[*index].weighs;
+  if (row.status == MemberStatus::failed) return !sources_[*index].listed;
   return member::is_live_status(row.status) && !member::is_live_status(row_at(*index).status);
 }
 
@@ -907,8 +935,17 @@ void View::request_outdated_rows(Feed& feed) {
     const auto index = rows_->row_of(last_requested_);
     if (!index) continue;
     const std::string_view cell = find_tag(row_at(*index).tags, cell_tag).value_or("");
-    feed.channel->send(encode_fields(MissingRow{last_requested_, cell, retains(*index)}));
+    feed.channel->send(encode_fields(
+        MissingRow{last_requested_, cell, retains(*index), !sources_[*index].listed}));
   }
+}
+
+Instant View::reap_time(std::uint32_t index) const {
+  const SerfOptions& serf = topology_.cell().engine().options().serf;
+  const Instant now = context_.host.now();
+  return now - std::chrono::seconds(seconds_of(now) - sources_[index].departed_s) +
+         (row_at(index).status == MemberStatus::left ? serf.tombstone_timeout
+                                                     : serf.reconnect_timeout);
 }
 
 // A server that has started since a member's departure has no row of it. A subscriber must ask,
@@ -921,14 +958,12 @@ void View::review_missing_rows(Feed& feed) {
     if (sources_[index].attempt == feed.attempts) continue;
     feed.review_at = now + left_cell_time;
     const member::MemberView row = row_at(index);
-    if (now >= feed.loaded_at + (sources_[index].weighs ? minority_time : left_cell_time)) {
+    const bool listed = sources_[index].listed;
+    if (feed.cell.empty()) outdated_.emplace(row.name);
+    if (!listed && now >= std::max(feed.loaded_at + left_cell_time, reap_time(index))) {
       apply({&feed, feed.attempts}, {.name = row.name});
-    } else if (sources_[index].weighs) {
-      if (feed.cell.empty()) {
-        outdated_.emplace(row.name);
-      } else {
-        depart(index);
-      }
+    } else if (listed && (!feed.cell.empty() || now >= feed.loaded_at + minority_time)) {
+      depart(index);
     }
   }
 }
@@ -1094,15 +1129,16 @@ void View::end_failure(const Source& former, const member::MemberView& row) {
   if (row.status != MemberStatus::failed || !topology_.options().directory) return;
   if (former.feed == nullptr)
     return void(context_.commands.send(commands::ForceLeave{.name = row.name}, {}));
-  former.feed->moved.emplace(row.name);  // the cell may be cut off
+  if (!former.feed->current || former.attempt == former.feed->attempts)
+    former.feed->moved.emplace(row.name);  // the cell may be cut off
   if (!former.feed->channel || duplicate_checks_.size() >= duplicate_checks_max) return;
   recheck_.after(duplicate_check_interval);
   duplicate_checks_.emplace_back(
-      channels_, Call::Options{.kind = ChannelKind::force_leave,
-                               .servers = {former.feed->server},
-                               .request = encode_fields(
-                                   CellForceLeave{.name = std::string(row.name), .moved = true}),
-                               .on_end = [](std::string_view) {}});
+      channels_,
+      Call::Options{.kind = ChannelKind::force_leave,
+                    .servers = {former.feed->server},
+                    .request = encode_fields(CellForceLeave{.name = std::string(row.name)}),
+                    .on_end = [](std::string_view) {}});
 }
 
 void View::check_duplicate(const member::MemberView& listed, const member::MemberView& rival) {
@@ -1169,7 +1205,11 @@ void View::store(Source source, member::MemberView row, std::optional<std::uint3
     if (member::is_live_status(old.status)) failures_->add(row.name);
     source.retained = failures_->verdict(row.name) != FleetMajority::Verdict::confirmed;
   }
-  source.weighs = source.retained || member::is_live_status(row.status);
+  source.listed = source.retained || member::is_live_status(row.status);
+  source.departed_s = index && !member::is_live_status(old.status)
+                          ? sources_[*index].departed_s
+                          : seconds_of(context_.host.now());
+  source.votes = source.listed && !incidents::is_hosted(row.versions);
   const bool same = old.status == row.status && old.endpoint == row.endpoint &&
                     old.versions == row.versions && old.tags == row.tags;
   if (index) {
@@ -1205,13 +1245,16 @@ void View::set_source(std::uint32_t index, Source source) {
   current.unconfirmed = source.unconfirmed;
   current.cell_only = source.cell_only;
   current.asks_fleet = source.asks_fleet;
-  if (current.feed != nullptr) current.feed->retained -= current.retained;
-  if (source.feed != nullptr) source.feed->retained += source.retained;
+  current.listed = source.listed;
+  current.departed_s = source.departed_s;
+  Votes& before = current.feed != nullptr ? *current.feed : own_votes_;
+  Votes& after = source.feed != nullptr ? *source.feed : own_votes_;
+  before.retained -= current.votes && current.retained;
+  after.retained += source.votes && source.retained;
+  before.weight -= std::exchange(current.votes, source.votes);
+  after.weight += source.votes;
   retained_rows_ += source.retained;
   retained_rows_ -= std::exchange(current.retained, source.retained);
-  if (std::exchange(current.weighs, source.weighs) && current.feed != nullptr)
-    --current.feed->weight;
-  if (source.weighs && source.feed != nullptr) ++source.feed->weight;
   if (current.feed == source.feed) return;
   if (current.feed != nullptr) {
     std::vector<std::uint32_t>& rows = current.feed->rows;
@@ -1236,7 +1279,7 @@ void View::expire_rows(Feed& feed, CellState state, bool confirmed) {
   for (const std::uint32_t index :
        std::vector(feed.rows)) {  // a copy, because apply() removes rows
     if (sources_[index].attempt == feed.attempts) continue;
-    if (state < CellState::left && !sources_[index].weighs) continue;
+    if (state < CellState::left && !sources_[index].listed) continue;
     member::MemberView row = row_at(index);
     if (state < CellState::left && declines_bridge(row) && feed.orphans.size() < called_members_max)
       feed.orphans.insert(row.endpoint);

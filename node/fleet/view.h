@@ -58,8 +58,8 @@ class View {
                     const std::function<void(const member::MemberView&)>& visit) const;
   // On a directory, calls FleetMajority::poll().
   void poll_majority(FleetMajority::Polled done) { failures_->poll(std::move(done)); }
-  // On a directory, marks or removes a member that no cell lists any longer. Otherwise returns
-  // false.
+  // Marks or removes a member that the feeds no longer list. Otherwise returns false. A directory
+  // passes an unknown name to its subscribers.
   bool force_leave(std::string_view name, bool prune);
 
   // Reports each change to a member of another cell, including its move to this one, with its
@@ -87,14 +87,19 @@ class View {
   struct Bridge {
     Endpoint gossip;
     bool live = false;
-    std::uint64_t cell_size = 0;  // the live members in its summary
+    std::uint64_t hosts = 0;  // in its summary
+  };
+  // The votes of a cell in a majority. A hosted member has none, because it fails with its host.
+  struct Votes {
+    std::size_t weight = 0;  // the live and retained hosts
+    std::size_t retained = 0;
   };
   // A live row that may precede its member's listed departure.
   struct HeldRow {
     std::string row;                     // encode_row()
     std::unique_ptr<Call> inquiry = {};  // null if a leave notice has the call
   };
-  struct Feed {
+  struct Feed : Votes {
     std::map<std::string, Bridge, std::less<>> bridges;
     std::shared_ptr<Channel> channel;
     Endpoint server;
@@ -103,7 +108,7 @@ class View {
     std::string_view cell;       // its key in feeds_
     Instant retry_at{};
     Instant heard_at = Instant::min();                // the last frame
-    Instant loaded_at{}, review_at = Instant::max();  // see review_missing_rows()
+    Instant loaded_at{}, review_at = Instant::max();  // see review_missing_rows(), expire_cell()
     Instant row_at{}, earlier_row_at{};  // the last row, and the last one of an earlier attempt
     Instant joined_at{};  // of its latest bridge; earlier rows may precede a return of the cell
     CellState state = CellState::live;
@@ -115,29 +120,30 @@ class View {
     std::set<Endpoint> orphans;     // the members of a lost cell that cannot become bridges
     Duration interval{};            // of its roll calls
     bool answers = false;           // enough members have, so that a sample suffices for the next
-    std::size_t weight = 0;         // its live and retained rows
-    std::size_t retained = 0;
-    bool forgotten = false;  // its last bridge was an inherited row, and has not left
-    bool tied = false;       // exactly half of the fleet responded when it failed
-    bool loaded = false;     // a snapshot has ended at some time
-    bool current = false;    // the snapshot of `channel` has ended
+    bool forgotten = false;         // its last bridge was an inherited row, and has not left
+    bool tied = false;              // exactly half of the fleet responded when it failed
+    bool loaded = false;            // a snapshot has ended at some time
+    bool current = false;           // the snapshot of `channel` has ended
     std::map<std::string, HeldRow, std::less<>> held;  // by name
     std::set<std::string, std::less<>> moved;  // its failed members that have run in another cell
     bool refused = false;                      // a row of `channel` exceeded FleetOptions::rows_max
     std::vector<std::uint32_t> rows;           // those whose source it is
 
     std::vector<Endpoint> live_bridges() const;
+    bool is_loss_confirmed() const;
   };
   // The feed that last supplied a row, and its attempt. A null feed is the agent's own cell.
   struct Source {
     Feed* feed = nullptr;
     std::uint16_t attempt = 0;
     bool retained = false;
-    bool unconfirmed = false;    // it had FeedRow::age_unknown
-    bool weighs = false;         // it counts in Feed::weight
-    bool cell_only = false;      // the member has no channels, so it sends no leave notice
-    bool asks_fleet = false;     // only its cell vouches for a failure; see FleetMajority
-    std::uint32_t position = 0;  // in Feed::rows
+    bool unconfirmed = false;      // it had FeedRow::age_unknown
+    bool listed = false;           // it is live or retained
+    bool votes = false;            // it counts in Votes::weight
+    bool cell_only = false;        // the member has no channels, so it sends no leave notice
+    bool asks_fleet = false;       // only its cell vouches for a failure; see FleetMajority
+    std::uint32_t position = 0;    // in Feed::rows
+    std::uint32_t departed_s = 0;  // when the row was first listed as failed or left
   };
 
   // A live row whose name has another cell's row. It is listed once that claim ends.
@@ -180,10 +186,11 @@ class View {
   void serve_leaves(Bytes cell, Reply& reply);
   void serve_failures(Bytes cell, Reply& reply);
   void serve_rows(Bytes cell, Reply& reply);
-  std::size_t missing_members(const Feed& feed) const;
+  std::size_t missing_hosts(const Feed& feed) const;
+  std::size_t live_hosts() const;
   void judge_missing(const MissingRow& row, const FeedServer::Respond& respond);
   void probe_feeds();
-  // Compares the members of the cells that were heard since then with half of the fleet.
+  // Compares the hosts of the cells that were heard since then with half of the fleet.
   std::strong_ordering compare_with_half(Instant since, bool reaches_cell) const;
   CellState next_state(const Feed& feed) const;
   // Advances the state of a cell without live bridges. Returns true if it has changed.
@@ -191,6 +198,8 @@ class View {
   // Applies `state` to the rows that `feed` supplied before its current attempt.
   void expire_rows(Feed& feed, CellState state, bool confirmed);
   void expire_hidden_rows(const Feed& feed);
+  // Returns when a flat cluster would reap this departed member.
+  Instant reap_time(std::uint32_t index) const;
   void review_missing_rows(Feed& feed);
   void on_notice(std::string_view name);
   // Lists a member as left if it has sent a notice.
@@ -234,6 +243,7 @@ class View {
   bool has_snapshots_ = false;    // of all cells that respond
   std::size_t feeds_loaded_ = 0;  // when the view last had all snapshots
   std::size_t retained_rows_ = 0;
+  Votes own_votes_;                     // of this agent's cell
   Instant minority_at_{}, alone_at_{};  // when the directory last lacked a majority, or any peer
   std::optional<Instant> partial_until_;
   std::list<Call> duplicate_checks_;         // since check_duplicates()

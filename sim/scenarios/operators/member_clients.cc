@@ -98,7 +98,8 @@ void MemberClients::on_member(NodeId observer, const events::Member& row) {
     return;
   }
   row.change == MemberEventKind::join ? void(alive.insert(subject)) : void(alive.erase(subject));
-  if (row.change == MemberEventKind::reap && site_.same_cell(observer, subject) &&
+  if (row.change == MemberEventKind::reap &&
+      (site_.same_cell(observer, subject) || site_.is_seed(observer)) &&
       !site_.pruned.contains(subject) && !site_.has(Feature::early_reaping))
     world_.violate(Rule::reaped_too_early, observer, name_of(subject));
   if (row.change != MemberEventKind::failed) return;

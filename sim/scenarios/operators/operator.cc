@@ -358,7 +358,7 @@ void Operator::remove_failed_node() {
   const bool vanishes = prune || site_.has(Feature::early_reaping);
   expect(agreement_time_max, [&]() -> std::optional<Violation> {
     for (const NodeId observer : world_.running_nodes()) {
-      const auto row = world_.host(observer)->mirror.find(name_of(node));
+      const auto row = world_.host(observer)->members().find(name_of(node));
       if (row && (vanishes || row->status != MemberStatus::left))
         return Violation{Rule::not_converged, {}, observer, "it ignores the forced leave"};
     }

@@ -137,5 +137,35 @@ TEST_F(WholeFleetTest, CutOffDirectoryDropsAMemberWhoseExitItHasSeen) {
   EXPECT_FALSE(retains(0, 2));
 }
 
+// The last machine hosts more members than the fleet has machines.
+struct GatewayCellTest : WholeFleetTest {
+  static constexpr std::size_t devices = 40;
+  GatewayCellTest()
+      : WholeFleetTest(sim::WorldOptions{.nodes = size,
+                                         .backbones = true,
+                                         .hosted_members = devices,
+                                         .stats_interval = {},
+                                         .checked = false}) {
+    for (std::size_t device = 0; device < devices; ++device)
+      world.hosted_members().move(world.hosted_members().member(device), sim::node_id(size - 1));
+  }
+};
+
+TEST_F(GatewayCellTest, HostedMembersHaveNoVotes) {
+  ASSERT_TRUE(form("AaaBbCcc"));
+  ASSERT_EQ(host(0)->members().living(), size + devices);
+  cut_off(5);
+  run_for(30s);
+  for (const std::size_t majority : {0, 1, 3}) {
+    EXPECT_EQ(status_at(majority, 6), MemberStatus::failed);
+    EXPECT_FALSE(retains(majority, 6)) << majority;
+    EXPECT_FALSE(was_isolated(majority)) << majority;
+  }
+  for (const std::size_t minority : {5, 6}) {
+    EXPECT_TRUE(retains(minority, 1)) << minority;
+    EXPECT_TRUE(was_isolated(minority)) << minority;
+  }
+}
+
 }  // namespace
 }  // namespace starling::fleet

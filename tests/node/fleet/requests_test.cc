@@ -284,6 +284,37 @@ TEST_F(LargeCellTest, SurvivorsThatOnlyOneDirectoryKnowsBlockKeys) {
   EXPECT_EQ(install_key(), "1/4 cells reported failure");
 }
 
+struct EncryptedFleetTest : WholeFleetTest {
+  EncryptedFleetTest()
+      : WholeFleetTest(sim::WorldOptions{.nodes = size,
+                                         .backbones = true,
+                                         .encrypted = true,
+                                         .stats_interval = {},
+                                         .checked = false}) {}
+};
+
+TEST_F(EncryptedFleetTest, RestartedDirectoriesStillKnowThatTheFleetHasShrunk) {
+  ASSERT_TRUE(form("ABccddef"));
+  for (const std::string_view lost : {"ef", "d", "c"}) {
+    for (std::size_t machine = 0; machine < size; ++machine) {
+      if (lost.contains(cells[machine]) && machine != 2) cut_power(machine);
+    }
+    run_for(30s);
+  }
+  for (const std::size_t directory : {0, 1}) {
+    ASSERT_TRUE(exit(directory, sim::Exit::stop).empty());
+    boot(directory);
+    ASSERT_TRUE(all_ready());
+    run_for(15s);
+  }
+  std::optional<std::string> result;
+  fleet_at(2).requests.request_keys(
+      {"remove-key", "MDEyMzQ1Njc4OWFiY2RlZg=="},
+      [&](const member::KeyOutcome&, const std::string& error) { result = error; });
+  within(1min, [&] { return result.has_value(); });
+  EXPECT_EQ(result, "");
+}
+
 TEST_F(RequestsTest, AcksBeyondTheLimitAreCountedOrReportedPerCell) {
   std::map<std::string, std::uint64_t> counted;
   member::QueryCallbacks callbacks{

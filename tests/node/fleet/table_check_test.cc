@@ -269,6 +269,7 @@ TEST_F(WholeFleetTest, FailedCellIsRemovedAlthoughOnlyOneBridgeHasSeenItFail) {
 }
 
 TEST_F(WholeFleetTest, MembersThatANewServerDoesNotKnowFailBeforeTheyAreReaped) {
+  reconnect_timeout = 5min;
   for (const std::size_t restarted : {0, 4}) {
     for (std::size_t machine = 0; machine < 7; ++machine) cut_power(machine);
     ASSERT_TRUE(form("Abbbccc"));
@@ -279,9 +280,77 @@ TEST_F(WholeFleetTest, MembersThatANewServerDoesNotKnowFailBeforeTheyAreReaped) 
         });
     for (const std::size_t machine : {4, 5, 6}) cut_power(machine);
     boot(restarted);
-    run_for(3min);
+    run_for(4min);
+    EXPECT_EQ(changes, std::vector{MemberEventKind::failed}) << restarted;
+    run_for(4min);
     EXPECT_EQ(changes, (std::vector{MemberEventKind::failed, MemberEventKind::reap})) << restarted;
   }
+}
+
+TEST_F(WholeFleetTest, MembersOfACellThatHasLeftAreReapedAfterTheTombstoneTimeout) {
+  tombstone_timeout = 5min;
+  ASSERT_TRUE(form("Aabb"));
+  for (const std::size_t machine : {2, 3}) ASSERT_TRUE(exit(machine).empty());
+  run_for(4min);
+  for (const std::size_t observer : {0, 1}) EXPECT_EQ(status_at(observer, 3), MemberStatus::left);
+  run_for(90s);
+  for (const std::size_t observer : {0, 1}) EXPECT_EQ(status_at(observer, 3), MemberStatus::none);
+}
+
+// A member of cell b fails, and its bridges restart. Directory 1 restarts too, so that only
+// directory 0, the subscriber 2 and one member of the cell still list the failure.
+struct ForgottenFailureTest : WholeFleetTest {
+  void SetUp() override {
+    ASSERT_TRUE(form("ACabbbbb"));
+    std::vector<std::size_t> bridges, others;
+    for (std::size_t machine = 3; machine < size; ++machine)
+      (fleet_at(machine).topology.bridge_rank() ? bridges : others).push_back(machine);
+    victim = others[0];
+    witness = others[1];
+    cut_power(victim);
+    run_for(30s);
+    for (const std::size_t machine : bridges) replace(machine);
+    replace(1);
+    run_for(3min);
+    ASSERT_EQ(status_at(1, victim), MemberStatus::none);
+    expect_status({0, 2, witness}, MemberStatus::failed);
+  }
+  void replace(std::size_t machine) {
+    ASSERT_TRUE(exit(machine).empty());
+    boot(machine);
+    run_for(20s);
+  }
+  void force_leave(std::size_t client, bool prune) {
+    host(client)->node.force_leave(sim::name_of(sim::node_id(victim)), prune,
+                                   [](const Error& error) { EXPECT_EQ(error.text, ""); });
+    run_for(5s);
+  }
+  void expect_status(std::initializer_list<std::size_t> observers, MemberStatus status) {
+    for (const std::size_t observer : observers)
+      EXPECT_EQ(status_at(observer, victim), status) << observer;
+  }
+
+  std::size_t victim = 0, witness = 0;
+};
+
+TEST_F(ForgottenFailureTest, ForcedLeaveInAnotherCellReachesAllObservers) {
+  force_leave(1, false);
+  expect_status({0, 2, witness}, MemberStatus::left);
+}
+
+TEST_F(ForgottenFailureTest, ForcedLeaveInItsCellReachesAllObservers) {
+  force_leave(witness, false);
+  expect_status({0, 2, witness}, MemberStatus::left);
+}
+
+TEST_F(ForgottenFailureTest, ForcedLeaveReachesSubscribersAfterAllDirectoriesHaveRestarted) {
+  replace(0);
+  run_for(3min);
+  expect_status({2}, MemberStatus::failed);
+  force_leave(1, false);
+  expect_status({2}, MemberStatus::left);
+  force_leave(1, true);
+  expect_status({2}, MemberStatus::none);
 }
 
 TEST_F(WholeFleetTest, SubscriberRetainsItsRowsWhileItsDirectoryRestartsInAMinority) {

@@ -9,6 +9,8 @@ using namespace std::chrono_literals;
 
 // Machines without data directories, so that a restart keeps no contacts.
 struct WholeFleetTest : testing::Test, node::NodeCluster {
+  using NodeCluster::NodeCluster;
+
   // Each letter is the cell of one machine. A capital one is a directory and a seed.
   bool form(std::string letters) {
     cells = std::move(letters);
@@ -27,6 +29,7 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
     setup.options.zone = zones.substr(std::min(machine, zones.size()), 1);
     setup.options.detect = detect;
     setup.options.reconnect_timeout = reconnect_timeout;
+    setup.options.tombstone_timeout = tombstone_timeout;
     if (subscribes && !setup.cell->directory) setup.cell->subscriptions = {"svc.web"};
     for (std::size_t seed = 0; seed < cells.size(); ++seed) {
       if (cells[seed] < 'a') setup.options.retry_join.push_back(sim::name_of(sim::node_id(seed)));
@@ -91,7 +94,7 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
   std::string detect;  // of every machine
   bool subscribes = true;
   char serf_cell = 0;  // the letter of the cell without a label
-  Duration reconnect_timeout = 24h;
+  Duration reconnect_timeout = 24h, tombstone_timeout = 24h;
   std::uint32_t rules = 0;
 };
 
