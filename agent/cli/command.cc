@@ -229,10 +229,11 @@ std::expected<bool, std::string> is_known(RpcClient& client, const std::string& 
   MembersFilteredRequest request{.name = re2::RE2::QuoteMeta(name), .status = "", .tags = {}};
   const auto compare = [&](const MemberInfo& member) { known = known || member.name == name; };
   const auto done = client.members_filtered(request, compare);
-  if (done) return known;
+  if (done && known) return true;
   // A member of the agent's own cell is known without a directory.
-  request.cell_only = done.error().code == ErrorCode::not_ready;
+  request.cell_only = done ? !own_cell(client).empty() : done.error().code == ErrorCode::not_ready;
   if (request.cell_only && client.members_filtered(request, compare) && known) return true;
+  if (done) return false;
   return std::unexpected(done.error().text);
 }
 

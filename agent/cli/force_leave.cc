@@ -32,7 +32,8 @@ Help force_leave_help() {
 }
 
 // Serf accepts any name. In a flat cluster, cell:NAME is an ordinary member name.
-std::optional<std::string> force_leave_error(RpcClient& client, const std::string& name) {
+std::optional<std::string> force_leave_error(RpcClient& client, const ForceLeaveRequest& request) {
+  const std::string& name = request.node;
   if (name.starts_with(fleet::cell_name_prefix) && !own_cell(client).empty()) {
     const auto list = client.call(CellsRequest{});
     if (!list) return "Error listing cells: " + list.error().text;
@@ -45,8 +46,11 @@ std::optional<std::string> force_leave_error(RpcClient& client, const std::strin
   }
   const auto known = is_known(client, name);
   // The request needs no directory, so it is sent if none can confirm the name.
-  if (known && !*known) return "Error force leaving: unknown member " + go_quote(name);
-  return std::nullopt;
+  if (!known || *known) return std::nullopt;
+  const std::string error = "Error force leaving: unknown member " + go_quote(name);
+  // A directory that has restarted lacks departed members, which other agents may still list.
+  if (own_cell(client).empty() || !client.call(request)) return error;
+  return error + "; agents that still listed it have received the request";
 }
 
 int run_force_leave(std::span<const std::string> arguments, Console& console) {
@@ -59,12 +63,11 @@ int run_force_leave(std::span<const std::string> arguments, Console& console) {
   }
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
+  const ForceLeaveRequest request{.node = positional->front(), .prune = options.prune};
   if (!console.as_serf) {
-    if (const auto error = force_leave_error(*client, positional->front()))
-      return console.fail(*error);
+    if (const auto error = force_leave_error(*client, request)) return console.fail(*error);
   }
-  const auto done =
-      client->call(ForceLeaveRequest{.node = positional->front(), .prune = options.prune});
+  const auto done = client->call(request);
   if (!done) {
     return console.fail("Error force leaving: " + done.error().text);
   }

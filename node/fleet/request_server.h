@@ -78,7 +78,7 @@ struct CellForceLeave {
 
   static constexpr const char* label = "cell_force_leave";
   static void fields(auto& self, auto&& field) {
-    field("name", self.name);
+    field("name", self.name, field::Sized{.max = 1024});
     field("prune", self.prune);
     field("target", self.target);
   }

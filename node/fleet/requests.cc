@@ -404,7 +404,7 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
                         : outcome->by_cell    ? ""
                                               : outcome->cell_error);
                  }};
-    if (!names_cell) call_directories(id, name, prune);
+    if (!names_cell || prune) call_directories(id, name, prune);
     for (const CellInfo& cell : *cells) {
       if (!names_cell) call(id, cell, encode_fields(CellForceLeave{name, prune}));
       if (cell.name != topology_.options().cell) continue;

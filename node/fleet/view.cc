@@ -40,6 +40,8 @@ constexpr std::size_t held_rows_max = 256;
 constexpr std::size_t called_members_max = 8192;
 // Per feed_retry_delay.
 constexpr std::size_t row_requests_max = 1024;
+// On average per left_cell_time. A departed member may return without its subscribed tag.
+constexpr std::size_t departed_requests_max = 64;
 // About a quarter of a millisecond with a million rows.
 constexpr std::size_t applied_rows_max = 64;
 
@@ -427,6 +429,13 @@ void View::visit_agents(std::string_view cell,
 }
 
 bool View::force_leave(std::string_view name, bool prune) {
+  if (name.starts_with(cell_name_prefix)) {
+    const auto feed = feeds_.find(name.substr(cell_name_prefix.size()));
+    if (!prune || feed == feeds_.end() || feed->second.state < CellState::retained) return false;
+    ++feed->second.attempts;
+    expire_rows(feed->second, CellState::removed, true);
+    return false;
+  }
   if (directory_server_ && !rows_->row_of(name)) {
     directory_server_->send_to_subscribers(prune ? encode_row({.name = name})
                                                  : encode_name(RowKind::left, name));
@@ -434,7 +443,8 @@ bool View::force_leave(std::string_view name, bool prune) {
   if (!is_remote(name)) return false;
   const std::uint32_t index = *rows_->row_of(name);
   const Source source = sources_[index];
-  const bool missing = source.feed->current && source.attempt != source.feed->attempts;
+  const bool missing =
+      source.feed->current ? source.attempt != source.feed->attempts : !source.listed;
   if (source.feed->state < CellState::retained && !missing) return false;
   member::MemberView row = row_at(index);
   row.status = prune ? MemberStatus::none : MemberStatus::left;
@@ -521,7 +531,7 @@ void View::connect_feeds() {
     }
     if (feed.current) request_outdated_rows(feed);
     remove_left_bridges(feed);
-    const bool has_space_again = feed.refused && rows_->size() < topology_.options().rows_max;
+    const bool has_space_again = feed.refused && !is_full();
     if (feed.channel && (has_space_again || std::ranges::count(servers, feed.server) == 0)) {
       if (!directory && servers.empty()) drain(feed);
       disconnect(feed, {});
@@ -731,7 +741,9 @@ View::CellState View::next_state(const Feed& feed) const {
   const auto elapsed = [&](Instant since) {
     return context_.host.now() - std::max(since, feed.state_at);
   };
-  if (feed.state == left && context_.host.now() >= feed.review_at) return removed;
+  if (feed.state == left && elapsed({}) >= left_cell_time &&
+      (is_full() || context_.host.now() >= feed.review_at))
+    return removed;
   const bool has_left = feed.bridges.empty() && !feed.forgotten;
   if (feed.bridges.empty() && !has_left && feed.state == failed && elapsed({}) >= left_cell_time)
     return removed;
@@ -777,7 +789,7 @@ bool View::expire_cell(Feed& feed) {
   ++feed.attempts;
   expire_rows(feed, state, confirmed);
   if (state == CellState::left) {
-    feed.review_at = feed.state_at + left_cell_time;
+    feed.review_at = feed.state_at;
     for (const std::uint32_t index : feed.rows)
       feed.review_at = std::max(feed.review_at, reap_time(index));
   }
@@ -887,8 +899,7 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
     if (row.status == MemberStatus::failed) apply_directory_verdict(row);
     return apply({&feed, feed.attempts}, {.name = row.name});
   }
-  if (row.status != MemberStatus::none && rows_->size() >= topology_.options().rows_max &&
-      !rows_->row_of(row.name)) {
+  if (row.status != MemberStatus::none && is_full() && !rows_->row_of(row.name)) {
     if (std::exchange(feed.refused, true)) return;
     return context_.log.refused("limit:directory_rows")
         .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());
@@ -954,13 +965,19 @@ void View::review_missing_rows(Feed& feed) {
   expire_hidden_rows(feed);
   const Instant now = context_.host.now();
   feed.review_at = Instant::max();
-  for (const std::uint32_t index : std::vector(feed.rows)) {
-    if (sources_[index].attempt == feed.attempts) continue;
+  std::vector<std::uint32_t> missing = feed.rows;
+  std::erase_if(missing,
+                [&](std::uint32_t index) { return sources_[index].attempt == feed.attempts; });
+  const bool full = is_full();
+  // After the first review, departed members take turns.
+  const auto review = static_cast<std::size_t>((now - feed.loaded_at) / left_cell_time);
+  const std::size_t turns = review == 0 ? 1 : 1 + missing.size() / departed_requests_max;
+  for (const std::uint32_t index : missing) {
     feed.review_at = now + left_cell_time;
     const member::MemberView row = row_at(index);
     const bool listed = sources_[index].listed;
-    if (feed.cell.empty()) outdated_.emplace(row.name);
-    if (!listed && now >= std::max(feed.loaded_at + left_cell_time, reap_time(index))) {
+    if (feed.cell.empty() && (listed || (index + review) % turns == 0)) outdated_.emplace(row.name);
+    if (!listed && review > 0 && (full || now >= reap_time(index))) {
       apply({&feed, feed.attempts}, {.name = row.name});
     } else if (listed && (!feed.cell.empty() || now >= feed.loaded_at + minority_time)) {
       depart(index);

@@ -59,7 +59,7 @@ class View {
   // On a directory, calls FleetMajority::poll().
   void poll_majority(FleetMajority::Polled done) { failures_->poll(std::move(done)); }
   // Marks or removes a member that the feeds no longer list. Otherwise returns false. A directory
-  // passes an unknown name to its subscribers.
+  // passes an unknown name to its subscribers, and prunes a lost cell named with cell_name_prefix.
   bool force_leave(std::string_view name, bool prune);
 
   // Reports each change to a member of another cell, including its move to this one, with its
@@ -188,6 +188,8 @@ class View {
   void serve_rows(Bytes cell, Reply& reply);
   std::size_t missing_hosts(const Feed& feed) const;
   std::size_t live_hosts() const;
+  // Departed members that no feed lists are then reaped early.
+  bool is_full() const { return rows_->size() >= topology_.options().rows_max; }
   void judge_missing(const MissingRow& row, const FeedServer::Respond& respond);
   void probe_feeds();
   // Compares the hosts of the cells that were heard since then with half of the fleet.

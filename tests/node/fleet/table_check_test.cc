@@ -297,6 +297,27 @@ TEST_F(WholeFleetTest, MembersOfACellThatHasLeftAreReapedAfterTheTombstoneTimeou
   for (const std::size_t observer : {0, 1}) EXPECT_EQ(status_at(observer, 3), MemberStatus::none);
 }
 
+TEST_F(WholeFleetTest, PrunedCellLeavesNoRows) {
+  ASSERT_TRUE(form("Aaabb"));
+  for (const std::size_t machine : {3, 4}) cut_power(machine);
+  run_for(30s);
+  host(1)->node.force_leave("cell:b", true, [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  run_for(5s);
+  for (const std::size_t observer : {0, 1}) EXPECT_EQ(host(observer)->members().size(), 3u);
+}
+
+TEST_F(WholeFleetTest, FullDirectoryReapsACellThatHasLeft) {
+  start(0, {.cell = FleetOptions{.cell = "a", .directory = true, .rows_max = 3}, .kv = false});
+  cells = "Abbcc";
+  for (const std::size_t machine : {1, 2}) boot(machine);
+  run_for(30s);
+  for (const std::size_t machine : {1, 2}) ASSERT_TRUE(exit(machine).empty());
+  for (const std::size_t machine : {3, 4}) boot(machine);
+  run_for(90s);
+  EXPECT_EQ(host(0)->members().living(), 3u);
+  EXPECT_TRUE(fleet_at(0).view.complete());
+}
+
 // A member of cell b fails, and its bridges restart. Directory 1 restarts too, so that only
 // directory 0, the subscriber 2 and one member of the cell still list the failure.
 struct ForgottenFailureTest : WholeFleetTest {
@@ -336,6 +357,15 @@ struct ForgottenFailureTest : WholeFleetTest {
 TEST_F(ForgottenFailureTest, ForcedLeaveInAnotherCellReachesAllObservers) {
   force_leave(1, false);
   expect_status({0, 2, witness}, MemberStatus::left);
+}
+
+TEST_F(ForgottenFailureTest, SubscriberDropsTheMemberIfItReturnsWithoutItsTag) {
+  replace(0);
+  run_for(3min);
+  start(victim,
+        {.options = {.retry_join = {"n000"}}, .cell = FleetOptions{.cell = "b"}, .kv = false});
+  run_for(90s);
+  expect_status({2}, MemberStatus::none);
 }
 
 TEST_F(ForgottenFailureTest, ForcedLeaveInItsCellReachesAllObservers) {
