@@ -132,10 +132,11 @@ void Servers::add_lookups(Directories& directories) {
         });
   }
   Context& context = directories.channels().context();
+  fleet::View& view = directories.view();
   for (fleet::CallServer::Options options :
-       {member_lookups(context, parts_.backend), http_lookups(context, routes_),
-        dns_lookups(context, discovery_->dns_answers(), parts_.backend.members(),
-                    directories.view())}) {
+       {yield_if_cut_off(view, member_lookups(context, parts_.backend)),
+        yield_if_cut_off(view, http_lookups(context, routes_)),
+        dns_lookups(context, discovery_->dns_answers(), parts_.backend.members(), view)}) {
     options.available = [this] { return discovery_->view().incomplete.empty(); };
     lookup_servers_.emplace_back(directories.channels(), std::move(options));
   }

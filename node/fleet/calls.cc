@@ -61,8 +61,9 @@ void Call::on_message(Bytes message) {
   deadline_ = channels_.context().host.now() + options_.response_timeout;
   if (part == CallPart::end) {
     const std::string error(as_text(body).substr(0, 1024));
-    return options_.failover && !error.empty() && unconsumed_ == 0 ? fail_over(error) : end(error);
+    return options_.failover && !error.empty() ? fail_over(error) : end(error);
   }
+  options_.failover = false;
   unconsumed_ += message.size();
   if (unconsumed_ > options_.response_bytes_max) {
     if (!options_.streams) return end("the response is too large");

@@ -38,8 +38,10 @@ class View {
   // rows no other directory has supplied.
   bool partial() const { return partial_until_.has_value(); }
   // Returns true while a feed is down or reloading, or members are retained or missing.
-  bool stale() const {
-    return stale_ || retained_rows_ > (failures_ ? failures_->pending() : 0) || partial();
+  bool stale() const { return stale_ || may_be_cut_off(); }
+  // Returns true while members are retained or missing.
+  bool may_be_cut_off() const {
+    return retained_rows_ > (failures_ ? failures_->pending() : 0) || partial();
   }
   // Returns true for a row of members() whose failure no majority of the fleet has confirmed.
   // Discovery still serves it. members() reports each change of the result.

@@ -27,6 +27,10 @@ struct LookupTest : fleet::FleetTest {
     server.emplace(cluster.fleet_node(0).channels, std::move(options));
   }
 
+  void serve_body(fleet::CallServer::Options options) {
+    serve(yield_if_cut_off(cluster.fleet_node(0).view, std::move(options)));
+  }
+
   std::optional<fleet::CallServer> server;
 
  private:

@@ -9,6 +9,8 @@
 namespace starling::agent {
 namespace {
 
+constexpr std::string_view cut_off_error = "cut off";
+
 class BodySender {
  public:
   BodySender(Context& context, fleet::Reply& reply, BodyParts parts)
@@ -61,22 +63,31 @@ std::unique_ptr<fleet::Call> Directories::call(fleet::Call::Options options) {
 
 RemoteBody::RemoteBody(Directories& directories, fleet::ChannelKind kind, std::string request,
                        std::vector<Endpoint> servers)
-    : notify_(directories.channels().context(), [this] { std::function<void()>{wake_}(); }) {
+    : directories_(directories),
+      kind_(kind),
+      request_(std::move(request)),
+      notify_(directories.channels().context(), [this] { std::function<void()>{wake_}(); }) {
+  call(std::move(servers), false);
+}
+
+void RemoteBody::call(std::vector<Endpoint> servers, bool insists) {
   const auto add = [this](Bytes response) {
     (head_ ? received_ : head_.emplace()) += as_text(response);
     notify_.after({});
   };
-  const auto end = [this](std::string_view error) {
+  const auto end = [this, insists](std::string_view error) {
+    if (error == cut_off_error && !insists && !head_) return call({*call_->server()}, true);
     outcome_ = error.empty() && !head_ ? "invalid response" : error;
     notify_.after({});
   };
-  call_ = directories.call({.kind = kind,
-                            .servers = std::move(servers),
-                            .request = std::move(request),
-                            .response_bytes_max = 128u << 10,
-                            .streams = true,
-                            .on_response = add,
-                            .on_end = end});
+  call_ = directories_.call({.kind = kind_,
+                             .servers = std::move(servers),
+                             .request = encode_fields(insists) + request_,
+                             .failover = true,
+                             .response_bytes_max = 128u << 10,
+                             .streams = true,
+                             .on_response = add,
+                             .on_end = end});
 }
 
 ChunkSource::Then RemoteBody::read(std::string& out) {
@@ -90,6 +101,17 @@ ChunkSource::Then RemoteBody::read(std::string& out) {
   if (outcome_) return Then::end;
   call_->resume();
   return Then::wait;
+}
+
+fleet::CallServer::Options yield_if_cut_off(const fleet::View& view,
+                                            fleet::CallServer::Options server) {
+  server.handler = [&view, serve = std::move(server.handler)](Bytes request, const auto& reply) {
+    if (request.empty()) return reply->finish("invalid request");
+    if (request.front() == std::byte{0} && view.may_be_cut_off())
+      return reply->finish(cut_off_error);
+    serve(request.subspan(1), reply);
+  };
+  return server;
 }
 
 void send_body(Context& context, fleet::Reply& reply, BodyParts parts) {

@@ -39,7 +39,8 @@ class Directories {
   fleet::Node& node_;
 };
 
-// The response of a directory that uses send_body(). It buffers about one window of the call.
+// The response of a directory that uses yield_if_cut_off() and send_body(). It buffers about one
+// window of the call.
 class RemoteBody final : public ChunkSource {
  public:
   RemoteBody(Directories& directories, fleet::ChannelKind kind, std::string request,
@@ -53,6 +54,12 @@ class RemoteBody final : public ChunkSource {
   void on_wake(std::function<void()> wake) override { wake_ = std::move(wake); }
 
  private:
+  // With `insists`, a directory responds even if it may be cut off.
+  void call(std::vector<Endpoint> servers, bool insists);
+
+  Directories& directories_;
+  const fleet::ChannelKind kind_;
+  const std::string request_;
   std::optional<std::string> head_;
   std::string received_;
   std::optional<std::string> outcome_;  // the error at the end of the call
@@ -60,6 +67,11 @@ class RemoteBody final : public ChunkSource {
   member::Timer notify_;  // so that the reader may destroy this object
   std::unique_ptr<fleet::Call> call_;
 };
+
+// Wraps a server of RemoteBody, so that it is the last choice while `view` may be cut off. Just
+// after a partition, such a directory lists live members as failed. `view` must outlive the server.
+fleet::CallServer::Options yield_if_cut_off(const fleet::View& view,
+                                            fleet::CallServer::Options server);
 
 struct BodyParts {
   std::string head = {}, first_chunk = {};

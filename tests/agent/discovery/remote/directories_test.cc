@@ -18,6 +18,24 @@ TEST_F(LookupTest, DirectorySendsALongBodyOnlyAsFastAsItIsRead) {
   EXPECT_TRUE(read_all(body) == std::string(3'000'001, 'x'));
 }
 
+TEST_F(LookupTest, DirectoryThatWasCutOffIsTheLastChoice) {
+  std::list<fleet::CallServer> servers;
+  for (const std::size_t agent : {0, 10}) {
+    const auto serve = [agent](Bytes, const auto& reply) { reply->send(std::to_string(agent)); };
+    fleet::Node& node = cluster.fleet_node(agent);
+    servers.emplace_back(node.channels, yield_if_cut_off(node.view, {.kind = fleet::ChannelKind{99},
+                                                                     .handler = serve}));
+  }
+  cut([](std::size_t one, std::size_t other) { return one == 0 && other != 0; });
+  run_for(1min);
+  cluster.world().links().heal_all();
+  RemoteBody body(client(), fleet::ChannelKind{99}, "", {address_of(0), address_of(10)}),
+      only(client(), fleet::ChannelKind{99}, "", {address_of(0)});
+  run_for(100ms);
+  EXPECT_EQ(body.head(), "10");
+  EXPECT_EQ(only.head(), "0");
+}
+
 TEST_F(LookupTest, BodyFailsIfTheDirectoryStopsInTheMiddle) {
   std::list<std::string> chunks{"part"};
   serve({.kind = fleet::ChannelKind{99}, .handler = [&](Bytes, const auto& reply) {

@@ -25,7 +25,7 @@ HttpRoutes routes_that_return(const std::string& text) {
 
 TEST_F(LookupTest, OnlyRoutesAboutMembersReachTheDirectory) {
   HttpRoutes remote = routes_that_return("remote"), local = routes_that_return("local");
-  serve(http_lookups(directory(), remote));
+  serve_body(http_lookups(directory(), remote));
   HttpForwarder forwarder(client(), cluster.host(5).mirror, local);
   const auto get = [&](const HttpRequest& request) {
     HttpResponse response;
@@ -41,7 +41,7 @@ TEST_F(LookupTest, OnlyRoutesAboutMembersReachTheDirectory) {
 
   const auto forge = [&](const std::string& path) {
     return call(fleet::ChannelKind::http_lookup, {address_of(0)},
-                encode_fields(std::tuple(path, Tags{{"topics", "kv,map"}}, std::string())));
+                encode_fields(std::tuple(false, path, Tags{{"topics", "kv,map"}}, std::string())));
   };
   EXPECT_EQ(forge("/v1/kv").error, "unknown route");
   EXPECT_EQ(forge("/v1/stream").responses.at(1), "remotemap");
@@ -81,9 +81,11 @@ TEST_F(LookupTest, StreamContinuesAtAnotherDirectoryAfterAReload) {
     return routes;
   };
   HttpRoutes near = routes_of(first), far = routes_of(second), local = routes_of(second);
-  serve(http_lookups(directory(), near));
-  std::optional<fleet::CallServer> other(std::in_place, cluster.fleet_node(10).channels,
-                                         http_lookups(cluster.host(10).member().context(), far));
+  serve_body(http_lookups(directory(), near));
+  std::optional<fleet::CallServer> other(
+      std::in_place, cluster.fleet_node(10).channels,
+      yield_if_cut_off(cluster.fleet_node(10).view,
+                       http_lookups(cluster.host(10).member().context(), far)));
   HttpForwarder forwarder(client(), cluster.host(5).mirror, local);
   HttpResponse response;
   local.find("GET", "/v1/stream")

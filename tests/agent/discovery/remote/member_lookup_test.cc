@@ -10,7 +10,7 @@ TEST_F(LookupTest, DirectoryFiltersTheMemberList) {
   StartedBackend backend;
   for (const char* name : {"web-1", "db-1"})
     backend.mirror.apply({.status = MemberStatus::alive, .name = name});
-  serve(member_lookups(directory(), backend.service));
+  serve_body(member_lookups(directory(), backend.service));
   const std::string list = read_all(*look_up_members(client(), {.name = "web.*"}));
   EXPECT_TRUE(list.contains("web-1"));
   EXPECT_FALSE(list.contains("db-1"));
