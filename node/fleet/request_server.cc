@@ -200,7 +200,8 @@ void RequestServer::serve(const CellKeyRequest& request, const std::shared_ptr<R
 
 // Responds with each name that it removes.
 void RequestServer::serve(const CellForceLeave& request, const std::shared_ptr<Reply>& reply) {
-  if (request.target == CellForceLeave::Target::directory) {
+  if (request.target == CellForceLeave::Target::copies) {
+    reap_inherited(topology_.backbone()->mirror(), request.name);
     if (view_.force_leave(request.name, request.prune)) reply->send(request.name);
     return reply->finish();
   }

@@ -70,7 +70,8 @@ struct CellKeyResult {
 // A name with this prefix stands for the failed bridges of a cell.
 inline constexpr std::string_view cell_name_prefix = "cell:";
 struct CellForceLeave {
-  enum class Target : std::uint8_t { cell = 0, backbone = 1, directory = 2 };
+  // `copies` are the rows that no gossip updates: those of a View, and inherited ones.
+  enum class Target : std::uint8_t { cell = 0, backbone = 1, copies = 2 };
 
   std::string name;
   bool prune = false;
@@ -82,7 +83,7 @@ struct CellForceLeave {
     field("prune", self.prune);
     field("target", self.target);
   }
-  bool valid() const { return target <= Target::directory; }
+  bool valid() const { return target <= Target::copies; }
 };
 
 // The response is the gossip address of the live starling member with this name, if there is one.

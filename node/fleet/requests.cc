@@ -404,9 +404,12 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
                         : outcome->by_cell    ? ""
                                               : outcome->cell_error);
                  }};
-    if (!names_cell || prune) call_directories(id, name, prune);
+    if (!names_cell || prune) remove_copies(id, roster_.directories(), name, prune);
     for (const CellInfo& cell : *cells) {
       if (!names_cell) call(id, cell, encode_fields(CellForceLeave{name, prune}));
+      // A failed sequencer keeps its topics in each cell whose bridges have inherited its row.
+      if (roster_.lists(name) && cell.name != topology_.options().cell)
+        remove_copies(id, cell.bridges, name, prune, cell.name);
       if (cell.name != topology_.options().cell) continue;
       // A bridge that has inherited a row learns of no forced leave by gossip, so each one is
       // called.
@@ -416,7 +419,7 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
         bridges.push_back(self);
       const std::string request =
           encode_fields(CellForceLeave{name, prune, CellForceLeave::Target::backbone});
-      if (!names_cell || bridges.empty()) {
+      if (!(names_cell || roster_.lists(name)) || bridges.empty()) {
         call(id, cell, request);
         continue;
       }
@@ -429,10 +432,11 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
 
 // Only directories and their subscribers list the members of a lost cell, and those that departed
 // before their bridges restarted.
-void Requests::call_directories(Id id, const std::string& name, bool prune) {
-  const CellForceLeave request{name, prune, CellForceLeave::Target::directory};
-  for (const Endpoint& directory : roster_.directories())
-    call(id, {.bridges = {directory}}, encode_fields(request));
+void Requests::remove_copies(Id id, const std::vector<Endpoint>& servers, const std::string& name,
+                             bool prune, const std::string& cell) {
+  const CellForceLeave request{name, prune, CellForceLeave::Target::copies};
+  for (const Endpoint& server : servers)
+    call(id, {.name = cell, .bridges = {server}}, encode_fields(request));
 }
 
 void Requests::force_leave_at_directories(const std::string& name, bool prune) {
@@ -443,7 +447,7 @@ void Requests::force_leave_at_directories(const std::string& name, bool prune) {
         .warn("fleet: A directory has missed a forced leave: name={}: {}; repeat it", name, error);
   };
   open_[id] = {ChannelKind::force_leave, [](std::string_view, Bytes) {}, warn, {}};
-  call_directories(id, name, prune);
+  remove_copies(id, roster_.directories(), name, prune);
   finish_step(id);
 }
 

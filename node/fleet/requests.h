@@ -65,7 +65,9 @@ class Requests {
   void call_without_bridges(Id id, const CellInfo& cell, std::string request);
   void omit_if_failed(Id id, const CellInfo& info);
   void call_other_cells(Id id, const std::vector<CellInfo>& cells, const std::string& request);
-  void call_directories(Id id, const std::string& name, bool prune);
+  // Calls each of the bridges of `cell`, or without it, of the directories.
+  void remove_copies(Id id, const std::vector<Endpoint>& servers, const std::string& name,
+                     bool prune, const std::string& cell = {});
   void finish_step(Id id);
   void await_named_members(Id id, const member::QueryParams& params,
                            member::QueryCallbacks& callbacks);

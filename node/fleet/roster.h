@@ -26,6 +26,7 @@ class Roster final : member::Service {
   const std::vector<Endpoint>& directories() const { return directories_; }
   // Returns the gossip address of a listed member of another cell.
   std::optional<Endpoint> address_of(std::string_view name) const;
+  bool lists(std::string_view name) const { return rows_.contains(name); }
 
  private:
   using Rows = std::map<std::string, std::string, std::less<>>;  // encode_row() by name

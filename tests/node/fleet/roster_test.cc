@@ -94,7 +94,7 @@ TEST_F(WholeFleetTest, FailedSequencerStaysListedAcrossRestartsOfBridgesUntilIts
   const auto lists = [this](std::size_t at) { return fleet_at(at).roster.address_of("n007"); };
   for (std::size_t machine = 0; machine < 6; ++machine) EXPECT_TRUE(lists(machine)) << machine;
   host(2)->node.force_leave("n007", false, [](const Error& error) { EXPECT_EQ(error.text, ""); });
-  run_for(1min);
+  run_for(1s);
   for (std::size_t machine = 0; machine < 6; ++machine) EXPECT_FALSE(lists(machine)) << machine;
 }
 
