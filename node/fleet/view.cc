@@ -302,6 +302,12 @@ bool View::is_remote(std::string_view name) const {
   return index && *index < sources_.size() && sources_[*index].feed != nullptr;
 }
 
+bool View::remembers(std::string_view name) const {
+  if (!is_remote(name)) return false;
+  const Source& source = sources_[*rows_->row_of(name)];
+  return source.feed->current && source.attempt != source.feed->attempts;
+}
+
 std::vector<Endpoint> View::starling_members(std::string_view cell) const {
   const auto feed = feeds_.find(cell);
   if (feed == feeds_.end()) return {};
@@ -443,8 +449,7 @@ bool View::force_leave(std::string_view name, bool prune) {
   if (!is_remote(name)) return false;
   const std::uint32_t index = *rows_->row_of(name);
   const Source source = sources_[index];
-  const bool missing =
-      source.feed->current ? source.attempt != source.feed->attempts : !source.listed;
+  const bool missing = source.feed->current ? remembers(name) : !source.listed;
   if (source.feed->state < CellState::retained && !missing) return false;
   member::MemberView row = row_at(index);
   row.status = prune ? MemberStatus::none : MemberStatus::left;

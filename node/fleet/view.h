@@ -48,6 +48,8 @@ class View {
   bool retains(std::uint32_t row) const { return row < sources_.size() && sources_[row].retained; }
   // Returns true if members() has this member's row from another cell.
   bool is_remote(std::string_view name) const;
+  // Returns true if members() has such a row, which the current feed lacks.
+  bool remembers(std::string_view name) const;
   // On a directory, returns the gossip addresses of the live starling members of another cell.
   // Those with all services, as agents have, come first.
   std::vector<Endpoint> starling_members(std::string_view cell) const;

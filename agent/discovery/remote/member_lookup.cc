@@ -1,5 +1,7 @@
 #include "agent/discovery/remote/member_lookup.h"
 
+#include <re2/re2.h>
+
 #include "agent/api/member_filter.h"
 #include "agent/api/rpc/messages.h"
 #include "agent/config/service_tag.h"
@@ -54,6 +56,11 @@ bool is_subscribed(const Directories& directories, std::string key, std::string 
 
 std::unique_ptr<ChunkSource> look_up_members(Directories& directories,
                                              const MembersFilteredRequest& request) {
+  // A directory that has restarted lacks the departed members that a subscriber still lists.
+  std::string name = request.name;
+  std::erase(name, '\\');
+  if (directories.view().remembers(name) && re2::RE2::QuoteMeta(name) == request.name)
+    return nullptr;
   for (const auto& [key, expression] : request.tags) {
     if (is_subscribed(directories, key, expression)) return nullptr;
   }

@@ -38,10 +38,9 @@ struct FleetThatCountsAcks final : node::Fleet {
   bool is_expected() const override { return false; }
   bool is_joined() override { return true; }
   node::ViewStatus view() override { return {}; }
-  bool removes_locally(std::string_view) override { return true; }
   bool announce_leave() override { return true; }
   bool is_collecting() const override { return false; }
-  void force_leave(const std::string&, bool, node::Done) override {}
+  bool force_leave(const std::string&, bool, const node::Done&) override { return false; }
   void fetch_incidents(node::ReportDone) override {}
   void forget_query(member::QueryTicket) override {}
   void request_keys(std::optional<member::KeyChange>, const std::string&,

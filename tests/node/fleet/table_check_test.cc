@@ -377,6 +377,7 @@ TEST_F(ForgottenFailureTest, ForcedLeaveReachesSubscribersAfterAllDirectoriesHav
   replace(0);
   run_for(3min);
   expect_status({2}, MemberStatus::failed);
+  EXPECT_TRUE(fleet_at(2).view.remembers(sim::name_of(sim::node_id(victim))));
   force_leave(1, false);
   expect_status({2}, MemberStatus::left);
   force_leave(1, true);
