@@ -42,10 +42,10 @@ struct LogParent {
 struct LogRepair {
   Endpoint source;  // the first peer to ask; has no port if none is known
   Endpoint asked;
-  std::uint16_t request = 0;
-  std::uint16_t answered = 0;  // the last request that has had its response
-  std::uint64_t coming = 0;    // of the last LogStatus
-  std::uint32_t attempts = 0;  // since the last progress
+  std::uint16_t request = 0, previous = 0;  // the ids of the last two requests
+  std::uint16_t answered = 0;               // the last request that has had its response
+  std::uint64_t coming = 0;                 // of the last LogStatus
+  std::uint32_t attempts = 0;               // since the last progress
   std::uint32_t gone_responses = 0;
   std::uint64_t gone_until = UINT64_MAX;   // lowest LogStatus::oldest among those responses
   std::uint64_t stored_from = UINT64_MAX;  // the same without the peers that store no packet
@@ -56,6 +56,7 @@ struct LogRepair {
   bool sender_lacks = false;  // the sender has responded that it cannot supply the first hole
   SyncCookie cookie{};        // sent in the pending request
   Instant asked_at{}, due = Instant::min(), stuck_since = Instant::max();
+  Instant previous_at{};
   Instant age_valid_until{};  // the time to which LogRequest::since_ms refers
 };
 

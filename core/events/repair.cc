@@ -112,8 +112,8 @@ void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t
   if (*peer == log.origin.at && !state.sender_endpoint(log)) state.peer(*peer).in_cell = false;
   repair.asked = *peer;
   repair.asked_sender = sender_or_origin(state, log) == peer;
-  repair.asked_at = now;
-  repair.request = static_cast<std::uint16_t>(state.rng.next());
+  repair.previous_at = std::exchange(repair.asked_at, now);
+  repair.previous = std::exchange(repair.request, static_cast<std::uint16_t>(state.rng.next()));
   if (!repair.cookie_retry) repair.cookie = state.peer(*peer).cookie;
   repair.pending = true;
   repair.progressed = repair.cookie_retry = false;
@@ -262,8 +262,9 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
   if (status.request != repair.request) {
     if (status.request == repair.answered) return;  // a duplicate is no sign of a slow link
     // Without a longer wait, a slow link would never yield a response in time, or a round trip.
-    repair.due = std::max(repair.due,
-                          repair.asked_at + repair_timeout(state, repair, slow_repair_timeout_max));
+    Duration wait = repair_timeout(state, repair, slow_repair_timeout_max);
+    if (status.request == repair.previous) wait = std::min(wait, 3 * (now - repair.previous_at));
+    repair.due = std::max(repair.due, repair.asked_at + wait);
     return;
   }
   repair.pending = false;
