@@ -63,6 +63,7 @@ class Node final : member::FleetLink {
   }
   std::optional<std::vector<Endpoint>> remote_peers() override { return topology.backbone_peers(); }
   member::Handover without_remote_ack() override {
+    if (topology.unlisted_bridge()) return member::Handover::unacked;
     return topology.backbone() != nullptr ? topology.backbone()->without_ack()
                                           : member::Handover::no_peer;
   }

@@ -142,6 +142,8 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
     if (!departs && (contacts.front().gossip != from.at ||
                      (backbone_ != nullptr && lists_alive(*backbone_, contacts.front().name))))
       seeds_.set_state(from.at, Seeds::State::present);
+    if (!departs && contacts.front().gossip == from.at && contacts.front().cell != options_.cell)
+      outsider_ = {from.at, now()};
     on_contacts(contacts);
   });
   cell_.direct().read({DirectMessageKind::backbone_ping}, [this](const ReplyTo& from, Bytes) {
@@ -401,6 +403,7 @@ void Topology::on_backbone_member(std::string_view name) {
   if (contact) track_seed(contact->gossip, row->status, Seeds::State::lost_on_backbone);
   // An agent that has left must not be drawn back in when it next runs.
   if (contact && row->status == MemberStatus::left) {
+    if (outsider_.first == contact->gossip) outsider_.second = Instant::min();
     seeds_.forget(contact->gossip);
     std::erase(contacts_, *contact);
   }
@@ -1019,7 +1022,16 @@ std::vector<Endpoint> Topology::remote_agents() const {
   return all;
 }
 
+std::optional<Endpoint> Topology::unlisted_bridge() const {
+  const auto& [gossip, heard_at] = outsider_;
+  if (now() >= heard_at + isolation_time || !has_listed_other_cells() ||
+      lists_other_cell(MemberStatus::alive))
+    return std::nullopt;
+  return gossip;
+}
+
 std::optional<Endpoint> Topology::random_remote_agent() {
+  if (const auto bridge = unlisted_bridge()) return bridge;
   const std::vector<Endpoint> all = remote_agents();
   if (all.empty() || has_listed_other_cells()) return std::nullopt;
   return all[rng_.next() % all.size()];

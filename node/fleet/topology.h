@@ -158,6 +158,9 @@ class Topology final : member::Service {
   const std::vector<Contact>& received_contacts() const { return contacts_; }
   // Returns the gossip addresses of those in other cells, or until it has any, of the seeds.
   std::vector<Endpoint> remote_agents() const;
+  // Returns a bridge of another cell that has just responded on the gossip port, if the backbone
+  // has lost all other cells. They may have left, and returned while its port was blocked.
+  std::optional<Endpoint> unlisted_bridge() const;
   // See member::FleetLink::random_contact().
   std::optional<Endpoint> random_remote_agent();
 
@@ -252,6 +255,8 @@ class Topology final : member::Service {
   Rank last_rank_{};  // among `bridges_`
   Seeds seeds_;
   std::vector<Contact> contacts_;  // the latest response; its sender's backbone member is first
+  std::pair<Endpoint, Instant> outsider_{
+      {}, Instant::min()};  // the last bridge of another cell to respond
   Instant next_request_{};
   std::set<Endpoint> dialed_seeds_;  // see dial_seed()
 

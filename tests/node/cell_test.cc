@@ -142,6 +142,21 @@ TEST(Cell, OnlyMemberReportsAWriteAfterTheOtherCellsHaveFailed) {
   }
 }
 
+TEST(Cell, OnlyMemberHandsItsWritesToACellThatHasReturnedBehindABlockedBackbone) {
+  NodeCluster cluster;
+  cluster.start(0, in_zone("east", {"n000", "n002"}));
+  NodeHost& west = cluster.start(2, in_zone("west", {"n000", "n002"}));
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.run_for(10s);
+  ASSERT_EQ(cluster.exit(0).text, "");
+  block_backbone(cluster);
+  ASSERT_TRUE(west.store->write({.key = "k"}));
+  const NodeHost& east = cluster.start(0, in_zone("east", {"n000"}));
+  cluster.run_for(20s);
+  EXPECT_EQ(cluster.exit(2).text, "");
+  EXPECT_EQ(keys_of(east), 1U);
+}
+
 TEST(Cell, LastMemberOfAFleetLeavesWithoutAnError) {
   NodeCluster cluster;
   cluster.start(0, in_zone("east", {"n000"}));

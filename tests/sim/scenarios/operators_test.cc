@@ -84,6 +84,14 @@ TEST(Operators, NewBridgeKeepsTheDirectoryThatItsPeersSuspect) {
   EXPECT_TRUE(run_operators(6004682, sample_features(6004682)).ok());
 }
 
+TEST(Operators, LeaveBehindABlockedBackboneLosesNoWrite) {
+  EXPECT_TRUE(run_operators(7200002, sample_features(7200002)).ok());
+}
+
+TEST(Operators, RepairContinuesSoonAfterALateAndALostResponse) {
+  EXPECT_TRUE(run_operators(7200334, sample_features(7200334)).ok());
+}
+
 TEST(Operators, LoneReplicaReplacesItsSignedEntryFromTheFuture) {
   EXPECT_TRUE(run_operators(720040, sample_features(720040)).ok());
 }
