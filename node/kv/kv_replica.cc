@@ -514,11 +514,9 @@ Duration KvReplica::pause_after_request() {
 
 bool KvReplica::offer(Instant now, std::optional<Endpoint> contact) {
   advance(now);
-  if (!departure_) {
-    departure_ = Departure{.token = 1 + rng_.below(UINT32_MAX),
-                           .custody = map_.total() == 0 ? Custody::taken : Custody::offered};
-  }
-  if (departure_->custody == Custody::taken) return true;
+  if (!departure_) departure_ = Departure{.token = 1 + rng_.below(UINT32_MAX)};
+  // An empty replica may still receive the write of a peer that leaves too.
+  if (map_.total() == 0 || departure_->custody == Custody::taken) return true;
   std::optional<ReplyTo> to;
   if (contact && ++departure_->offers % 3 == 0) to = ReplyTo{.at = *contact, .fleet = true};
   send(to, {MapOffer{summary(departure_->token)}});

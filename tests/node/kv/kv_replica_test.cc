@@ -268,6 +268,17 @@ TEST(KvReplica, EntryFromTheFutureBlocksOnlyTheMemberWithTheWrongClock) {
     EXPECT_TRUE(cluster.sync(i).ready() && cluster.map(i).keys() == 1) << i;
 }
 
+TEST(KvReplica, ReplicaThatWasEmptyAtItsDepartureOffersALaterEntry) {
+  Cluster cluster(1, 2);
+  cluster.run(settled);
+  ASSERT_TRUE(cluster.sync(0).offer(cluster.now));
+  ASSERT_TRUE(cluster.write(1, "key", "value"));
+  cluster.sync(1).offer(cluster.now);
+  cluster.run(seconds(1));
+  ASSERT_EQ(cluster.map(0).keys(), 1u);
+  EXPECT_FALSE(cluster.sync(0).offer(cluster.now));
+}
+
 TEST(KvReplica, FullPeerTakesNoCustody) {
   Cluster cluster(1, 2, {.keys_max = 5});
   cluster.run(settled);
