@@ -152,15 +152,17 @@ void MemberClients::check_exits(NodeId observer) {
 // An agent that does not store a member forwards the lookup to a directory.
 void MemberClients::look_up(NodeId observer, Rule rule) {
   const NodeHost& host = *world_.host(observer);
-  // A subscriber keeps the failed rows of another cell until a directory serves again.
+  // A subscriber keeps the failed rows of another cell until a directory serves again. One that has
+  // started during a fault may never have had them.
   const auto awaits_directory = [&](NodeId subject) {
     const auto serves = [this](NodeId node) {
       return site_.is_seed(node) && site_.run(node).ready <= world_.now() - Site::spread_time_max;
     };
     const auto row = world_.host(observer)->members().find(name_of(subject));
-    return rule == Rule::instance_missing && row && row->status == MemberStatus::failed &&
-           !site_.same_cell(observer, subject) && !site_.is_seed(observer) &&
-           std::ranges::none_of(world_.running_nodes(), serves);
+    const bool is_outdated =
+        row ? row->status == MemberStatus::failed : !site_.calm(site_.run(observer).started);
+    return rule == Rule::instance_missing && is_outdated && !site_.same_cell(observer, subject) &&
+           !site_.is_seed(observer) && std::ranges::none_of(world_.running_nodes(), serves);
   };
   if (!site_.has(Feature::lookups) || !site_.calm(world_.now(), {Feature::backbone_blocked}) ||
       !host.ready())
