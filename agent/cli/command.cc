@@ -233,6 +233,11 @@ std::expected<bool, std::string> is_known(RpcClient& client, const std::string& 
   // A member of the agent's own cell is known without a directory.
   request.cell_only = done ? !own_cell(client).empty() : done.error().code == ErrorCode::not_ready;
   if (request.cell_only && client.members_filtered(request, compare) && known) return true;
+  if (done && request.cell_only) {
+    request.cell_only = false;
+    request.status = departed_statuses;
+    return client.members_filtered(request, compare) && known;
+  }
   if (done) return false;
   return std::unexpected(done.error().text);
 }

@@ -73,6 +73,9 @@ struct JoinTokenRequest {
   std::vector<std::string> seeds;  // empty: the agent chooses them
 };
 
+// With this status filter and an exact name, a subscriber also finds a member that only it lists.
+inline constexpr const char* departed_statuses = "failed|left";
+
 struct MembersFilteredRequest {
   std::string name;
   std::string status;

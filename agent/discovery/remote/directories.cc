@@ -75,8 +75,8 @@ void RemoteBody::call(std::vector<Endpoint> servers, bool insists) {
     (head_ ? received_ : head_.emplace()) += as_text(response);
     notify_.after({});
   };
-  const auto end = [this, insists](std::string_view error) {
-    if (error == cut_off_error && !insists && !head_) return call({*call_->server()}, true);
+  const auto end = [this, servers, insists](std::string_view error) {
+    if (error == cut_off_error && !insists && !head_) return call(servers, true);
     outcome_ = error.empty() && !head_ ? "invalid response" : error;
     notify_.after({});
   };

@@ -59,7 +59,8 @@ std::unique_ptr<ChunkSource> look_up_members(Directories& directories,
   // A directory that has restarted lacks the departed members that a subscriber still lists.
   std::string name = request.name;
   std::erase(name, '\\');
-  if (directories.view().remembers(name) && re2::RE2::QuoteMeta(name) == request.name)
+  if (request.status == departed_statuses && directories.view().remembers(name) &&
+      re2::RE2::QuoteMeta(name) == request.name)
     return nullptr;
   for (const auto& [key, expression] : request.tags) {
     if (is_subscribed(directories, key, expression)) return nullptr;
