@@ -120,7 +120,7 @@ struct SerfOptions {
   std::size_t queue_depth_warning = 128;  // messages at which a queue_warning trace is reported
   std::size_t queue_depth_max = 4096;     // messages above which a queue is pruned
   std::size_t event_slots = 512;          // Lamport times remembered to deduplicate user events
-  std::size_t query_slots = 512;          // Lamport times remembered to deduplicate queries
+  std::size_t query_slots = 512;          // recent Lamport times that gossiped queries may have
   // The default query timeout is gossip_interval * query_timeout_mult * ceil(log10(members + 1)).
   unsigned query_timeout_mult = 16;
   std::size_t user_event_bytes_max = 512;  // encoded size of a gossiped event; at most 9216

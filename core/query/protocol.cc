@@ -325,10 +325,10 @@ bool apply_query(QueryState& queries, Instant now, const Query& query, bool is_n
       .receipts = shard.digests && (query.flags & Query::flag_receipts) != 0,
       .deadline = now + timeout_of(query.timeout_ns)};
   const QueryBuffer::Verdict verdict = shard.queries.accept(query.time, query.id, is_new);
-  // The originator may have missed the queries that have set this node's minimum.
-  if (verdict == QueryBuffer::Verdict::before_minimum && originator.receipts &&
-      !originator.endpoint.address.empty() && now >= queries.next_request &&
-      !shard.queries.contains(query.time, query.id)) {
+  shard.counters.queries_forgotten += verdict == QueryBuffer::Verdict::forgotten;
+  // The originator may have missed the queries that have advanced this node's clock.
+  if (verdict == QueryBuffer::Verdict::too_old && originator.receipts &&
+      !originator.endpoint.address.empty() && now >= queries.next_request) {
     queries.next_request = now + old_query_request_interval;
     send_fetch(shard, now, originator.endpoint,
                {QueryFetch::Stage::request, {}, query.time, query.id});

@@ -100,7 +100,7 @@ EventBufferLimits event_limits(const EngineOptions& options) {
 }
 
 QueryBufferLimits query_limits(const EngineOptions& options) {
-  return {.slots = static_cast<std::uint32_t>(options.serf.query_slots), .ids_per_slot_max = 64};
+  return {.slots = static_cast<std::uint32_t>(options.serf.query_slots)};
 }
 
 // Sizes the reporter for all responses that can be pending at once: commands waiting for a
@@ -291,7 +291,7 @@ ShardState::ShardState(Arena& arena, const EngineOptions& given, Instant start,
       serf(arena, options.capacity.members_max, options.serf.flap_timeout),
       recent_intents(arena, recent_intents_max(options), table_hash_key(given, placement.id)),
       events(arena, event_limits(options), table_hash_key(given, placement.id)),
-      queries(arena, query_limits(options)),
+      queries(arena, query_limits(options), table_hash_key(given, placement.id)),
       intent_queue(arena, intent_limits(given)),
       event_queue(arena, serf_limits(given, 1)),
       query_queue(arena, query_queue_limits(given)) {

@@ -249,5 +249,31 @@ TEST(ImpairedLinks, QueriesAreCompleteDespiteLoss) {
   EXPECT_EQ(acks, 200U * 64);
 }
 
+// As when a cron job runs on every host: all queries have the same Lamport time.
+TEST(ConcurrentQueries, QueriesOfAllMembersAtOneInstantAreComplete) {
+  TwoZones site({.near = 90, .far = 0, .detect = ""});
+  std::size_t acks = 0;
+  for (sim::NodeHost* const host : site.hosts) {
+    host->node.send_query({.name = "q", .want_acks = true}, Scope::fleet,
+                          {.on_ack = [&](auto) { ++acks; }}, [](const Error&) {});
+  }
+  site.run_for(7s);
+  EXPECT_EQ(acks, 90U * 90);
+}
+
+// The last sender's clock lags by more than the Lamport times that gossip may carry.
+TEST(ConcurrentQueries, QueryThatOthersHaveOvertakenIsComplete) {
+  TwoZones site({.near = 2, .far = 1, .round_trip = 600ms, .detect = ""});
+  const auto send = [&](std::size_t sender, member::QueryCallbacks callbacks, Duration timeout) {
+    site.hosts[sender]->node.send_query({.name = "q", .timeout = timeout, .want_acks = true},
+                                        Scope::fleet, std::move(callbacks), [](const Error&) {});
+  };
+  std::size_t acks = 0;
+  send(2, {.on_ack = [&](auto) { ++acks; }}, 10s);
+  for (int i = 0; i < 600; ++i, site.run_for(400us)) send(0, {}, 10ms);
+  site.run_for(11s);
+  EXPECT_EQ(acks, 3U);
+}
+
 }  // namespace
 }  // namespace starling::node

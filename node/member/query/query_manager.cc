@@ -338,6 +338,8 @@ void QueryManager::filter_next_member() {
       pending_.pop_front();
       return;
     }
+    first.members = context_.host.hosted();
+    first.members.push_back(options_.own_name);
   }
   const std::string member = std::move(first.members.back());
   first.members.pop_back();
@@ -365,13 +367,9 @@ void QueryManager::on_event(const events::Query& event, std::string_view signer)
     return context_.log.refused("limit:query_filters")
         .warn("serf: Dropping query: too many queries await filter evaluation");
   }
-  std::vector<std::string> members = context_.host.hosted();
-  members.push_back(options_.own_name);
   pending_.push_back({.query = std::move(query),
                       .raw_filters = std::string(as_text(event.filters)),
-                      .filter_count = event.filter_count,
-                      .filters = std::nullopt,
-                      .members = std::move(members)});
+                      .filter_count = event.filter_count});
   filter_batch();
 }
 

@@ -72,7 +72,8 @@ using QueryTicket = std::uint64_t;
 class QueryManager {
  public:
   using Done = std::function<void(const Error& error)>;  // empty: success
-  static constexpr std::size_t pending_queries_max = 64;
+  // As many as the engine keeps answerable by default.
+  static constexpr std::size_t pending_queries_max = 1024;
 
   // Responds to one incoming query. Copyable; must not be used after the QueryManager is destroyed.
   class Responder {
@@ -166,9 +167,10 @@ class QueryManager {
     SeenQuery query;
     std::string raw_filters;
     std::size_t filter_count;
-    std::optional<QueryFilters> filters;  // compiled on reaching the front of the queue
+    // Both are set on reaching the front of the queue.
+    std::optional<QueryFilters> filters = {};
     // Members left to evaluate, taken from the back. The local member is evaluated first.
-    std::vector<std::string> members;
+    std::vector<std::string> members = {};
   };
   void filter_batch();
   void filter_next_member();

@@ -13,7 +13,7 @@ using QueryVerdict = QueryBuffer::Verdict;
 
 struct SeenQueries {
   explicit SeenQueries(QueryBufferLimits limits)
-      : memory(QueryBuffer::footprint(limits)), queries(memory.arena(), limits) {}
+      : memory(QueryBuffer::footprint(limits)), queries(memory.arena(), limits, HashKey{1}) {}
   QueryVerdict accept(std::uint64_t time, std::uint32_t id) {
     return queries.accept(LamportTime{time}, id);
   }
@@ -37,17 +37,35 @@ TEST(QueryBuffer, MatchesSerfRecording) {
 }
 
 TEST(QueryBuffer, ReturnsReasonForEachRejection) {
-  SeenQueries buffer({.slots = 8, .ids_per_slot_max = 2});
+  SeenQueries buffer({.slots = 8});
   EXPECT_EQ(buffer.accept(20, 1), QueryVerdict::fresh);
   EXPECT_EQ(buffer.accept(20, 1), QueryVerdict::duplicate);
-  EXPECT_EQ(buffer.accept(20, 2), QueryVerdict::fresh);
-  EXPECT_EQ(buffer.accept(20, 3), QueryVerdict::full);
-  EXPECT_EQ(buffer.accept(20, 2), QueryVerdict::duplicate);
   EXPECT_EQ(buffer.accept(12, 1), QueryVerdict::too_old);
   buffer.queries.raise_minimum(LamportTime{20});
   buffer.queries.raise_minimum(LamportTime{4});
-  EXPECT_EQ(buffer.accept(19, 1), QueryVerdict::before_minimum);
-  EXPECT_EQ(buffer.accept(28, 3), QueryVerdict::fresh);  // replaces time 20
+  EXPECT_EQ(buffer.accept(19, 1), QueryVerdict::too_old);
+  EXPECT_EQ(buffer.queries.accept(LamportTime{3}, 1, true), QueryVerdict::fresh);
+  EXPECT_EQ(buffer.queries.accept(LamportTime{3}, 1, true), QueryVerdict::duplicate);
+}
+
+TEST(QueryBuffer, QueriesOfOneTimeMayFillTheBuffer) {
+  const QueryBufferLimits limits;
+  SeenQueries buffer(limits);
+  for (const QueryVerdict expected : {QueryVerdict::fresh, QueryVerdict::duplicate}) {
+    for (std::uint32_t id = 0; id < limits.queries_max; ++id)
+      ASSERT_EQ(buffer.accept(1, id), expected) << id;
+  }
+}
+
+TEST(QueryBuffer, ReplacedQueryIsNeverAcceptedAgain) {
+  SeenQueries buffer({.queries_max = 16});
+  for (std::uint32_t id = 0; id < 1000; ++id) {
+    ASSERT_EQ(buffer.accept(id / 4, id), QueryVerdict::fresh);
+    for (std::uint32_t earlier = 0; earlier <= id; ++earlier) {
+      ASSERT_EQ(buffer.queries.accept(LamportTime{earlier / 4}, earlier, true),
+                id - earlier < 16 ? QueryVerdict::duplicate : QueryVerdict::forgotten);
+    }
+  }
 }
 
 TEST(QueryBuffer, AcceptsTimeZeroInEmptyRing) {
