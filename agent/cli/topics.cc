@@ -14,7 +14,9 @@ struct TopicsFlags {
               "Skip the missing events that block this total order topic.\n"
               "Subscribers receive a gap."},
              skip);
-    set.text({"delete-consumer", "name", "Delete the committed cursor of this named consumer."},
+    set.text({"delete-consumer", "name",
+              "Delete the committed cursor of this named consumer, or\nrelease a retired "
+              "sequencer's topics with prefix:PREFIX."},
              delete_consumer);
     format.define(set);
     rpc.define(set);

@@ -135,6 +135,9 @@ struct Authorization {
 };
 
 inline constexpr std::size_t consumer_name_bytes_max = 128;
+// A journal stores each reservation (see Sequencer) under this text and its topic prefix, among the
+// names of consumers. Deleting that name releases it. No consumer may have such a name.
+inline constexpr std::string_view reservation_name = "prefix:";
 
 struct Subscription {
   std::string topic;  // empty: all topics

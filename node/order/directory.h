@@ -6,7 +6,8 @@
 // list, because each list has its own sequence of events.
 //
 // A failed sequencer keeps its topics, because it may only be partitioned. A sequencer that leaves
-// gives them up. The view holds one entry per member with the tag. Single-threaded.
+// gives them up here, but stays reserved in other journals; see Sequencer. The view holds one entry
+// per member with the tag. Single-threaded.
 #pragma once
 
 #include <map>

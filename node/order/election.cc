@@ -34,6 +34,8 @@ Election::Election(OrderState& state, Sequencer& sequencer)
       due_(journal_.shared() ? state.now.at : state.now.at + isolated_start_delay) {}
 
 void Election::on_sequencer_change(std::string_view name, const Directory::Change& change) {
+  if (state_.directory.is_alive(name) || state_.directory.has_failed(name))
+    sequencer_.reserve_for(change.topics);
   if (change.added && state_.directory.overlaps(name, sequencer_.topics())) {
     state_.host.log(Host::Severity::warning, "sequencer",
                     "Sequencer topic lists overlap: peer=" + std::string(name) +

@@ -162,7 +162,7 @@ struct Response {
     ok,
     duplicate,  // an earlier event had the same client id
     too_large,  // for the journal; `position.counter` is the limit in bytes
-    elsewhere,  // another group owns the topic
+    elsewhere,  // another group owns the topic; the counter is the length of its reserved prefix
     expired,    // a retry is too old for the sequencer to know whether it has sequenced the event
     too_many_consumers,
     denied,            // by OrderOptions::authorize

@@ -455,6 +455,8 @@ std::expected<std::unique_ptr<Consumer>, std::string> Ordering::subscribe(
     return std::unexpected("consumer name exceeds limit of " +
                            std::to_string(consumer_name_bytes_max) + " bytes");
   }
+  if (subscription.name.starts_with(reservation_name))
+    return std::unexpected("a consumer name must not begin with " + in_quotes(reservation_name));
   impl_->set_time(now);
   return std::make_unique<Subscriber>(impl_->subscribers, std::move(subscription),
                                       Subscriber::Role::client);

@@ -128,7 +128,7 @@ std::expected<void, std::string> Publisher::publish(Publication event,
                .outcome = {.order = event.order, .timestamp = timestamp}});
     return {};
   }
-  const std::optional<GroupId> owner = state_.directory.owner(event.topic, state_.now.at);
+  const std::optional<GroupId> owner = owner_of(event.topic);
   const Duration timeout =
       event.timeout > Duration::zero() ? std::min(event.timeout, timeout_max) : default_timeout;
   Client::Call call{.body = std::pmr::string(&state_.memory),
@@ -170,6 +170,8 @@ std::expected<void, std::string> Publisher::commit(std::string_view name,
     return std::unexpected("a consumer name must have 1 to " +
                            std::to_string(consumer_name_bytes_max) + " bytes");
   }
+  if (cursor && name.starts_with(reservation_name))
+    return std::unexpected("a consumer name must not begin with " + in_quotes(reservation_name));
   std::map<GroupId, std::optional<Position>> commits;
   if (cursor) {
     for (const auto& [group, position] : *cursor) {
@@ -294,12 +296,28 @@ void Publisher::submit_again(GroupId group, Client::Call call) {
   add_call(group, entry.number, std::move(call));
 }
 
+// A sequencer that has just left may be restarting. Its events wait for it, because a sequencer
+// with a shorter prefix would refuse them.
+std::optional<GroupId> Publisher::owner_of(std::string_view topic) const {
+  std::optional<GroupId> owner = state_.directory.owner(topic, state_.now.at);
+  const Group* best = owner ? state_.find_group(*owner) : nullptr;
+  for (const auto& [id, group] : state_.groups) {
+    if (best != nullptr && &group != best &&
+        state_.now.at < group.heard_at + Directory::tag_grace_time &&
+        matched_prefix_length(group.topics, topic) > matched_prefix_length(best->topics, topic)) {
+      owner = id;
+      best = &group;
+    }
+  }
+  return owner;
+}
+
 Instant Publisher::route_waiting() {
   const Instant now = state_.now.at;
   Instant due = Instant::max();
   std::vector<Client::Call> expired;
   for (Waiting& next : std::exchange(waiting_, {})) {
-    if (!next.group) next.group = state_.directory.owner(entry_of(next.call).topic, now);
+    if (!next.group) next.group = owner_of(entry_of(next.call).topic);
     if (next.group) {
       Client& client = clients_.try_emplace(*next.group, state_, *next.group).first->second;
       client.add(next.number, std::move(next.call));
@@ -336,7 +354,13 @@ std::string Publisher::error_of(GroupId id, const Client::Call& call,
       return "ordered event exceeds the journal's limit of " +
              std::to_string(response->position.counter) + " bytes";
     case Response::Status::elsewhere:
-      return "the topic has moved to another sequencer; publish the event again";
+      if (call.kind != Request::Kind::submit || response->position.counter == 0)
+        return "the topic has moved to another sequencer; publish the event again";
+      return "the topic is reserved for a sequencer that is gone; start it, or release its topics "
+             "with 'starling topics -delete-consumer " +
+             std::string(reservation_name)
+                 .append(entry_of(call).topic.substr(0, response->position.counter)) +
+             "'";
     case Response::Status::expired:
       return "the sequencer no longer retains the time of the first attempt";
     case Response::Status::denied:

@@ -39,6 +39,7 @@ class Publisher {
   std::string check(const Publication& publication) const;
   void broadcast(Stamp stamp, commands::UserEvent event, OrderState::Broadcast pending);
   void broadcast_copy(StampKind kind, const Client::Call& call, OrderState::Broadcast pending);
+  std::optional<GroupId> owner_of(std::string_view topic) const;
   void add_call(std::optional<GroupId> group, std::uint64_t number, Client::Call call);
   void submit_again(GroupId group, Client::Call call);
   Instant route_waiting();

@@ -139,6 +139,42 @@ void Sequencer::on_revert() {
   if (last_.epoch != 0) begin_epoch_above(last_.epoch);
 }
 
+void Sequencer::reserve_for(const TopicList& others) {
+  for (const std::string& prefix : others) {
+    if (matched_prefix_length(topics_, prefix).value_or(SIZE_MAX) >= prefix.size() ||
+        prefix.size() > topic_bytes_max)
+      continue;
+    if (last_.epoch == 0) {
+      if (!journal_.shared() && unreserved_.size() < Archive::consumers_max)
+        unreserved_.insert(prefix);
+      continue;
+    }
+    const std::string name = std::string(reservation_name) + prefix;
+    if (archive_->consumers().contains(name)) continue;
+    if (archive_->commit({name, Position{}})) {
+      pending_with_space(0).names.insert(name);
+      state_.host.log(Host::Severity::info, "sequencer-consumers",
+                      "Reserved another sequencer's topics: prefix=" + in_quotes(prefix));
+    } else {
+      state_.host.log(Host::Severity::warning, "sequencer-reservation",
+                      "Failed to reserve another sequencer's topics: prefix=" + in_quotes(prefix) +
+                          "; the journal has too many named consumers, so delete unused ones");
+    }
+  }
+}
+
+// Returns 0 unless a reserved prefix matches the topic better than this sequencer's list.
+std::size_t Sequencer::reserved_prefix_length(std::string_view topic) const {
+  const auto& names = archive_->consumers();
+  std::size_t longest = 0;
+  for (auto at = names.lower_bound(reservation_name);
+       at != names.end() && at->first.starts_with(reservation_name); ++at) {
+    const std::string_view prefix = std::string_view(at->first).substr(reservation_name.size());
+    if (topic.starts_with(prefix)) longest = std::max(longest, prefix.size());
+  }
+  return longest > 0 && longest > matched_prefix_length(topics_, topic) ? longest : 0;
+}
+
 void Sequencer::add_pending(std::uint64_t epoch) {
   spare_record_.resize(record_header_bytes);
   spare_replies_.clear();
@@ -464,6 +500,9 @@ Response Sequencer::submit(Peer& peer, const Request& request, const BatchEntry&
   if (!state_.directory.may_order(topics_, entry.topic, state_.now.at)) {
     return {.status = Response::Status::elsewhere};
   }
+  if (const std::size_t reserved = reserved_prefix_length(entry.topic); reserved > 0) {
+    return {.status = Response::Status::elsewhere, .position = {.counter = reserved}};
+  }
   if (state_.options.authorize) {
     Delivery event{
         .order = Order::total, .topic = entry.topic, .name = entry.name, .payload = entry.payload};
@@ -593,6 +632,11 @@ Instant Sequencer::poll() {
     inherited_timestamp_ = last == nullptr ? UINT64_MAX : last->batch.timestamp;
     const Group* const seen = state_.find_group(group_);
     begin_epoch_above(std::max(last_.epoch, seen != nullptr ? seen->head.epoch : 0));
+    // With a file journal, the directory also has the reports of peers, which no policy verifies.
+    if (journal_.shared()) {
+      for (const auto& [id, topics] : state_.directory.groups(now)) reserve_for(topics);
+    }
+    for (const std::string& prefix : std::exchange(unreserved_, {})) reserve_for({prefix});
   }
   if (append_ == Append::durable) finish_append();
   const Instant replies_due = send_durable_replies();
@@ -621,8 +665,9 @@ void Sequencer::add_status(OrderStatus& status) const {
   status.journal_bytes = archive_->bytes();
   status.journal_events = head - archive_->start().counter;
   for (const auto& [name, committed] : archive_->consumers()) {
+    const std::uint64_t lag = head - std::min(head, committed.position.counter);
     status.named_consumers.push_back(
-        {name, committed.position, head - std::min(head, committed.position.counter)});
+        {name, committed.position, name.starts_with(reservation_name) ? 0 : lag});
   }
 }
 

@@ -4,6 +4,10 @@
 // it responds to their publishers and broadcasts them. Events that arrive during an append form the
 // next batch (group commit). It also stores the positions of durable consumers, and serves reads.
 //
+// A topic with events in two journals would have no single order. The journal therefore reserves
+// each longer prefix that another list has had. Its topics stay refused after that list's
+// sequencers have left or been forgotten, until an operator releases the prefix.
+//
 // While the journal is full, no other leader can append either, so reads need no confirmation.
 //
 // Each opening of the journal begins an epoch above the journal's. The leader begins a further one
@@ -45,6 +49,9 @@ class Sequencer final : private Journal::User {
   void on_head_notice(const HeadNotice& notice);
   // Begins a new epoch, because members may know other events under the next ids of this one.
   void on_revert();
+  // Reserves the prefixes of another group that take topics from this one. A standby does so
+  // once it leads.
+  void reserve_for(const TopicList& others);
   // Brings the next heartbeat forward, so that a new member learns of the leader.
   void on_peer_joined();
   // Takes the completion of the Serf copy of an event.
@@ -103,6 +110,7 @@ class Sequencer final : private Journal::User {
   void read_requests();
   bool execute(std::uint64_t connection, Peer& peer, Bytes message);
   Response submit(Peer& peer, const Request& request, const BatchEntry& entry);
+  std::size_t reserved_prefix_length(std::string_view topic) const;
   Archive::TimeWindow window_since(Instant at) const;
   void send_reply(const Reply& reply);
   void start_append();
@@ -137,6 +145,9 @@ class Sequencer final : private Journal::User {
   std::deque<std::pair<Instant, Reply>> durable_;  // with the end of the wait
   std::map<Position, std::optional<std::uint32_t>> serf_members_missed_;
   Position last_missed_by_serf_;  // or the last event of an earlier leader
+  // For a file journal that is not open: the prefixes to reserve, at most Archive::consumers_max.
+  // Their sequencers may be gone by the opening. A shared journal has them from its leader.
+  std::set<std::string> unreserved_;
   std::size_t pending_bytes_ = 0;
   enum class Append : std::uint8_t { idle, running, durable } append_ = Append::idle;
   Instant append_at_{};  // when the append began, or may be retried

@@ -84,6 +84,94 @@ TEST_F(Elections, NewcomerYieldsToAFailedFileSequencerUntilItHasLeft) {
   EXPECT_TRUE(outcome->ok());
 }
 
+// One sequencer has all topics, and another takes those that begin with "bill".
+struct NestedLists : OrderCluster {
+  NestedLists() { run(5s); }
+  void remove_owner() {
+    crash(owner);
+    report(owner, MemberStatus::left);
+  }
+  std::shared_ptr<TestOutcome> publish(Node& at) {
+    const auto outcome = at.publish({.order = Order::total, .topic = "bills", .timeout = 20s});
+    run(21s);
+    return outcome;
+  }
+  Node &a = add(), &all = add_sequencer(), &owner = add(&separate, {.sequencer_topics = "bill"});
+};
+
+TEST_F(NestedLists, EventWaitsForItsOwnerToRestart) {
+  remove_owner();
+  const auto outcome = a.total("a", "bills");
+  run(500ms);
+  add(&other_separate, {.sequencer_topics = "bill"});
+  run(5s);
+  EXPECT_TRUE(outcome->ok()) << outcome->error;
+  EXPECT_EQ(outcome->group, group_of("bill"));
+}
+
+TEST_F(NestedLists, ShorterPrefixDoesNotTakeTheTopicBeforeTheStandby) {
+  add(&other_separate, {.sequencer_topics = "bill"});
+  run(5s);
+  crash(owner);
+  run(15s);
+  remove_owner();
+  EXPECT_FALSE(publish(a)->ok());
+  const auto outcome = publish(a);
+  EXPECT_TRUE(outcome->ok()) << outcome->error;
+  EXPECT_EQ(outcome->group, group_of("bill"));
+}
+
+TEST_F(NestedLists, JournalRemembersTheOwnerThatAllMembersHaveForgottenUntilItIsReleased) {
+  for (Node& node : nodes) crash(node);
+  run(5s);
+  shared.holder = {};
+  Node &publisher = add(), &restarted = add_sequencer();
+  run(5s);
+  ASSERT_EQ(restarted.state(), SequencerState::serving);
+  const auto refused = publish(publisher);
+  EXPECT_TRUE(refused->error.contains("-delete-consumer prefix:bill'")) << refused->error;
+  EXPECT_EQ(restarted.status().named_consumers.at(0).name, "prefix:bill");
+  publisher.commit("prefix:bill", std::nullopt);
+  run(1s);
+  EXPECT_TRUE(publish(publisher)->ok());
+}
+
+TEST_F(NestedLists, ConsumerCannotHaveTheNameOfAReservation) {
+  EXPECT_FALSE(a.ordering->subscribe(a.now(), {.name = "prefix:t"}));
+  EXPECT_FALSE(a.ordering->commit(a.now(), "prefix:t", Cursor{}, nullptr, 0));
+}
+
+TEST_F(Elections, FileStandbyReservesThePrefixOfASequencerThatLeftBeforeItsTakeover) {
+  Node &a = add(), &old = add(&separate), &owner = add(&shared, {.sequencer_topics = "bill"});
+  run(5s);
+  Node& standby = add(&other_separate);
+  run(5s);
+  for (Node* const gone : {&old, &owner}) {
+    crash(*gone);
+    report(*gone, MemberStatus::left);
+  }
+  run(15s);
+  ASSERT_EQ(standby.state(), SequencerState::serving);
+  const auto refused = a.total("a", "bills");
+  run(1s);
+  EXPECT_TRUE(refused->error.contains("reserved")) << refused->error;
+}
+
+TEST_F(Elections, ReportOfAFailedSequencerReservesNothing) {
+  add();
+  Node& sequencer = add(&separate);
+  run(600ms);
+  const std::vector<Directory::Failed> forged{{.name = "x", .topics = "bill"}};
+  ReplyTo peer{.at = {}, .proven = true};
+  peer.at.port = 1;
+  sequencer.ordering->on_direct_message(
+      time, peer, as_bytes(encode_fitting(FailedResponse{}, forged, direct_message_bytes_max)));
+  run(5s);
+  ASSERT_EQ(sequencer.status().groups.size(), 2U);
+  EXPECT_EQ(sequencer.state(), SequencerState::serving);
+  EXPECT_TRUE(sequencer.status().named_consumers.empty());
+}
+
 TEST_F(Elections, YoungerFileSequencerStepsDownWhenClustersMerge) {
   Node& older = add(&separate);
   run(3s);
