@@ -142,6 +142,21 @@ int watch(RpcClient& client, const std::string& prefix, bool as_json, Console& c
   }
 }
 
+// Sends the request, with a signature if it is a write and `signing` has a key.
+std::expected<KvResponse, Error> call_kv(RpcClient& client, KvRequest request,
+                                         const SignFlags& signing) {
+  if (request.reads() || !signing.signer()) return client.call(request);
+  const auto replaced = client.call(KvRequest{.operation = "version", .key = request.key});
+  if (!replaced) return replaced;
+  const auto kind =
+      request.operation == "set" ? member::CommandKind::kv_set : member::CommandKind::kv_delete;
+  request.value = signing.signer()->sign_kv(
+      {kind, request.key, {}, request.value},
+      {.ttl_us = (static_cast<std::uint64_t>(request.ttl_ns) + 999) / 1000,
+       .replaced_us = replaced->entries.empty() ? 0 : replaced->entries.front().id});
+  return client.call(request);
+}
+
 int run_kv(std::span<const std::string> arguments, Console& console) {
   KvFlags options;
   FlagSet flags = options.flags();
@@ -168,27 +183,23 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
                     .value = given > 1 ? words->at(2) : "",
                     .ttl_ns = options.ttl.count(),
                     .stale = options.stale};
-  if (const bool sets = request.operation == "set"; sets || request.operation == "delete") {
+  const bool writes = request.operation == "set" || request.operation == "delete";
+  if (writes) {
     if (const auto error = options.signing.load()) return console.fail(*error);
-    if (const auto signer = options.signing.signer()) {
-      if (request.ttl_ns < 0) return console.fail("-ttl must not be negative");
-      const auto kind = sets ? member::CommandKind::kv_set : member::CommandKind::kv_delete;
-      request.value = signer->sign_kv({kind, request.key, {}, request.value},
-                                      (static_cast<std::uint64_t>(request.ttl_ns) + 999) / 1000);
-    }
+    if (options.signing.signer() && request.ttl_ns < 0)
+      return console.fail("-ttl must not be negative");
   }
   std::optional<RpcClient> client = connect(options.rpc, console);
   if (!client) return 1;
   if (request.operation == "watch") {
     return watch(*client, request.key, options.format.json(), console);
   }
-  const bool writes = request.operation == "set" || request.operation == "delete";
-  auto answer = client->call(request);
+  auto answer = call_kv(*client, request, options.signing);
   for (int attempt = 1; writes && attempt < kv_write_attempts && !answer &&
                         answer.error().code == ErrorCode::not_ready;
        ++attempt) {
     std::this_thread::sleep_for(kv_write_pause);
-    answer = client->call(request);
+    answer = call_kv(*client, request, options.signing);
   }
   if (!answer)
     return console.fail(fmt::format("Error in {}: {}", operation->name, answer.error().text));

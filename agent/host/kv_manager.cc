@@ -45,7 +45,7 @@ std::expected<KvResponse, Error> KvManager::handle(const KvRequest& request) {
     answer.entries.push_back(entry_of(*entry));
     return answer;
   }
-  if (what != "get" && what != "list" && what != "sum") {
+  if (!request.reads()) {
     return std::unexpected(Error{ErrorCode::invalid, "unknown operation '" + what + "'"});
   }
   if (const auto readable = prepare_read(request.stale); !readable)
@@ -54,6 +54,11 @@ std::expected<KvResponse, Error> KvManager::handle(const KvRequest& request) {
     const auto found = store_.replica().map().find(request.key);
     if (!found || found->deleted) return std::unexpected(kv::key_not_found(request.key));
     answer.entries.push_back(entry_of(*found));
+  } else if (what == "version") {
+    answer.entries.push_back({.key = request.key,
+                              .value = {},
+                              .writer = {},
+                              .id = to_number(store_.replica().map().version(request.key))});
   } else if (what == "list") {
     answer.entries = list(request.key, {}, SIZE_MAX);
   } else {

@@ -188,11 +188,17 @@ struct EventTrace {
 // A request to the KV store.
 struct KvRequest {
   using Response = struct KvResponse;
-  std::string operation;  // "get", "set" or "delete" a key; "list" or "sum" a key prefix
+  // "get", "set" or "delete" a key, or read its "version"; "list" or "sum" a key prefix.
+  std::string operation;
   std::string key;
   std::string value = {};   // for set
   std::int64_t ttl_ns = 0;  // for set; 0: the key does not expire
   bool stale = false;       // for reads: read even if the replica is not ready
+
+  bool reads() const {
+    return operation == "get" || operation == "version" || operation == "list" ||
+           operation == "sum";
+  }
 };
 struct KvEntry {
   std::string key;

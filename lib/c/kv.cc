@@ -47,7 +47,9 @@ int write_store(starling_node* node, kv::LwwMap::Write write) {
       const auto kind =
           write.deletes ? member::CommandKind::kv_delete : member::CommandKind::kv_set;
       const auto ttl_us = static_cast<std::uint64_t>(write.ttl / std::chrono::microseconds(1));
-      write.value = signed_value = signer->sign_kv({kind, write.key, {}, write.value}, ttl_us);
+      write.value = signed_value = signer->sign_kv(
+          {kind, write.key, {}, write.value},
+          {.ttl_us = ttl_us, .replaced_us = to_number(store.replica().map().version(write.key))});
     }
     const auto written = store.write(write);
     return written ? STARLING_OK : fail(written.error());

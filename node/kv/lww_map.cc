@@ -83,9 +83,9 @@ std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock
   std::uint64_t known = is_known ? to_number(old->second.timestamp) : 0;
   const bool is_signed = write.timestamp != Timestamp{};
   if (is_signed && to_number(write.timestamp) <= known && !yields(old->second, write.timestamp)) {
-    return std::unexpected(
-        Error{ErrorCode::denied, "the signed write is not newer than the entry of " +
-                                     quoted(write.key) + "; check the client's clock"});
+    return std::unexpected(Error{
+        ErrorCode::denied, "the signed write is not newer than the entry of " + quoted(write.key) +
+                               "; sign it again, and check the client's clock"});
   }
   if (is_known) known = aged_timestamp(old->second, clock);
   if (write.deletes) known = std::max(known, to_number(tombstone_floor(clock)));

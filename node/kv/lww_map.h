@@ -166,6 +166,8 @@ class LwwMap {
 
   // Also returns tombstones.
   std::optional<MapEntry> find(std::string_view key) const;
+  // Returns the timestamp that a signed write of the key must exceed; zero if it has no entry.
+  Timestamp version(std::string_view key) const { return find(key).value_or(MapEntry{}).timestamp; }
   // Visits, in key order, at most `count` live entries whose keys have this prefix and follow
   // `after`.
   template <class Visit>

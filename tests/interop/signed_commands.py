@@ -8,8 +8,10 @@ import signal
 import socket
 import struct
 import time
+import types
 import urllib.request
 
+from clocks import Clock
 from harness import BINARIES, check, expect, expect_equal, new_key
 from incarnations import alive, engine_info, left, send
 
@@ -63,6 +65,24 @@ def openssl_event(stage, secret, public, name, payload):
     stage.run(["openssl", "pkeyutl", "-sign", "-rawin", "-keyform", "DER", "-inkey", key, "-in", message, "-out", out])
     out.write_bytes(b"\xc1SG1" + base64.b64decode(public)[:4] + validity + out.read_bytes() + payload)
     return out
+
+
+@check(30)
+def signed_write_replaces_the_entry_of_a_fast_client(stage):
+    secret, public = key_pair(stage)
+    policy, key_file = stage.directory / "policy", stage.directory / "ci.key"
+    key_file.write_text(secret + "\n")
+    policy.write_text(f"key ci {public}\nallow ci kv *\n")
+    agent = stage.started("starling", "a", key=new_key(), config={"policy_file": str(policy)})
+    fast, sign = types.SimpleNamespace(directory=stage.directory, environment={}), f"-sign-key={key_file}"
+    Clock(fast, "+25")
+    for key, writes in ("value", [("set", "value", "fast")]), ("gone", [("set", "gone", "fast"), ("delete", "gone")]):
+        for write in writes:
+            done = agent.cli("kv", sign, *write, environment=fast.environment)
+            expect(done.returncode == 0, str(done))
+        entry = json.loads(agent.do("kv", sign, "-format=json", "set", key, "later"))
+        expect(entry["id"] / 1e6 > time.time() + 5, f"the write does not follow a future entry: {entry}")
+        expect_equal(agent.do("kv", "get", key).strip(), "later", "the value")
 
 
 @check(40)

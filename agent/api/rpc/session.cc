@@ -281,9 +281,7 @@ void RpcSession::auth(const AuthRequest& request) {
 }
 
 void RpcSession::kv_request(const KvRequest& request) {
-  const bool reads =
-      request.operation == "get" || request.operation == "list" || request.operation == "sum";
-  if (!reads && !authorize(Privilege::admin, true)) return;
+  if (!request.reads() && !authorize(Privilege::admin, true)) return;
   backend_.kv(request, later([](RpcSession& session, const KvResponse& body, const Error& error) {
                 append_response(session.output_, session.header_.sequence, error.text, {},
                                 error.code);

@@ -1,5 +1,7 @@
 #include "node/member/policy/signed_command.h"
 
+#include "node/member/policy/verifier.h"
+
 namespace starling::member {
 namespace {
 
@@ -99,9 +101,12 @@ ShortText CommandSigner::header(const CommandParts& command) const {
   return header_of(key, domain, command, {now_us, now_us + lifetime_us, id});
 }
 
-std::string CommandSigner::sign_kv(const CommandParts& command, std::uint64_t ttl_us) const {
+std::string CommandSigner::sign_kv(const CommandParts& command, KvTimes times) const {
+  const bool is_ahead =
+      times.replaced_us >= now_us && times.replaced_us - now_us < Verifier::skew_us_max;
+  const std::uint64_t issued_us = is_ahead ? times.replaced_us + 1 : now_us;
   return sign_command(key, domain, {command.kind, command.name, {}, kv_value_hash(command.payload)},
-                      {now_us, ttl_us == 0 ? 0 : now_us + ttl_us, id})
+                      {issued_us, times.ttl_us == 0 ? 0 : now_us + times.ttl_us, id})
       .append(command.payload);
 }
 

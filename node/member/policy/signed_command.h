@@ -79,8 +79,13 @@ struct CommandSigner {
   std::string sign(const CommandParts& command) const;
   // Returns only the header, which has SignedPayload::header_bytes.
   ShortText header(const CommandParts& command) const;
-  // Returns the value of a signed kv_set or kv_delete request. A `ttl_us` of 0 means no expiry.
-  std::string sign_kv(const CommandParts& command, std::uint64_t ttl_us) const;
+  struct KvTimes {
+    std::uint64_t ttl_us = 0;       // 0: the key does not expire
+    std::uint64_t replaced_us = 0;  // the timestamp of the key's entry or tombstone; 0 without one
+  };
+  // Returns the value of a signed kv_set or kv_delete request. Its issue time follows the replaced
+  // entry, unless that is further ahead than a verifier accepts.
+  std::string sign_kv(const CommandParts& command, KvTimes times) const;
 };
 
 }  // namespace starling::member

@@ -87,7 +87,8 @@ class OperatorRun {
       using enum member::CommandKind;
       return site_.signer(node).sign_kv(
           {write.deletes ? kv_delete : kv_set, write.key, {}, write.value},
-          static_cast<std::uint64_t>(write.ttl / 1us));
+          {.ttl_us = static_cast<std::uint64_t>(write.ttl / 1us),
+           .replaced_us = to_number(world_.host(node)->store->replica().map().version(write.key))});
     };
   }
 

@@ -8,10 +8,11 @@ namespace starling::member {
 namespace {
 
 struct SignedEntry : testing::Test {
-  kv::MapEntry make(std::string_view value, std::uint64_t ttl_us = 0) {
+  kv::MapEntry make(std::string_view value, std::uint64_t ttl_us = 0,
+                    std::uint64_t replaced_us = 0) {
     const auto kind = value.empty() ? CommandKind::kv_delete : CommandKind::kv_set;
-    request =
-        CommandSigner{test_signing_key(), "", 1000, 1}.sign_kv({kind, "k", "", value}, ttl_us);
+    request = CommandSigner{test_signing_key(), "", 1000, 1}.sign_kv({kind, "k", "", value},
+                                                                     {ttl_us, replaced_us});
     return signed_entry({.key = "k", .value = request, .deletes = value.empty()}, 1000, writer)
         .value();
   }
@@ -34,6 +35,18 @@ TEST_F(SignedEntry, AChangedEntryIsDenied) {
   EXPECT_FALSE(admits(make(""), [](auto& e) { e.deleted = false; }));
   EXPECT_FALSE(admits(make("v", 500), [](auto& e) { e.deleted = true; }));
   EXPECT_TRUE(admits({.key = "open", .writer = "a"}, [](auto&) {}));
+}
+
+TEST_F(SignedEntry, AWriteFollowsTheEntryOfAFastClockAndKeepsItsTtl) {
+  kv::MapEntry entry = make("v", 500, 20'000'000);
+  EXPECT_FALSE(verify_entry(verifier, 1000, entry));
+  EXPECT_EQ(entry.timestamp, kv::Timestamp{20'000'001});
+  EXPECT_EQ(entry.lifetime, std::chrono::microseconds(500));
+}
+
+TEST_F(SignedEntry, AnAgentCannotObtainASignatureForTheFarFuture) {
+  for (const std::uint64_t replaced_us : {1000 + Verifier::skew_us_max, UINT64_MAX})
+    EXPECT_EQ(make("v", 0, replaced_us).timestamp, kv::Timestamp{1000});
 }
 
 TEST_F(SignedEntry, AForgedLifetimeIsReplaced) {
