@@ -40,7 +40,7 @@ class Poller {
   // Returns the epoll descriptor, which the Poller owns.
   int descriptor() const { return epoll_.descriptor(); }
 
-  // Registers `descriptor` for `events`, a mask of EPOLL* flags. Closing the descriptor removes it.
+  // Registers `descriptor` for `events`, a mask of EPOLL* flags.
   // Returns false and sets errno on failure, for example at the limit on epoll watches.
   bool add(int descriptor, PollTag tag, std::uint32_t events) {
     return control(EPOLL_CTL_ADD, descriptor, tag, events);
@@ -49,6 +49,9 @@ class Poller {
   void change(int descriptor, PollTag tag, std::uint32_t events) {
     control(EPOLL_CTL_MOD, descriptor, tag, events);
   }
+  // Call before closing a descriptor, which stays registered while a forked child has a copy.
+  // Errors are ignored.
+  void remove(int descriptor) { control(EPOLL_CTL_DEL, descriptor, {}, 0); }
 
  private:
   bool control(int operation, int descriptor, PollTag tag, std::uint32_t events) {

@@ -81,6 +81,7 @@ void SocketStreams::carry_out_tasks() {
         keep_alive(sockets_[row]);
         break;
       case StreamRows::Task::Kind::close_socket:
+        poller_->remove(sockets_[row].descriptor());
         sockets_[row].close();
         rows_.free(row);
         break;

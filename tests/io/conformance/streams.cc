@@ -1,6 +1,10 @@
 #include "tests/io/conformance/streams.h"
 
+#include <sys/wait.h>
+#include <unistd.h>
+
 #include <cerrno>
+#include <csignal>
 
 namespace starling::io {
 
@@ -29,6 +33,23 @@ TEST_P(StreamConformance, CarriesBytesBothWays) {
   EXPECT_EQ(a.seen.bytes_of(dialled), response);
   ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::written) == 1; }));
   expect_no_events();
+}
+
+TEST_P(StreamConformance, ClosedStreamEndsNoWaitWhileAChildHasItsSocket) {
+  OPEN_PAIR();
+  const pid_t child = fork();
+  if (child == 0) _exit(static_cast<int>(sleep(60)));
+  ASSERT_GT(child, 0);
+  a.close(dialled);
+  b.write(accepted, "unread");
+  for (int i = 0; i < 20; ++i) poll_once();
+  // A busy machine can only lower this number. A transport may also cap its waits at 1 ms.
+  int waits = 0;
+  const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(50);
+  for (; std::chrono::steady_clock::now() < end; ++waits) a.poll_once();
+  kill(child, SIGKILL);
+  waitpid(child, nullptr, 0);
+  EXPECT_LE(waits, 100);
 }
 
 TEST_P(StreamConformance, CarriesBytesOverIpv6) {
