@@ -28,7 +28,7 @@ capi_sources = files(
 separable = get_option('unity') != 'on' ? [] : meson.get_compiler('cpp').get_supported_arguments(
   '-fno-devirtualize-speculatively', '-fno-tree-slp-vectorize')
 capi_lib = static_library('starling_capi', capi_sources, include_directories: [root, public_include],
-  dependencies: xxhash, cpp_args: [engine_arguments, version_argument, separable], gnu_symbol_visibility: 'hidden')
+  dependencies: [openssl, xxhash], cpp_args: [engine_arguments, version_argument, separable], gnu_symbol_visibility: 'hidden')
 
 # The programs link the same objects. No part may depend on `wire`, which would add the programs' backends.
 library_parts = [capi_lib, io_base_lib, fleet_lib, node_lib, core_lib, wire_lib]

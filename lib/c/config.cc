@@ -1,5 +1,7 @@
 #include "lib/c/config.h"
 
+#include <openssl/crypto.h>
+
 #include <cstring>
 
 #include "io/environment.h"
@@ -152,6 +154,8 @@ int starling_config::reject(Failure failure) {
 }
 
 starling_config* starling_config_new(void) {
+  // OpenSSL would otherwise free its state at exit(), while a managed node's threads still use it.
+  OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
   return new (std::nothrow) starling_config;
 }
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <poll.h>
+#include <climits>
 #include <condition_variable>
 #include <cstring>
 #include <mutex>
@@ -617,9 +618,8 @@ int starling_stop(starling_node* node, int leave_timeout_ms) {
   if (const int code = check_managed(node)) return code;
   const std::unique_ptr<ManagedNode> managed(static_cast<ManagedNode*>(node));
   return guarded([&] {
-    const int left = leave_timeout_ms > 0
-                         ? managed->leave_within(std::chrono::milliseconds(leave_timeout_ms))
-                         : STARLING_OK;
+    const std::chrono::milliseconds timeout(leave_timeout_ms < 0 ? INT_MAX : leave_timeout_ms);
+    const int left = leave_timeout_ms != 0 ? managed->leave_within(timeout) : STARLING_OK;
     const int saved = managed->save_and_end();
     return saved != STARLING_OK ? saved : left;
   });

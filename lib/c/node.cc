@@ -1,5 +1,6 @@
 #include "lib/c/node.h"
 
+#include <pthread.h>
 #include <unistd.h>
 
 #include "core/serf/event_limits.h"
@@ -225,12 +226,16 @@ std::uint64_t Node::random() {
 std::int64_t Node::call(Body<> body) {
   if (forked()) return fail(STARLING_EFORK);
   if (!lock()) return fail(STARLING_ECONCURRENT);
+  // Waking a thread is a cancellation point, and a canceled caller would keep the lock.
+  int cancel_state = 0;
+  pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
   const std::int64_t result = guarded([&] {
     const std::int64_t returned = body();
     member_->commands().flush();
     return returned;
   });
   unlock();
+  pthread_setcancelstate(cancel_state, nullptr);
   return result;
 }
 

@@ -298,6 +298,9 @@ int starling_on_stream(starling_node* node, uint64_t now_ns, const starling_stre
   if (change == STARLING_STREAM_ACCEPTED && !is_accepted(StreamId{event->stream})) {
     return fail(STARLING_EINVAL, "an accepted stream needs an id of at least 2^31");
   }
+  if (change == STARLING_STREAM_CONNECTED && is_accepted(StreamId{event->stream})) {
+    return fail(STARLING_EINVAL, "STARLING_STREAM_CONNECTED applies only to an outgoing stream");
+  }
   return on_shard(node, 0, [&](PolledNode& polled) {
     if (!polled.settings().engine.swim.streams) return fail(STARLING_EINVAL, "streams are off");
     return polled.on_stream(now_ns, {.kind = static_cast<StreamEvent::Kind>(change),

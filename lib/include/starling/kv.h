@@ -18,11 +18,11 @@ STARLING_API int starling_config_enable_kv(starling_config* config);
 
 /* Sets `key`, which expires after `ttl_ms` unless that is 0. Returns STARLING_OK; STARLING_EINVAL
    if the key or the value is too long; STARLING_EBUSY while too many writes await their broadcast;
-   STARLING_EFAILED if the store is full. */
+   STARLING_EFAILED if the store is full; STARLING_ENOTREADY until the replica has loaded. */
 STARLING_API int starling_kv_set(starling_node* node, const char* key, const void* value,
                                  size_t bytes, uint64_t ttl_ms);
 
-/* Deletes `key`. Returns the codes of starling_kv_set(), and STARLING_ENOTREADY. */
+/* Deletes `key`. Returns the codes of starling_kv_set(). */
 STARLING_API int starling_kv_delete(starling_node* node, const char* key);
 
 /* Copies the value of `key` to `buffer`. Like snprintf(), appends a NUL, truncates to `buffer_size`

@@ -45,10 +45,14 @@ STARLING_API int starling_next_reply(starling_node* node, starling_event* event)
 STARLING_API void starling_interrupt(starling_node* node);
 
 /* Leaves the cluster and frees `node`, which may be NULL. Blocks for at most `leave_timeout_ms`
-   while sent events and the leave spread. With 0, the node stops at once, and peers report it as
-   failed. With "data_dir", it also saves the unread user events, and waits up to 5 s for the disk.
-   The bridge of a cell spends up to half of the timeout on the open queries of other cells.
-   No other thread may be using the node.
+   while sent events and the leave spread, or without limit if that is negative. With 0, the node
+   stops at once, and peers report it as failed. With "data_dir", it also saves the unread user
+   events, and waits up to 5 s for the disk. The bridge of a cell spends up to half of the timeout
+   on the open queries of other cells. No other thread may be using the node.
+
+   An exit handler may call this function. If the application has used OpenSSL before its first
+   starling_config_new(), it must instead stop the node before exit(), or have passed
+   OPENSSL_INIT_NO_ATEXIT to OPENSSL_init_crypto().
 
    Returns STARLING_OK, STARLING_ETIMEOUT if peers may lack the leave, events or KV writes, or
    STARLING_ESYSTEM if the state was not saved; the node is freed in all cases. Returns

@@ -5,7 +5,7 @@
  *
  * One thread may fill both roles:
  * - Shard thread: each shard is polled by one thread. The thread of shard 0 also handles streams.
- *   These calls never allocate.
+ *   These calls never allocate. They need 128 KiB of stack.
  * - Control thread: one thread at a time reads events and makes requests. These calls use the heap.
  *
  * The functions of this header return STARLING_EUNSUPPORTED for a managed node. */
@@ -112,7 +112,11 @@ STARLING_API int starling_poll_budget(starling_node* node, uint32_t shard, uint6
 
 /* Returns the latest time for the next poll of shard 0. Requests and starling_next_event() can make
    it earlier than the last poll's `deadline_ns`, so call this function just before waiting. Any
-   thread. Returns 0 unless `node` is a polled node. */
+   thread. Returns 0 unless `node` is a polled node.
+
+   It also covers the next read of events, and stays due until that read. With a separate control
+   thread, the thread of shard 0 therefore waits for its poll's `deadline_ns` instead. The control
+   thread wakes it after its requests and reads, and reads events every few milliseconds. */
 STARLING_API uint64_t starling_deadline(const starling_node* node);
 
 /* ---- Streams ------------------------------------------------------------------------------ */
@@ -168,8 +172,9 @@ typedef struct {
    input, but sends no further part of a response; see starling_stream_owes_response().
 
    Returns STARLING_OK; STARLING_EINVAL if the node has "disable_streams", `event` is NULL,
-   `event->change` is unknown, or an accepted stream has an id below 2^31; STARLING_EBUSY if the
-   event was not processed (drain starling_next_stream_op(), poll, and report the event again). */
+   `event->change` is unknown, or an accepted stream has an id below 2^31 or is reported as
+   connected; STARLING_EBUSY if the event was not processed (drain starling_next_stream_op(), poll,
+   and report the event again). */
 STARLING_API int starling_on_stream(starling_node* node, uint64_t now_ns,
                                     const starling_stream_event* event);
 

@@ -57,6 +57,38 @@ TEST(ManagedNode, JoinsByNameListsMembersAndLeaves) {
   EXPECT_EQ(a.next(STARLING_MEMBER_LEAVE).name, "b");
 }
 
+TEST(ManagedNode, StopWithoutALimitLeaves) {
+  Managed a("a", {}), b("b", {{"start_join", a.address()}});
+  EXPECT_EQ(starling_stop(std::exchange(b.node, nullptr), -1), STARLING_OK);
+  EXPECT_EQ(a.next(STARLING_MEMBER_LEAVE).name, "b");
+}
+
+TEST(ManagedNode, CanceledThreadCompletesItsRequest) {
+  const Managed a("a", {});
+  std::jthread([&] {
+    pthread_cancel(pthread_self());
+    starling_broadcast(a.node, "last", nullptr, 0, nullptr);
+    pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, nullptr);
+  }).join();
+  EXPECT_EQ(a.next(STARLING_USER_EVENT).name, "last");
+}
+
+TEST(ManagedNodeDeathTest, ExitHandlerCanSign) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");  // a new process, which has not used OpenSSL
+  static Managed* signer = nullptr;
+  const auto run = [] {
+    std::atexit([] {
+      signer->broadcast(1);
+      delete signer;
+      _exit(0);
+    });
+    signer = new Managed(
+        "a", {{"sign_key", "YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWE="}, {"sign_domain", "d"}});
+    std::exit(1);
+  };
+  EXPECT_EXIT(run(), testing::ExitedWithCode(0), "");
+}
+
 TEST(ManagedNode, StartReportsAUsedPortAndAFailedJoin) {
   const Managed a("a", {});
   EXPECT_EQ(Managed("b", {{"bind", a.address()}}).result, STARLING_ESYSTEM);

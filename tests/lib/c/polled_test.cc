@@ -294,6 +294,15 @@ TEST_F(Cluster, StreamEventWithUnknownChangeIsRejected) {
   }
 }
 
+TEST_F(Cluster, AcceptedStreamCannotBeReportedAsConnected) {
+  start("a", 1, with_streams);
+  starling_stream_event event{};
+  event.stream = 1u << 31;
+  ASSERT_EQ(starling_on_stream(programs_[1].node, now_, &event), STARLING_OK);
+  event.change = STARLING_STREAM_CONNECTED;
+  EXPECT_EQ(starling_on_stream(programs_[1].node, now_, &event), STARLING_EINVAL);
+}
+
 TEST_F(Cluster, DisableStreamsPreventsConnections) {
   start("a", 1);
   join(start("b", 2), 1);
