@@ -10,14 +10,14 @@ import os
 import select
 import threading
 import weakref
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence, Set
 
 from . import _decode as decode
 from . import _native as native
 from .errors import ClosedError, ForkError, InvalidError
 from .events import Event, Ready
 
-Option = str | int | bool | Sequence[str] | Mapping[str, str] | None
+Option = str | os.PathLike | int | bool | Sequence[str] | Mapping[str, str] | None
 # The replies that a caller reads before it lets other threads or tasks run.
 _BATCH = 256
 
@@ -26,13 +26,15 @@ def _values(option: Option) -> list[str]:
     """Returns the value for each call of starling_config_set()."""
     if option is None:
         return []
-    if isinstance(option, str):
-        return [option]
+    if isinstance(option, (str, os.PathLike)):
+        return [os.fspath(option)]
+    if isinstance(option, bool):
+        return [str(option).lower()]
     if isinstance(option, Mapping):
         if any("=" in key for key in option):
             raise InvalidError("tag key contains '='")
         return [f"{key}={value}" for key, value in option.items()]
-    return list(option) if isinstance(option, Sequence) else [str(option).lower()]
+    return list(option) if isinstance(option, (Sequence, Set)) else [str(option)]
 
 
 def _start(

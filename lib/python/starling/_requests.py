@@ -277,8 +277,9 @@ class Requests(Reads):
         return (await self._request("save_state")).payload
 
     async def kv_set(self, key: str, value: bytes | str, *, ttl: float | None = None) -> None:
-        """Sets `key`, which expires after `ttl` if that is given. Raises FailedError if the store is full."""
-        await self._call("kv_set", key, *sized(value), milliseconds(ttl, bits=63))
+        """Sets `key`, which expires after `ttl` if that is given. Raises NotReadyError, or FailedError if full."""
+        ttl_ms = 0 if ttl is None else max(1, milliseconds(ttl, bits=63))
+        await self._call("kv_set", key, *sized(value), ttl_ms)
 
     async def kv_delete(self, key: str) -> None:
         """Deletes `key`. Raises NotReadyError."""

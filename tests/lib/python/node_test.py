@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import gc
 import os
+import pathlib
 import shutil
 import signal
 import subprocess
@@ -158,6 +159,13 @@ class NodeTest(unittest.TestCase):
         self.assertEqual(next_of(one, starling.KvDeleted).key, "b")
         one.kv_set("brief", "1", ttl=1)
         self.assertEqual(next_of(one, starling.KvDeleted).key, "brief")
+        one.kv_set("expired", "1", ttl=0)
+        self.assertEqual(next_of(one, starling.KvDeleted).key, "expired")
+
+    def test_path_keeps_its_case(self):
+        with tempfile.TemporaryDirectory() as directory:
+            self.node(data_dir=pathlib.Path(directory, "MyApp")).close(0)
+            self.assertEqual(os.listdir(directory), ["MyApp"])
 
     def test_saved_state_restores_keys_and_peers(self):
         one, two = self.pair(encrypt_key=KEYS[0])
