@@ -236,7 +236,7 @@ struct CapacityOptions {
   std::uint32_t heartbeat_targets_max = 4'096;
   static constexpr std::uint32_t heartbeat_targets_upper = 1u << 20;
   std::uint32_t open_queries_max = 256;          // queries started here that have not expired
-  std::uint32_t answerable_queries_max = 1'024;  // received queries; the oldest is evicted first
+  std::uint32_t answerable_queries_max = 1'024;  // received queries that have not expired
   std::size_t name_bytes_max = 255;              // length of a member name, at most 1024
   std::size_t member_slab_bytes = 0;          // names and metadata; 0 derives it, see slab_bytes()
   std::size_t event_slab_bytes = 4u << 20;    // storage for recent user events

@@ -20,13 +20,29 @@ AnswerableQueries::AnswerableQueries(Arena& arena, AnswerableQueryLimits limits)
   names_ = arena.make<char>(std::size_t{limits.queries_max} * limits.name_bytes_max);
 }
 
-const AnswerableQuery& AnswerableQueries::add(AnswerableQuery query, std::string_view source) {
-  query.number = ++last_;
+const AnswerableQuery& AnswerableQueries::add(Instant now, AnswerableQuery query,
+                                              std::string_view source) {
+  const auto rank = [this](std::uint64_t number) {
+    const AnswerableQuery& held = queries_[index_for(number)];
+    return std::pair(!held.answered, held.number);
+  };
+  query.number = last_ + 1;
+  for (std::uint64_t number = last_ + 1; number <= last_ + queries_.size(); ++number) {
+    const AnswerableQuery& held = queries_[index_for(number)];
+    const bool is_free = held.number == 0 || held.deadline < now;
+    if (is_free || rank(number) < rank(query.number)) query.number = number;
+    if (is_free) break;
+  }
+  last_ = query.number;
   query.answered = false;
   const std::string_view kept = source.substr(0, name_bytes_max_);
   query.source_bytes = static_cast<std::uint16_t>(kept.size());
   const std::size_t at = index_for(query.number);
   kept.copy(names_.data() + at * name_bytes_max_, kept.size());
+  if (const AnswerableQuery& held = queries_[at]; held.number != 0 && held.deadline >= now) {
+    evicted_number_ = std::max(evicted_number_, held.number);
+    evicted_deadline_ = std::max(evicted_deadline_, held.deadline);
+  }
   queries_[at] = query;
   return queries_[at];
 }

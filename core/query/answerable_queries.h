@@ -1,11 +1,12 @@
-// AnswerableQueries: a ring of the received queries that this node can still respond to.
+// AnswerableQueries: the received queries that this node can still respond to.
 //
 // protocol/serf section 10 allows one response per query, before its deadline. The originator
 // chooses the deadline, so keeping each entry until its deadline would let a peer fill the table.
-// Instead, a new query always overwrites the oldest entry. Owned by one shard and called on its
-// thread.
+// Instead, a new query always finds a place: that of an expired query, or else of the oldest
+// answered one, or else of the oldest. Owned by one shard and called on its thread.
 //
-// Bounds: `queries_max` entries, each with a name of up to `name_bytes_max`, from the arena.
+// Bounds: `queries_max` entries, each with a name of up to `name_bytes_max`, from the arena. add()
+// reads all of them if none has expired.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +26,7 @@ struct AnswerableQueryLimits {
 };
 
 struct AnswerableQuery {
-  std::uint64_t number = 0;  // identifies the query to the application; starts at 1
+  std::uint64_t number = 0;  // identifies the query to the application; rises from 1, in steps
   LamportTime time{};
   std::uint32_t id = 0;
   Endpoint origin;  // destination of acks and responses
@@ -45,9 +46,13 @@ class AnswerableQueries {
 
   // Stores a query and assigns its number. `source` is the originator's name. It is truncated to
   // name_bytes_max, which is harmless because it only labels relayed responses.
-  const AnswerableQuery& add(AnswerableQuery query, std::string_view source);
+  const AnswerableQuery& add(Instant now, AnswerableQuery query, std::string_view source);
   // Returns nullptr if the number is unknown or a newer query has overwritten the entry.
   AnswerableQuery* find(std::uint64_t number);
+  // Returns false if the query, which find() lacks, has certainly expired.
+  bool may_be_evicted(Instant now, std::uint64_t number) const {
+    return number <= evicted_number_ && now <= evicted_deadline_;
+  }
   std::string_view source(const AnswerableQuery& query) const;
 
  private:
@@ -57,6 +62,9 @@ class AnswerableQueries {
   std::span<char> names_;
   std::uint32_t name_bytes_max_;
   std::uint64_t last_ = 0;
+  // The highest values among the entries that were overwritten before their deadline.
+  std::uint64_t evicted_number_ = 0;
+  Instant evicted_deadline_ = Instant::min();
 };
 
 }  // namespace starling

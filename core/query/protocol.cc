@@ -341,7 +341,8 @@ bool apply_query(QueryState& queries, Instant now, const Query& query, bool is_n
   // The application evaluates tag filters, so it needs the query even if only another hosted member
   // may match.
   if (to.first || to.by_tags) {
-    const AnswerableQuery& stored = queries.answerable.add({.time = query.time,
+    const AnswerableQuery& stored = queries.answerable.add(now,
+                                                           {.time = query.time,
                                                             .id = query.id,
                                                             .origin = originator.endpoint,
                                                             .origin_member = originator.member,
@@ -366,6 +367,11 @@ void respond_to_query(QueryState& queries, Instant now, std::uint64_t request_id
   };
   AnswerableQuery* const query = queries.answerable.find(command.query);
   Hosted* const self = command.name.empty() ? first_member(shard) : shard.hosted.find(command.name);
+  if (query == nullptr && queries.answerable.may_be_evicted(now, command.query)) {
+    ++shard.counters.query_responses_refused;
+    return refuse(CommandResult::too_late,
+                  "later queries have displaced this one; send fewer, or shorten their timeout");
+  }
   if (query == nullptr) return refuse(CommandResult::too_late);
   if (self == nullptr) return refuse(CommandResult::not_hosted);
   // The engine does not record which other hosted members matched the filters.
