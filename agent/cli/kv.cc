@@ -8,6 +8,7 @@
 #include "agent/cli/command.h"
 #include "agent/cli/interrupt.h"
 #include "agent/cli/sign_flags.h"
+#include "node/kv/lww_map.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::agent::cli {
@@ -195,10 +196,12 @@ int run_kv(std::span<const std::string> arguments, Console& console) {
     return watch(*client, request.key, options.format.json(), console);
   }
   auto answer = call_kv(*client, request, options.signing);
-  for (int attempt = 1; writes && attempt < kv_write_attempts && !answer &&
-                        answer.error().code == ErrorCode::not_ready;
-       ++attempt) {
-    std::this_thread::sleep_for(kv_write_pause);
+  for (int attempt = 1; writes && attempt < kv_write_attempts && !answer; ++attempt) {
+    if (answer.error().code == ErrorCode::not_ready) {
+      std::this_thread::sleep_for(kv_write_pause);
+    } else if (!answer.error().text.starts_with(kv::outdated_write_text)) {
+      break;
+    }
     answer = call_kv(*client, request, options.signing);
   }
   if (!answer)

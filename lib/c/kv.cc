@@ -44,6 +44,7 @@ int write_store(starling_node* node, kv::LwwMap::Write write) {
     if (const int code = node->admit()) return code;
     std::string signed_value;
     if (const auto signer = node->signer()) {
+      (void)store.prepare_read();  // for the version; write() reports the same error
       const auto kind =
           write.deletes ? member::CommandKind::kv_delete : member::CommandKind::kv_set;
       const auto ttl_us = static_cast<std::uint64_t>(write.ttl / std::chrono::microseconds(1));

@@ -621,7 +621,8 @@ void KvReplica::apply(const ReplyTo& from, const PullStep& step, Time time) {
             respond(from, {PullStep{step.id, SumsResponse{set.sums(body)}}}, time.now);
           } else {
             MapSet::PageBuffer buffer;
-            respond(from, {PullStep{step.id, set.page(body, buffer)}}, time.now);
+            respond(from, {PullStep{step.id, set.page(body, buffer, options_.may_serve)}},
+                    time.now);
           }
         }
       },

@@ -83,6 +83,8 @@ class KvReplica {
     // If set, decides on each new entry from a peer or the file, and may adjust it. The
     // constructor also calls it.
     std::function<bool(MapEntry&, bool from_file)> admit = {};
+    // If set, peers can pull only the entries that it accepts. Must be cheap.
+    std::function<bool(const MapEntry&)> may_serve = {};
   };
   struct Time {
     Instant now;

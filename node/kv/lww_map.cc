@@ -83,11 +83,13 @@ std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock
   std::uint64_t known = is_known ? to_number(old->second.timestamp) : 0;
   const bool is_signed = write.timestamp != Timestamp{};
   if (is_signed && to_number(write.timestamp) <= known && !yields(old->second, write.timestamp)) {
-    return std::unexpected(Error{
-        ErrorCode::denied, "the signed write is not newer than the entry of " + quoted(write.key) +
-                               "; sign it again, and check the client's clock"});
+    return std::unexpected(
+        Error{ErrorCode::denied, std::string(outdated_write_text) + " of " + quoted(write.key) +
+                                     "; sign it again, and check the client's clock"});
   }
-  if (is_known) known = aged_timestamp(old->second, clock);
+  // A larger lead means that a clock is wrong, or was set back.
+  if (is_known && aged_timestamp(old->second) < to_number(clock) + tolerance_us)
+    known = aged_timestamp(old->second);
   if (write.deletes) known = std::max(known, to_number(tombstone_floor(clock)));
   const MapEntry entry{
       .key = write.key,
@@ -110,11 +112,13 @@ std::expected<MapEntry, Error> LwwMap::write(const Write& write, Timestamp clock
 
 // Writes that replace an entry from a fast clock must still be in the order of their times. That
 // timestamp therefore advances from its arrival on, but so slowly that the clock soon overtakes it.
-std::uint64_t LwwMap::aged_timestamp(const Stored& entry, Timestamp clock) const {
-  const std::uint64_t timestamp = to_number(entry.timestamp),
-                      aged = timestamp + stored_for_us(entry) / 64;
-  // A larger lead means that a clock is wrong, or was set back.
-  return aged < to_number(clock) + tolerance_us ? aged : timestamp;
+std::uint64_t LwwMap::aged_timestamp(const Stored& entry) const {
+  return to_number(entry.timestamp) + stored_for_us(entry) / 64;
+}
+
+Timestamp LwwMap::version(std::string_view key) const {
+  const auto found = entries_.find(key);
+  return Timestamp{found == entries_.end() ? 0 : aged_timestamp(found->second)};
 }
 
 std::uint64_t LwwMap::stored_for_us(const Stored& entry) const {

@@ -54,6 +54,9 @@ inline constexpr std::uint64_t timestamp_skew_us_max = 30'000'000;
 inline constexpr Duration lifetime_max = std::chrono::hours(87'600);
 
 Error key_not_found(std::string_view key);
+// The start of the error for a signed write that another has overtaken.
+inline constexpr std::string_view outdated_write_text =
+    "the signed write is not newer than the entry";
 
 struct MapEntry {
   std::string_view key;
@@ -166,8 +169,9 @@ class LwwMap {
 
   // Also returns tombstones.
   std::optional<MapEntry> find(std::string_view key) const;
-  // Returns the timestamp that a signed write of the key must exceed; zero if it has no entry.
-  Timestamp version(std::string_view key) const { return find(key).value_or(MapEntry{}).timestamp; }
+  // Returns the timestamp that a signed write of the key should exceed; zero if it has no entry. It
+  // rises slowly, so that the writes that replace one entry from a fast clock keep their order.
+  Timestamp version(std::string_view key) const;
   // Visits, in key order, at most `count` live entries whose keys have this prefix and follow
   // `after`.
   template <class Visit>
@@ -241,7 +245,7 @@ class LwwMap {
   std::string space_error(Entries::const_iterator old, const MapEntry& entry,
                           std::size_t factor) const;
   std::uint64_t stored_for_us(const Stored& entry) const;
-  std::uint64_t aged_timestamp(const Stored& entry, Timestamp clock) const;
+  std::uint64_t aged_timestamp(const Stored& entry) const;
   bool yields(const Stored& entry, Timestamp version) const;
   Timestamp tombstone_floor(Timestamp clock) const;
   std::uint64_t corrected_timestamp(const Stored& entry, const Correction& correction) const;

@@ -33,11 +33,12 @@ std::size_t MapSet::list(KeyRange range, std::span<Known> out) const {
   return count;
 }
 
-PageResponse MapSet::page(const PageRequest& request, PageBuffer& buffer) const {
+PageResponse MapSet::page(const PageRequest& request, PageBuffer& buffer,
+                          const std::function<bool(const MapEntry&)>& may_serve) const {
   PageResponse page{.next = request.range.last + 1};
   Writer out(buffer);
   map_.scan(request.range, [&](std::uint64_t key, std::uint64_t term, const MapEntry& entry) {
-    if (request.knows(key, fingerprint_of(term))) return true;
+    if (request.knows(key, fingerprint_of(term)) || (may_serve && !may_serve(entry))) return true;
     put_map_entry(entry, out);
     const bool fits = out.ok() && (page.entries.empty() || out.size() <= map_page_bytes);
     fits ? void(page.entries = out.written()) : void(page.next = key);

@@ -20,7 +20,9 @@ class MapSet final : public PulledSet {
   RangeSums sums(const SumsRequest& request) const override;
   std::size_t list(KeyRange range, std::span<Known> out) const override;
   bool merge(Bytes entries) override { return merge_(entries); }
-  PageResponse page(const PageRequest& request, PageBuffer& buffer) const;
+  // Omits the entries that `may_serve` rejects, if that is set.
+  PageResponse page(const PageRequest& request, PageBuffer& buffer,
+                    const std::function<bool(const MapEntry&)>& may_serve = {}) const;
 
  private:
   const LwwMap& map_;

@@ -1,5 +1,6 @@
 """Checks docs/guides/signed-commands.md against a key holder that has no policy."""
 import base64
+import concurrent.futures
 import hashlib
 import json
 import re
@@ -83,6 +84,17 @@ def signed_write_replaces_the_entry_of_a_fast_client(stage):
         entry = json.loads(agent.do("kv", sign, "-format=json", "set", key, "later"))
         expect(entry["id"] / 1e6 > time.time() + 5, f"the write does not follow a future entry: {entry}")
         expect_equal(agent.do("kv", "get", key).strip(), "later", "the value")
+
+
+@check(30)
+def concurrent_signed_writes_of_one_key_succeed(stage):
+    secret, public = key_pair(stage)
+    policy, key_file = stage.directory / "policy", stage.directory / "ci.key"
+    key_file.write_text(secret + "\n")
+    policy.write_text(f"key ci {public}\nallow ci kv *\n")
+    agent = stage.started("starling", "a", key=new_key(), config={"policy_file": str(policy)})
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda number: agent.do("kv", f"-sign-key={key_file}", "set", "k", str(number)), range(80)))
 
 
 @check(40)

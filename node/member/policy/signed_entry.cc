@@ -75,6 +75,10 @@ std::optional<Denial> verify_entry(const Verifier& verifier, std::uint64_t now_u
   return std::nullopt;
 }
 
+bool is_still_allowed(const Verifier& verifier, const kv::MapEntry& entry) {
+  return verifier.still_allows({CommandKind::kv_set, entry.key, {}, proof_of_writer(entry.writer)});
+}
+
 std::string writer_text(std::string_view writer) {
   const std::string proof = proof_of_writer(writer);
   const auto header = decode_signed_payload(proof);

@@ -18,6 +18,9 @@ std::optional<kv::MapEntry> signed_entry(const kv::LwwMap::Write& request, std::
 std::optional<Denial> verify_entry(const Verifier& verifier, std::uint64_t now_us,
                                    kv::MapEntry& entry);
 
+// Returns whether the policy, which may have changed since, still allows a verified entry.
+bool is_still_allowed(const Verifier& verifier, const kv::MapEntry& entry);
+
 // Returns the writer to report to clients: for a proof, "signed:" and the first four bytes of the
 // public key in base64.
 std::string writer_text(std::string_view writer);

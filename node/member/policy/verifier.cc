@@ -49,6 +49,16 @@ Verifier::Result Verifier::authorize(const CommandParts& command) const {
   return std::unexpected(denial);
 }
 
+bool Verifier::still_allows(const CommandParts& command) const {
+  const Right right = required_right(command.kind);
+  const std::optional<SignedPayload> header = decode_signed_payload(command.payload);
+  if (!header) return policy_.without_signature.allow(right, command.name);
+  return std::ranges::any_of(policy_.signers, [&](const Policy::Signer& signer) {
+    return as_text(signer.key.public_key()).starts_with(header->key_id) &&
+           signer.grants.allow(right, command.name);
+  });
+}
+
 std::optional<Denial> Verifier::check_times(std::uint64_t now_us, const CommandValidity& validity,
                                             std::uint64_t skew_us) {
   if (validity.expires_us <= validity.issued_us ||

@@ -89,7 +89,9 @@ class Verifier {
                                            std::uint64_t skew_us);
   // Checks only the signature and the rights, so the result depends only on the policy.
   Result authorize(const CommandParts& command) const;
-  // Also checks the times and the id, but does not record the id.
+  // Checks only the rights, for a command whose signature has been verified before.
+  bool still_allows(const CommandParts& command) const;
+  // Like authorize(), and checks the times and the id, but does not record the id.
   Result check(std::uint64_t now_us, const CommandParts& command);
   // Also records the id, so that the command is admitted at most once.
   Result admit(std::uint64_t now_us, const CommandParts& command);

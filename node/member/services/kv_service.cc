@@ -23,6 +23,10 @@ kv::KvReplica::Options with_kv_policy(kv::KvReplica::Options options, Context& c
     if (denial) context.gate.deny({CommandKind::kv_set, entry.key}, *denial);
     return !denial;
   };
+  // A peer with the same policy would deny the others, and so never take custody of the store.
+  options.may_serve = [&context](const kv::MapEntry& entry) {
+    return is_still_allowed(context.gate.verifier(), entry);
+  };
   return options;
 }
 

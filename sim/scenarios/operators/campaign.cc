@@ -85,6 +85,7 @@ class OperatorRun {
     if (!site_.has(Feature::policy)) return;
     kv_->sign = [this](NodeId node, const kv::LwwMap::Write& write) {
       using enum member::CommandKind;
+      (void)world_.host(node)->store->prepare_read();
       return site_.signer(node).sign_kv(
           {write.deletes ? kv_delete : kv_set, write.key, {}, write.value},
           {.ttl_us = static_cast<std::uint64_t>(write.ttl / 1us),

@@ -209,6 +209,17 @@ TEST(LwwMap, ShortLivedKeysDoNotBlockNewKeys) {
   EXPECT_EQ(all_of(peer), all_of(map)) << "the same tombstones remain in any order of arrival";
 }
 
+TEST(LwwMap, VersionOfAnEntryFromAFastClockRisesWithTime) {
+  LwwMap early({}), late({});
+  const MapEntry fast{.key = "k", .writer = "z", .timestamp = later(20'000'000)};
+  early.merge(fast);
+  late.merge(fast);
+  advance_to(late, std::chrono::seconds(2));
+  EXPECT_EQ(early.version("k"), fast.timestamp);
+  EXPECT_GT(late.version("k"), fast.timestamp);
+  EXPECT_EQ(late.version("absent"), Timestamp{});
+}
+
 TEST(LwwMap, DeletesKeyFromClockYearsAhead) {
   LwwMap map({});
   const MapEntry future{.key = "k", .writer = "z", .timestamp = later(300'000'000'000'000)};
