@@ -34,6 +34,12 @@ class Client {
     Bytes borrowed = {};
 
     std::size_t bytes() const { return body.size() + borrowed.size(); }
+    // Call once it is certain that no attempt has had an effect.
+    void forget_attempts() {
+      sent_after.reset();
+      stream_end = UINT64_MAX;
+      transferred_in = 0;
+    }
   };
   // Receives a call that has ended, and its response, or nullptr after the deadline. May add calls.
   using OnEnd = std::function<void(GroupId group, std::uint64_t number, Call& call,

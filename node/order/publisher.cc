@@ -128,7 +128,7 @@ std::expected<void, std::string> Publisher::publish(Publication event,
                .outcome = {.order = event.order, .timestamp = timestamp}});
     return {};
   }
-  const std::optional<GroupId> owner = owner_of(event.topic);
+  const std::optional<GroupId> owner = state_.directory.owner(event.topic, state_.now.at);
   const Duration timeout =
       event.timeout > Duration::zero() ? std::min(event.timeout, timeout_max) : default_timeout;
   Client::Call call{.body = std::pmr::string(&state_.memory),
@@ -162,6 +162,22 @@ std::expected<void, std::string> Publisher::publish(Publication event,
   return {};
 }
 
+// Returns the groups that may store this name. Sequencers that have left may only be restarting.
+std::vector<GroupId> Publisher::groups_with(std::string_view name) const {
+  std::map<GroupId, TopicList> known = state_.directory.groups(state_.now.at);
+  for (const auto& [id, group] : state_.groups) {
+    if (!group.retired) known.emplace(id, group.topics);
+  }
+  const std::string_view prefix = name.substr(std::min(name.size(), reservation_name.size()));
+  std::vector<GroupId> groups;
+  for (const auto& [id, topics] : known) {
+    if (!name.starts_with(reservation_name) ||
+        matched_prefix_length(topics, prefix).value_or(SIZE_MAX) < prefix.size())
+      groups.push_back(id);
+  }
+  return groups;
+}
+
 std::expected<void, std::string> Publisher::commit(std::string_view name,
                                                    const std::optional<Cursor>& cursor,
                                                    std::shared_ptr<OutcomeListener> listener,
@@ -180,7 +196,9 @@ std::expected<void, std::string> Publisher::commit(std::string_view name,
       if (group != GroupId::local && !placeholder) commits[group] = position;
     }
   } else {
-    for (const auto& [group, topics] : state_.directory.groups(state_.now.at)) commits[group];
+    for (const GroupId group : groups_with(name)) commits[group];
+    if (commits.empty() && name.starts_with(reservation_name))
+      return std::unexpected("no sequencer with a shorter prefix is known; start it first");
   }
   // A commit with nothing to store ends at the next poll.
   if (commits.empty()) commits[GroupId::local];
@@ -290,46 +308,60 @@ void Publisher::submit_again(GroupId group, Client::Call call) {
   entry.run = state_.run;
   entry.number = ++last_number_;
   call.body = body_of(entry, state_.memory);
-  call.sent_after.reset();
-  call.stream_end = UINT64_MAX;
-  call.transferred_in = 0;
+  call.forget_attempts();
   add_call(group, entry.number, std::move(call));
 }
 
-// A sequencer that has just left may be restarting. Its events wait for it, because a sequencer
-// with a shorter prefix would refuse them.
-std::optional<GroupId> Publisher::owner_of(std::string_view topic) const {
-  std::optional<GroupId> owner = state_.directory.owner(topic, state_.now.at);
-  const Group* best = owner ? state_.find_group(*owner) : nullptr;
-  for (const auto& [id, group] : state_.groups) {
-    if (best != nullptr && &group != best &&
-        state_.now.at < group.heard_at + Directory::tag_grace_time &&
-        matched_prefix_length(group.topics, topic) > matched_prefix_length(best->topics, topic)) {
-      owner = id;
-      best = &group;
-    }
-  }
-  return owner;
-}
-
+// The owner of a reserved prefix may be restarting, so its events wait for it. Later ones wait with
+// them, because they could otherwise reach the owner first.
 Instant Publisher::route_waiting() {
   const Instant now = state_.now.at;
+  std::map<std::string, GroupId> refusing;  // by reserved prefix
+  for (const Waiting& each : waiting_) {
+    if (each.refusal) refusing.insert(*each.refusal);
+  }
   Instant due = Instant::max();
-  std::vector<Client::Call> expired;
+  std::vector<std::pair<Client::Call, std::size_t>> expired;
   for (Waiting& next : std::exchange(waiting_, {})) {
-    if (!next.group) next.group = owner_of(entry_of(next.call).topic);
+    std::size_t reserved = 0;
+    if (next.call.kind == Request::Kind::submit && (!next.group || !refusing.empty())) {
+      const std::string_view topic = entry_of(next.call).topic;
+      if (!next.group) next.group = state_.directory.owner(topic, now);
+      for (const auto& [prefix, group] : refusing) {
+        if (next.group == group && topic.starts_with(prefix)) reserved = prefix.size();
+      }
+      if (reserved > 0) next.group.reset();
+    }
     if (next.group) {
       Client& client = clients_.try_emplace(*next.group, state_, *next.group).first->second;
       client.add(next.number, std::move(next.call));
     } else if (next.call.deadline <= now) {
-      expired.push_back(std::move(next.call));
+      expired.emplace_back(std::move(next.call), reserved);
     } else {
       due = std::min(due, next.call.deadline);
       waiting_.push_back(std::move(next));
     }
   }
-  for (Client::Call& call : expired) on_end(GroupId::local, call, nullptr);
-  return due;
+  for (auto& [call, reserved] : expired) {
+    const Response refusal{.status = Response::Status::elsewhere,
+                           .position = {.counter = reserved}};
+    on_end(GroupId::local, call, reserved > 0 ? &refusal : nullptr);
+  }
+  return expired.empty() || waiting_.empty() ? due : now;
+}
+
+// Returns false unless the call now waits for the owner of a reserved prefix.
+bool Publisher::await_owner(GroupId group, std::uint64_t number, Client::Call& call,
+                            const Response* response) {
+  if (response == nullptr || response->status != Response::Status::elsewhere ||
+      response->position.counter == 0 || call.kind != Request::Kind::submit)
+    return false;
+  const std::string_view topic = entry_of(call).topic;
+  if (state_.directory.owner(topic, state_.now.at).value_or(group) != group) return false;
+  std::pair refusal(std::string(topic.substr(0, response->position.counter)), group);
+  call.forget_attempts();
+  waiting_.push_back({std::nullopt, number, std::move(call), std::move(refusal)});
+  return true;
 }
 
 std::string Publisher::error_of(GroupId id, const Client::Call& call,
@@ -354,7 +386,7 @@ std::string Publisher::error_of(GroupId id, const Client::Call& call,
       return "ordered event exceeds the journal's limit of " +
              std::to_string(response->position.counter) + " bytes";
     case Response::Status::elsewhere:
-      if (call.kind != Request::Kind::submit || response->position.counter == 0)
+      if (id != GroupId::local)
         return "the topic has moved to another sequencer; publish the event again";
       return "the topic is reserved for a sequencer that is gone; start it, or release its topics "
              "with 'starling topics -delete-consumer " +
@@ -428,8 +460,10 @@ void Publisher::on_frame(const ReplyTo& from, const Frame& frame) {
 
 Instant Publisher::poll() {
   for (auto& [group, client] : clients_) {
-    client.finish_calls([this](GroupId id, std::uint64_t, Client::Call& call,
-                               const Response* response) { on_end(id, call, response); });
+    client.finish_calls(
+        [this](GroupId id, std::uint64_t number, Client::Call& call, const Response* response) {
+          if (!await_owner(id, number, call, response)) on_end(id, call, response);
+        });
   }
   Instant due = route_waiting();
   for (auto& [group, client] : clients_) due = std::min(due, client.flush());

@@ -39,10 +39,12 @@ class Publisher {
   std::string check(const Publication& publication) const;
   void broadcast(Stamp stamp, commands::UserEvent event, OrderState::Broadcast pending);
   void broadcast_copy(StampKind kind, const Client::Call& call, OrderState::Broadcast pending);
-  std::optional<GroupId> owner_of(std::string_view topic) const;
+  std::vector<GroupId> groups_with(std::string_view name) const;
   void add_call(std::optional<GroupId> group, std::uint64_t number, Client::Call call);
   void submit_again(GroupId group, Client::Call call);
   Instant route_waiting();
+  bool await_owner(GroupId group, std::uint64_t number, Client::Call& call,
+                   const Response* response);
   void on_end(GroupId group, Client::Call& call, const Response* response);
   std::string error_of(GroupId group, const Client::Call& call, const Response* response) const;
 
@@ -58,6 +60,8 @@ class Publisher {
     std::optional<GroupId> group;  // nullopt: the owner of the event's topic
     std::uint64_t number = 0;
     Client::Call call;
+    // The reserved prefix for which a group has refused the event.
+    std::optional<std::pair<std::string, GroupId>> refusal = {};
   };
   std::vector<Waiting> waiting_;
   Buffer stamp_;

@@ -497,10 +497,8 @@ Response Sequencer::submit(Peer& peer, const Request& request, const BatchEntry&
     state_.counters.duplicates += known->status != Response::Status::expired;
     return *known;
   }
-  if (!state_.directory.may_order(topics_, entry.topic, state_.now.at)) {
-    return {.status = Response::Status::elsewhere};
-  }
-  if (const std::size_t reserved = reserved_prefix_length(entry.topic); reserved > 0) {
+  if (const std::size_t reserved = reserved_prefix_length(entry.topic);
+      reserved > 0 || !state_.directory.may_order(topics_, entry.topic, state_.now.at)) {
     return {.status = Response::Status::elsewhere, .position = {.counter = reserved}};
   }
   if (state_.options.authorize) {

@@ -109,13 +109,50 @@ TEST_F(NestedLists, EventWaitsForItsOwnerToRestart) {
   EXPECT_EQ(outcome->group, group_of("bill"));
 }
 
+TEST_F(NestedLists, EventsWaitInOrderForAnOwnerThatLeftLongAgo) {
+  remove_owner();
+  run(15s);
+  std::vector<std::shared_ptr<TestOutcome>> outcomes;
+  for (int i = 0; i < 400; ++i, run(25ms)) {
+    outcomes.push_back(
+        a.publish({.order = Order::total, .topic = "bills", .timeout = 20s, .fallback = true}));
+    if (i == 200) add(&other_separate, {.sequencer_topics = "bill"});
+  }
+  run(5s);
+  for (std::size_t i = 0; i < outcomes.size(); ++i) {
+    ASSERT_TRUE(outcomes[i]->ok()) << i << outcomes[i]->error;
+    EXPECT_EQ(outcomes[i]->group, group_of("bill"));
+    EXPECT_EQ(outcomes[i]->position.counter, outcomes[0]->position.counter + i);
+  }
+}
+
+TEST_F(NestedLists, ReleaseNeedsOnlyTheShorterPrefixAndAppliesAtOnce) {
+  crash(owner);
+  const auto released = a.commit("prefix:bill", std::nullopt);
+  run(500ms);
+  EXPECT_TRUE(released->ok()) << released->error;
+  report(owner, MemberStatus::left);
+  const auto outcome = a.total("a", "bills");
+  run(1s);
+  EXPECT_TRUE(outcome->ok()) << outcome->error;
+}
+
+TEST_F(NestedLists, DeletionFailsWhileAJournalRestarts) {
+  crash(all);
+  report(all, MemberStatus::left);
+  for (const char* const name : {"prefix:bill", "consumer"}) {
+    const auto deleted = a.commit(name, std::nullopt);
+    run(10s);
+    EXPECT_TRUE(deleted->error.contains("timed out")) << name << deleted->error;
+  }
+}
+
 TEST_F(NestedLists, ShorterPrefixDoesNotTakeTheTopicBeforeTheStandby) {
   add(&other_separate, {.sequencer_topics = "bill"});
   run(5s);
   crash(owner);
   run(15s);
   remove_owner();
-  EXPECT_FALSE(publish(a)->ok());
   const auto outcome = publish(a);
   EXPECT_TRUE(outcome->ok()) << outcome->error;
   EXPECT_EQ(outcome->group, group_of("bill"));
@@ -152,8 +189,8 @@ TEST_F(Elections, FileStandbyReservesThePrefixOfASequencerThatLeftBeforeItsTakeo
   }
   run(15s);
   ASSERT_EQ(standby.state(), SequencerState::serving);
-  const auto refused = a.total("a", "bills");
-  run(1s);
+  const auto refused = a.publish({.order = Order::total, .topic = "bills", .timeout = 2s});
+  run(3s);
   EXPECT_TRUE(refused->error.contains("reserved")) << refused->error;
 }
 
