@@ -76,12 +76,16 @@ void note_origin(LogState& state, SenderLog& log, const LogOrigin& origin) {
     state.shared().fleet_clock.store(origin.clock, std::memory_order_relaxed);
 }
 
-std::optional<Endpoint> sender_or_origin(const LogState& state, const SenderLog& log) {
+std::optional<Endpoint> sender_or_origin(LogState& state, const SenderLog& log) {
   const std::optional<Endpoint> sender = state.sender_endpoint(log);
-  if (sender || !state.in_fleet() || log.origin.at.port == 0 ||
-      log.id.sender == state.own_id.sender)
-    return sender;
-  return log.origin.at;
+  if (sender || !state.in_fleet() || log.id.sender == state.own_id.sender) return sender;
+  if (log.origin.at.port != 0) return log.origin.at;
+  // A checkpoint has no origin, so after a power cut only a later run names the sender's address.
+  const SenderLog* latest = &log;
+  state.logs.for_each_run(log.id, [&](const SenderLog& run) {
+    if (run.origin.at.port != 0 && run.epoch > latest->epoch) latest = &run;
+  });
+  return latest != &log ? std::optional(latest->origin.at) : std::nullopt;
 }
 
 }  // namespace starling

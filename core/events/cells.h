@@ -38,6 +38,6 @@ bool has_peers(const LogState& state, const LogId& log);
 // Records the origin of a packet or head, if `log` is a fleet log.
 void note_origin(LogState& state, SenderLog& log, const LogOrigin& origin);
 // Like LogState::sender_endpoint(), but includes a sender in another cell, which may have ended.
-std::optional<Endpoint> sender_or_origin(const LogState& state, const SenderLog& log);
+std::optional<Endpoint> sender_or_origin(LogState& state, const SenderLog& log);
 
 }  // namespace starling

@@ -108,10 +108,10 @@ void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t
     wanted[i / 8] |= std::byte{1} << i % 8;
     wanted_bytes = i / 8 + 1;
   }
-  // The sender may have moved to another cell.
-  if (*peer == log.origin.at && !state.sender_endpoint(log)) state.peer(*peer).in_cell = false;
   repair.asked = *peer;
   repair.asked_sender = sender_or_origin(state, log) == peer;
+  // The sender may have moved to another cell.
+  if (repair.asked_sender && !state.sender_endpoint(log)) state.peer(*peer).in_cell = false;
   repair.previous_at = std::exchange(repair.asked_at, now);
   repair.previous = std::exchange(repair.request, static_cast<std::uint16_t>(state.rng.next()));
   if (!repair.cookie_retry) repair.cookie = state.peer(*peer).cookie;

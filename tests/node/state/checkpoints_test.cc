@@ -148,6 +148,30 @@ TEST(Checkpoints, DowntimeOfAMoveToAnotherCellIsAGap) {
   EXPECT_EQ(cluster.seen, (EventNames{"gap 1", "resumed"}));
 }
 
+TEST(Checkpoints, EventsLostInAPowerCutDoNotDelayTheNextRunInAnotherCell) {
+  RestartedConsumer cluster;
+  const auto boot = [&](std::size_t machine) {
+    const std::string cell(1, "aabbc"[machine]);
+    cluster.start(machine,
+                  {.options = {.retry_join = {"n000"}}, .cell = fleet::FleetOptions{.cell = cell}});
+  };
+  const auto send = [&](const char* name) {
+    cluster.host(1)->member().commands().send(commands::UserEvent{.name = name, .fleet = true}, {});
+    cluster.run_for(2min);
+  };
+  for (const std::size_t machine : {0, 1, 2, 3, 4}) boot(machine);
+  cluster.run_for(1min);
+  send("first");
+  cluster.exit(2, Exit::stop);
+  send("lost");
+  for (const std::size_t machine : {0, 1, 3, 4}) boot(machine);
+  cluster.run_for(1min);
+  send("new");
+  boot(2);
+  cluster.run_for(3s);
+  EXPECT_EQ(cluster.seen, (EventNames{"first", "gap 1", "new"}));
+}
+
 TEST(Checkpoints, GapOfAMoveIsRepeatedUntilAConsumerHasTakenIt) {
   RestartedConsumer cluster;
   const auto boot = [&](std::size_t machine, const char* cell) {
