@@ -246,6 +246,8 @@ Status Node::status() const {
   for (const member::Service* service : member_.services()) {
     if (!service->loading().empty()) return {Phase::loading, service->loading()};
   }
+  if (fleet_ != nullptr && fleet_->lacks_subscribed_members())
+    return {Phase::loading, "loading the subscribed members, which needs an agent with -view all"};
   return {Phase::serving, address_error_.empty() ? service_fault() : address_error_};
 }
 
