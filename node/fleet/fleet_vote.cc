@@ -182,7 +182,8 @@ void FleetVote::serve(Bytes message, const std::shared_ptr<Reply>& reply) {
   const auto observer = view_.members().find(request->observer);
   const auto member = view_.members().find(request->member);
   if (!observer || !member) return reply->finish("unknown member");
-  start_pass(reply, {member->endpoint, observer->endpoint});
+  start_pass(reply, {member->endpoint, observer->endpoint,
+                     std::string(find_tag(observer->tags, cell_tag).value_or(""))});
 }
 
 // The roll calls need not outlast a pause of the member, because the observer's quorum probe does.
@@ -200,7 +201,7 @@ void FleetVote::start_pass(const std::weak_ptr<Reply>& call, Ballot ballot) {
       ballot.passes == vote_passes ? call.lock()->finish() : start_pass(call, ballot);
     };
     reply->state = std::make_shared<RollCall>(
-        roll_calls_, RollCall::Options{.cell = {},
+        roll_calls_, RollCall::Options{.cell = ballot.cell,
                                        .agents = {ballot.member, ballot.observer},
                                        .enough = 2,
                                        .interval = RollCall::fast_interval / vote_passes,

@@ -44,6 +44,7 @@ class FleetVote final : member::Service {
   // The directory's state of one call.
   struct Ballot {
     Endpoint member, observer;
+    std::string cell;  // of both; an agent of another cell may have taken the member's address
     unsigned passes = 0;
   };
 

@@ -37,6 +37,16 @@ TEST_F(FleetVoteTest, HalfOfACellFailsFastAndIsolatesNoSurvivor) {
   }
 }
 
+TEST_F(FleetVoteTest, MembersThatRestartInAnotherCellFailFastInTheirFormerOne) {
+  ASSERT_TRUE(form_with_fast_detection("Aaaaabbb"));
+  for (const std::size_t mover : {6, 7}) {
+    cells[mover] = 'a';
+    boot(mover);
+  }
+  const member::MembersMirror& former = host(5)->node.member().mirror();
+  EXPECT_TRUE(within(3s, [&] { return former.living() == 1; }));
+}
+
 TEST_F(FleetVoteTest, DirectoryThatFailsWithMostOfItsCellIsolatesNoSurvivor) {
   zones = "xxxyyyyy";
   for (const char* const time : {"", "1s", "60s"}) {
