@@ -37,11 +37,12 @@ void Call::attempt() {
   const std::size_t server = attempts_++ % options_.servers.size();
   std::shared_ptr<Channel>& channel = open_[server];
   if (channel) return;
-  channel = channels_.open(options_.servers[server], options_.kind);
+  channel = channels_.open(options_.servers[server], options_.kind, options_.cell);
   channel->on_open = [this, server] { on_open(server); };
   channel->on_message = [this](Bytes message) { on_message(message); };
   channel->on_closed = [this, server] {
-    if (server_) return end("the connection was lost");
+    constexpr const char* lost = "the connection was lost";
+    if (server_) return options_.failover ? fail_over(lost) : end(lost);
     refused_ = true;
     open_.erase(server);
     if (attempts_ < options_.servers.size()) attempt_.after({});

@@ -22,8 +22,10 @@ class Call {
   struct Options {
     ChannelKind kind{};
     std::vector<Endpoint> servers;  // gossip addresses, in order of preference
+    std::string cell = {};          // see Channels::open()
     std::string request = {};
-    bool failover = false;  // if a server returns only an error, the call tries the others
+    // If a server returns an error or is lost before its first response, the call tries the others.
+    bool failover = false;
     Duration attempt_interval = Call::attempt_interval;  // until it also tries the next server
     Duration accept_timeout = std::chrono::seconds(6);
     Duration response_timeout = std::chrono::minutes(1);  // between two responses

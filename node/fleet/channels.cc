@@ -173,15 +173,19 @@ std::shared_ptr<Channel> Channels::add(ChannelKind kind,
   return channel;
 }
 
-std::shared_ptr<Channel> Channels::open(const Endpoint& to, ChannelKind kind) {
-  return add(kind, {.peer = {.at = to, .fleet = true},
-                    .id = rng_.next(),
-                    .service = {.low = std::to_underlying(kind)}});
+std::shared_ptr<Channel> Channels::open(const Endpoint& to, ChannelKind kind,
+                                        std::string_view cell) {
+  return add(
+      kind, {.peer = {.at = to, .fleet = true},
+             .id = rng_.next(),
+             .service = {cell.empty() ? 0 : to_number(hash_name(cell)), std::to_underlying(kind)}});
 }
 
 bool Channels::accept(const ReplyTo& from, const Route& route, const channel::Frame& frame) {
   const auto listener = listeners_.find(static_cast<ChannelKind>(frame.service.low));
   if (!may_accept(from, frame) || listener == listeners_.end()) return false;
+  if (frame.service.high != 0 && frame.service.high != to_number(hash_name(own_cell())))
+    return false;
   if (channels_.size() >= channels_max) {
     cell_.context().log.refused("limit:fleet_channels").warn("fleet: Refused a channel");
     return false;

@@ -54,6 +54,7 @@ enum class ChannelKind : std::uint32_t {
   confirmed_failures = 31,
   fleet_vote = 32,
   silent_members = 33,
+  departed_rows = 34,
 };
 
 class Channels;
@@ -120,10 +121,13 @@ class Channels {
 
   member::Context& context() { return cell_.context(); }
   // Opens a channel to the agent with the gossip address `to`. A failure calls on_closed.
-  std::shared_ptr<Channel> open(const Endpoint& to, ChannelKind kind);
+  // Unless `cell` is empty, an agent of another cell refuses it; addresses are reused.
+  std::shared_ptr<Channel> open(const Endpoint& to, ChannelKind kind, std::string_view cell = {});
   // Passes incoming channels of `kind` to `accept`, which refuses one by releasing it.
   void listen(ChannelKind kind, Accept accept) { listeners_[kind] = std::move(accept); }
 
+  // Returns the name of this agent's cell.
+  std::function<std::string_view()> own_cell = [] { return std::string_view(); };
   // Returns the gossip addresses of agents that may serve as relays, preferably in all zones.
   std::function<std::vector<Endpoint>()> relays = [] { return std::vector<Endpoint>(); };
 

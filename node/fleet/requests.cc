@@ -93,6 +93,7 @@ void Requests::call(Id id, const CellInfo& cell, std::string request) {
       channels_,
       Call::Options{.kind = fan_out.kind,
                     .servers = cell.bridges,
+                    .cell = cell.name,
                     .request = std::move(request),
                     .response_timeout = fan_out.timeout,
                     .response_bytes_max =

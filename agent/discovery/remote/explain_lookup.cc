@@ -79,8 +79,11 @@ void ExplainLookup::ask_cell(const std::string& name, const Backend::ExplainDone
     // Bridges that are library members do not explain.
     auto servers = found->bridges;
     std::ranges::copy(node_.view.starling_members(cell), std::back_inserter(servers));
-    ask({.kind = fleet::ChannelKind::explain_in_cell, .servers = servers, .request = name}, failure,
-        done);
+    ask({.kind = fleet::ChannelKind::explain_in_cell,
+         .servers = servers,
+         .cell = cell,
+         .request = name},
+        failure, done);
   });
 }
 

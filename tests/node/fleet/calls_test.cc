@@ -73,5 +73,38 @@ TEST_F(FleetTest, CallNamesTheCauseOfItsFailure) {
   EXPECT_EQ(call(ChannelKind{99}, {address_of(35)}, "").error, "not ready, or busy");
 }
 
+TEST_F(FleetTest, CallFailsOverIfItsServerStopsBeforeItResponds) {
+  bool requested = false;
+  const auto ignore = [&](Bytes, const auto&) { requested = true; };
+  std::optional<CallServer> stopping(
+      std::in_place, cluster.fleet_node(20).channels,
+      CallServer::Options{.kind = ChannelKind::dns_lookup, .handler = ignore});
+  const CallServer serving(cluster.fleet_node(10).channels,
+                           {.kind = ChannelKind::dns_lookup,
+                            .handler = [](Bytes, const auto& reply) { reply->finish(); }});
+  std::optional<std::string> error;
+  const Call call(cluster.fleet_node(5).channels,
+                  {.kind = ChannelKind::dns_lookup,
+                   .servers = {address_of(20), address_of(10)},
+                   .failover = true,
+                   .on_end = [&](std::string_view text) { error = text; }});
+  ASSERT_TRUE(within(1s, [&] { return requested; }));
+  stopping.reset();
+  ASSERT_TRUE(within(1s, [&] { return error.has_value(); }));
+  EXPECT_EQ(error, "");
+}
+
+TEST_F(FleetTest, CallToACellSkipsAnAgentOfAnotherCell) {
+  std::optional<std::string> error;
+  const Call call(cluster.fleet_node(5).channels,
+                  {.kind = ChannelKind::roster,
+                   .servers = {address_of(20), address_of(10)},
+                   .cell = layout.cell_name(1),
+                   .on_end = [&](std::string_view text) { error = text; }});
+  ASSERT_TRUE(within(1s, [&] { return error.has_value(); }));
+  EXPECT_EQ(error, "");
+  EXPECT_EQ(call.server(), address_of(10));
+}
+
 }  // namespace
 }  // namespace starling::fleet
