@@ -177,6 +177,21 @@ struct FeedRow : member::MemberView {
   }
   bool valid() const;
 };
+// A member that has left, or whose failure is confirmed.
+struct DepartedRow {
+  FeedRow row;
+  std::uint32_t age_s = 0;  // since the server has listed the departure
+
+  static constexpr const char* label = "departed_row";
+  static void fields(auto& self, auto&& field) {
+    field("row", self.row);
+    field("age_s", self.age_s);
+  }
+  bool valid() const {
+    return row.valid() && !row.retained &&
+           (row.status == MemberStatus::failed || row.status == MemberStatus::left);
+  }
+};
 inline std::string encode_row(const member::MemberView& row) {
   return encode_fields(FeedRow{row});
 }

@@ -167,6 +167,12 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   const auto name = [this](Bytes cell, const auto& reply) { serve_failures(cell, *reply); };
   failures_server_.emplace(
       channels, CallServer::Options{.kind = ChannelKind::confirmed_failures, .handler = name});
+  departed_.state = CellState::left;
+  departed_server_.emplace(
+      channels,
+      CallServer::Options{.kind = ChannelKind::departed_rows,
+                          .accepts = [this] { return has_departed_; },
+                          .handler = [this](Bytes, const auto& reply) { serve_departed(*reply); }});
   backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
     if (backbone == nullptr) return;
     backbone_rows_ = backbone->mirror().changes().add(
@@ -492,6 +498,8 @@ void View::connect_feeds() {
   for (const auto& [cell, feed] : feeds_) called += feed.roll_call ? feed.roll_call->size() : 0;
   const Instant now = context_.host.now();
   update_status();
+  if (directory && has_snapshots_ && !has_departed_ && !departed_.copy) copy_departed();
+  if (!departed_.rows.empty() && (now >= departed_.review_at || is_full())) reap_departed();
   if (directory && retained_rows_ > 0) {
     if (compare_with_half(now - Channels::timeout, true) <= 0) minority_at_ = now;
     if (live_hosts() <= 1) alone_at_ = now;
@@ -679,6 +687,58 @@ void View::copy_rows(Feed& feed) {
                                                       .on_end = end});
 }
 
+// Only directories list the members of a cell that has left, and those that departed before their
+// bridges started. Without this copy, a rolling restart of the directories would unlist them at
+// every agent.
+void View::copy_departed() {
+  std::vector<Endpoint> others = roster_.directories();
+  std::erase(others, topology_.options().advertise);
+  const auto add = [this](Bytes response) {
+    const auto departed = read_message<DepartedRow>(response);
+    if (!departed || is_full() || rows_->row_of(departed->row.name)) return;
+    apply({&departed_}, departed->row);
+    sources_[*rows_->row_of(departed->row.name)].departed_s -= departed->age_s;
+    departed_.review_at = std::min(departed_.review_at, context_.host.now() + left_cell_time);
+  };
+  const auto end = [this](std::string_view) {
+    has_departed_ = true;
+    departed_.copy = nullptr;
+  };
+  departed_.copy =
+      std::make_unique<Call>(channels_, Call::Options{.kind = ChannelKind::departed_rows,
+                                                      .servers = std::move(others),
+                                                      .response_timeout = Channels::timeout,
+                                                      .response_bytes_max = SIZE_MAX,
+                                                      .on_response = add,
+                                                      .on_end = end});
+}
+
+void View::serve_departed(Reply& reply) {
+  reply.on_space = [this, &reply, next = std::size_t{0}]() mutable {
+    for (; next < sources_.size() && reply.has_space(); ++next) {
+      if (sources_[next].listed) continue;
+      const member::MemberView row = row_at(static_cast<std::uint32_t>(next));
+      if (row.status == MemberStatus::none) continue;
+      const DepartedRow departed{exported(row, true),
+                                 seconds_of(context_.host.now()) - sources_[next].departed_s};
+      if (departed.valid()) reply.send(encode_fields(departed));
+    }
+    if (next != sources_.size()) return;
+    next = SIZE_MAX;
+    reply.finish();
+  };
+  reply.on_space();
+}
+
+void View::reap_departed() {
+  const Instant now = context_.host.now();
+  departed_.review_at = now + left_cell_time;
+  const bool full = is_full();
+  for (const std::uint32_t index : std::vector(departed_.rows)) {
+    if (full || now >= reap_time(index)) apply({&departed_}, {.name = row_at(index).name});
+  }
+}
+
 // See MissedLeaves.
 void View::serve_leaves(Bytes cell, Reply& reply) {
   const auto feed = feeds_.find(as_text(cell));
@@ -811,7 +871,7 @@ void View::connect(Feed& feed, const Endpoint& server) {
   outdated_.clear();
   feed.loaded &= !std::exchange(feed.refused, false);
   feed.channel = channels_.open(
-      server, options.directory ? ChannelKind::cell_feed : ChannelKind::subscription);
+      server, options.directory ? ChannelKind::cell_feed : ChannelKind::subscription, feed.cell);
   feed.channel->on_message = [this, &feed](Bytes message) { on_message(feed, message); };
   feed.channel->on_frame = [this, &feed] { feed.heard_at = context_.host.now(); };
   feed.channel->on_closed = [this, &feed] {
@@ -1111,6 +1171,7 @@ void View::apply(Source source, member::MemberView row) {
   }
   const std::optional<std::uint32_t> index = rows_->row_of(row.name);
   if (!index) return row.status == MemberStatus::none ? void() : store(source, row, index);
+  if (sources_[*index].feed == &departed_) return store(source, row, index);
   if (sources_[*index].feed != source.feed) return apply_competing(source, row, *index);
   const auto rival = member::is_live_status(row.status) ? hidden_.end() : hidden_.find(row.name);
   if (rival == hidden_.end()) return store(source, row, index);

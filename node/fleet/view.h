@@ -187,6 +187,9 @@ class View {
   void call_roll(Feed& feed, std::size_t called_max);
   void call_survivors(Feed& feed);
   void copy_rows(Feed& feed);
+  void copy_departed();
+  void serve_departed(Reply& reply);
+  void reap_departed();
   void serve_leaves(Bytes cell, Reply& reply);
   void serve_failures(Bytes cell, Reply& reply);
   void serve_rows(Bytes cell, Reply& reply);
@@ -238,6 +241,9 @@ class View {
   std::unique_ptr<member::MembersMirror> rows_;     // null on an ordinary agent
   std::deque<Source> sources_;                      // by row
   std::map<std::string, Feed, std::less<>> feeds_;  // by cell; a subscriber's has the key ""
+  // The source of the rows from copy_departed(), which yield to any other.
+  Feed departed_;
+  bool has_departed_ = false;  // that copy has ended, or no directory could serve it
   std::map<std::string, std::string, std::less<>> bridge_cells_;
   std::deque<Feed*> waiting_;                                  // the paused feeds
   std::shared_ptr<Channel> draining_;                          // see drain()
@@ -266,6 +272,7 @@ class View {
   std::optional<CallServer> loss_server_;
   // A call names a cell, and receives its rows. It fails if the directory has never loaded them.
   std::optional<CallServer> rows_server_, leaves_server_, failures_server_;
+  std::optional<CallServer> departed_server_;  // a call receives all DepartedRows
   member::Timer connect_, apply_, probe_, recheck_;
   member::CallbackHandle cell_rows_, backbone_, backbone_rows_, confirmations_, yielded_;
 };

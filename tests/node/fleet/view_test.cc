@@ -113,6 +113,41 @@ TEST_F(WholeFleetTest, MemberThatHasMovedAndFailedIsStillFailedAfterARestartOfTh
   for (const std::size_t mover : {4, 7}) EXPECT_EQ(status_at(0, mover), MemberStatus::failed);
 }
 
+TEST_F(WholeFleetTest, DepartedMembersOutliveARollingRestartOfTheDirectoriesUntilTheirTimeout) {
+  tombstone_timeout = 20min;
+  ASSERT_TRUE(form("AaaBbbcc"));
+  crash(2);
+  for (const std::size_t machine : {6, 7}) exit(machine);
+  run_for(5min);
+  for (const std::size_t directory : {0, 3, 0}) {
+    boot(directory);
+    run_for(2min);
+    EXPECT_EQ(status_at(directory, 2), MemberStatus::failed);
+    for (const std::size_t machine : {6, 7})
+      EXPECT_EQ(status_at(directory, machine), MemberStatus::left);
+  }
+  for (const std::size_t machine : {2, 6}) boot(machine);
+  run_for(11min);
+  for (const std::size_t directory : {0, 3}) {
+    EXPECT_EQ(status_at(directory, 2), MemberStatus::alive);
+    EXPECT_EQ(status_at(directory, 6), MemberStatus::alive);
+    EXPECT_EQ(status_at(directory, 7), MemberStatus::none);
+  }
+}
+
+TEST_F(WholeFleetTest, SubscriberIsNotReadyWithoutItsRowsOrADirectory) {
+  ASSERT_TRUE(form("Aabbb"));
+  exit(0);
+  run_for(10s);
+  boot(4);
+  run_for(1min);
+  EXPECT_TRUE(host(4)->node.status().not_ready.contains("-view all"))
+      << host(4)->node.status().not_ready;
+  EXPECT_TRUE(host(3)->ready());
+  boot(0);
+  EXPECT_TRUE(within(2min, [&] { return all_ready(); }));
+}
+
 TEST_F(FleetTest, MembersOfALostCellFailAndReturnWithEvents) {
   std::vector<MemberEventKind> changes;
   View& view = cluster.fleet_node(11).view;
