@@ -10,6 +10,7 @@ namespace {
 
 constexpr Duration default_timeout = std::chrono::seconds(5);
 constexpr Duration timeout_max = std::chrono::hours(1);
+constexpr Duration reserved_retry_interval = std::chrono::seconds(3);
 // The memory that a call needs beyond its body.
 constexpr std::size_t call_overhead_bytes = 192;
 
@@ -317,8 +318,11 @@ void Publisher::submit_again(GroupId group, Client::Call call) {
 Instant Publisher::route_waiting() {
   const Instant now = state_.now.at;
   std::map<std::string, GroupId> refusing;  // by reserved prefix
-  for (const Waiting& each : waiting_) {
-    if (each.refusal) refusing.insert(*each.refusal);
+  const bool retries =
+      std::ranges::any_of(waiting_, [now](const Waiting& each) { return each.retry_at <= now; });
+  for (Waiting& each : waiting_) {
+    if (retries) each.retry_at = Instant::max();
+    if (each.retry_at != Instant::max()) refusing.insert(each.refusal);
   }
   Instant due = Instant::max();
   std::vector<std::pair<Client::Call, std::size_t>> expired;
@@ -338,7 +342,7 @@ Instant Publisher::route_waiting() {
     } else if (next.call.deadline <= now) {
       expired.emplace_back(std::move(next.call), reserved);
     } else {
-      due = std::min(due, next.call.deadline);
+      due = std::min({due, next.call.deadline, next.retry_at});
       waiting_.push_back(std::move(next));
     }
   }
@@ -360,7 +364,8 @@ bool Publisher::await_owner(GroupId group, std::uint64_t number, Client::Call& c
   if (state_.directory.owner(topic, state_.now.at).value_or(group) != group) return false;
   std::pair refusal(std::string(topic.substr(0, response->position.counter)), group);
   call.forget_attempts();
-  waiting_.push_back({std::nullopt, number, std::move(call), std::move(refusal)});
+  waiting_.push_back({std::nullopt, number, std::move(call), std::move(refusal),
+                      state_.now.at + reserved_retry_interval});
   return true;
 }
 
@@ -371,6 +376,12 @@ std::string Publisher::error_of(GroupId id, const Client::Call& call,
       return "no sequencer serves the topic; start an agent with -sequencer";
     const Group* const group = state_.find_group(id);
     if (group == nullptr) return "timed out: no sequencer is serving; check the sequencers' logs";
+    if (call.kind == Request::Kind::commit &&
+        !state_.directory.groups(state_.now.at).contains(id)) {
+      return "timed out: the sequencers for " + in_quotes(list_text(group->topics)) +
+             " have left; start one, or if they are retired, run 'starling topics -skip' with one "
+             "of their topics";
+    }
     if (call.was_queued) {
       return "timed out in the queue to sequencer " + group->leader +
              "; publish more slowly, or raise the timeout";

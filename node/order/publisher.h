@@ -60,8 +60,9 @@ class Publisher {
     std::optional<GroupId> group;  // nullopt: the owner of the event's topic
     std::uint64_t number = 0;
     Client::Call call;
-    // The reserved prefix for which a group has refused the event.
-    std::optional<std::pair<std::string, GroupId>> refusal = {};
+    // The reserved prefix for which a group has refused the event, if `retry_at` is set.
+    std::pair<std::string, GroupId> refusal = {};
+    Instant retry_at = Instant::max();  // that group is asked again, in case of a release
   };
   std::vector<Waiting> waiting_;
   Buffer stamp_;

@@ -137,6 +137,15 @@ TEST_F(NestedLists, ReleaseNeedsOnlyTheShorterPrefixAndAppliesAtOnce) {
   EXPECT_TRUE(outcome->ok()) << outcome->error;
 }
 
+TEST_F(NestedLists, WaitingEventIsSequencedAfterARelease) {
+  remove_owner();
+  const auto outcome = a.publish({.order = Order::total, .topic = "bills", .timeout = 1h});
+  run(10s);
+  a.commit("prefix:bill", std::nullopt);
+  run(4s);
+  EXPECT_TRUE(outcome->ok()) << outcome->error;
+}
+
 TEST_F(NestedLists, DeletionFailsWhileAJournalRestarts) {
   crash(all);
   report(all, MemberStatus::left);
