@@ -696,9 +696,13 @@ void View::copy_departed() {
   const auto add = [this](Bytes response) {
     const auto departed = read_message<DepartedRow>(response);
     if (!departed || is_full() || rows_->row_of(departed->row.name)) return;
-    apply({&departed_}, departed->row);
+    // The row shares the fate of its cell, as one that the cell's last snapshot lacks.
+    const auto cell = feeds_.find(find_tag(departed->row.tags, cell_tag).value_or(""));
+    Feed& feed =
+        cell != feeds_.end() && cell->second.state < CellState::left ? cell->second : departed_;
+    apply({&feed, static_cast<std::uint16_t>(feed.attempts - 1)}, departed->row);
     sources_[*rows_->row_of(departed->row.name)].departed_s -= departed->age_s;
-    departed_.review_at = std::min(departed_.review_at, context_.host.now() + left_cell_time);
+    feed.review_at = std::min(feed.review_at, context_.host.now() + left_cell_time);
   };
   const auto end = [this](std::string_view) {
     has_departed_ = true;

@@ -241,7 +241,7 @@ class View {
   std::unique_ptr<member::MembersMirror> rows_;     // null on an ordinary agent
   std::deque<Source> sources_;                      // by row
   std::map<std::string, Feed, std::less<>> feeds_;  // by cell; a subscriber's has the key ""
-  // The source of the rows from copy_departed(), which yield to any other.
+  // The source of the rows from copy_departed() whose cell has no feed. They yield to any other.
   Feed departed_;
   bool has_departed_ = false;  // that copy has ended, or no directory could serve it
   std::map<std::string, std::string, std::less<>> bridge_cells_;

@@ -318,8 +318,8 @@ TEST_F(WholeFleetTest, FullDirectoryReapsACellThatHasLeft) {
   EXPECT_TRUE(fleet_at(0).view.complete());
 }
 
-// A member of cell b fails, and its bridges restart. Directory 1 restarts too, so that only
-// directory 0, the subscriber 2 and one member of the cell still list the failure.
+// A member of cell b fails, and its bridges restart. Directory 1 restarts too, and cannot copy
+// the row, so that only directory 0, the subscriber 2 and one member of the cell still list it.
 struct ForgottenFailureTest : WholeFleetTest {
   void SetUp() override {
     ASSERT_TRUE(form("ACabbbbb"));
@@ -331,6 +331,7 @@ struct ForgottenFailureTest : WholeFleetTest {
     cut_power(victim);
     run_for(30s);
     for (const std::size_t machine : bridges) replace(machine);
+    fleet_at(0).channels.listen(ChannelKind::departed_rows, [](const auto&) {});
     replace(1);
     run_for(3min);
     ASSERT_EQ(status_at(1, victim), MemberStatus::none);
