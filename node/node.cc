@@ -247,7 +247,8 @@ Status Node::status() const {
     if (!service->loading().empty()) return {Phase::loading, service->loading()};
   }
   if (fleet_ != nullptr && fleet_->lacks_subscribed_members())
-    return {Phase::loading, "loading the subscribed members, which needs an agent with -view all"};
+    return {Phase::loading,
+            "loading the subscribed members, which needs a ready agent with -view all"};
   return {Phase::serving, address_error_.empty() ? service_fault() : address_error_};
 }
 

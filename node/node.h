@@ -51,7 +51,7 @@ class Fleet {
   virtual bool is_new_cell() const = 0;
   // Returns true once the node has its cell's table and has reached a peer on the backbone.
   virtual bool is_joined() = 0;
-  // Returns true on a subscriber that has neither its rows nor a directory to ask instead.
+  // Returns true on a subscriber that has yet to load its rows.
   virtual bool lacks_subscribed_members() const = 0;
   // Returns the state of the members of other cells that the node stores.
   virtual ViewStatus view() = 0;

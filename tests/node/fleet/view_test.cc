@@ -135,7 +135,7 @@ TEST_F(WholeFleetTest, DepartedMembersOutliveARollingRestartOfTheDirectoriesUnti
   }
 }
 
-TEST_F(WholeFleetTest, SubscriberIsNotReadyWithoutItsRowsOrADirectory) {
+TEST_F(WholeFleetTest, SubscriberIsNotReadyWithoutItsRows) {
   ASSERT_TRUE(form("Aabbb"));
   exit(0);
   run_for(10s);
