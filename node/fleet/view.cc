@@ -498,7 +498,10 @@ void View::connect_feeds() {
   for (const auto& [cell, feed] : feeds_) called += feed.roll_call ? feed.roll_call->size() : 0;
   const Instant now = context_.host.now();
   update_status();
-  if (directory && has_snapshots_ && !has_departed_ && !departed_.copy) copy_departed();
+  // The roster follows the backbone by a poll, and until then may lack all directories.
+  if (directory && has_snapshots_ && !has_departed_ && !departed_.copy &&
+      roster_.lists(topology_.cell().name()))
+    copy_departed();
   if (!departed_.rows.empty() && (now >= departed_.review_at || is_full())) reap_departed();
   if (directory && retained_rows_ > 0) {
     if (compare_with_half(now - Channels::timeout, true) <= 0) minority_at_ = now;
@@ -711,6 +714,7 @@ void View::copy_departed() {
   departed_.copy =
       std::make_unique<Call>(channels_, Call::Options{.kind = ChannelKind::departed_rows,
                                                       .servers = std::move(others),
+                                                      .failover = true,
                                                       .response_timeout = Channels::timeout,
                                                       .response_bytes_max = SIZE_MAX,
                                                       .on_response = add,
