@@ -184,7 +184,9 @@ std::shared_ptr<Channel> Channels::open(const Endpoint& to, ChannelKind kind,
 bool Channels::accept(const ReplyTo& from, const Route& route, const channel::Frame& frame) {
   const auto listener = listeners_.find(static_cast<ChannelKind>(frame.service.low));
   if (!may_accept(from, frame) || listener == listeners_.end()) return false;
-  if (frame.service.high != 0 && frame.service.high != to_number(hash_name(own_cell())))
+  // Only the load generator of a benchmark has no cell, and stands for many.
+  if (frame.service.high != 0 && !own_cell().empty() &&
+      frame.service.high != to_number(hash_name(own_cell())))
     return false;
   if (channels_.size() >= channels_max) {
     cell_.context().log.refused("limit:fleet_channels").warn("fleet: Refused a channel");
