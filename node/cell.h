@@ -36,7 +36,9 @@ class Cell final : private Fleet {
   bool is_expected() const override { return expects_fleet_; }
   bool is_new_cell() const override { return new_cell_; }
   bool is_joined() override;
-  bool lacks_subscribed_members() const override { return fleet.view.awaits_subscription(); }
+  bool lacks_subscribed_members() const override {
+    return !fleet.topology.options().directory && fleet.view.loading();
+  }
   ViewStatus view() override;
   bool force_leave(const std::string& name, bool prune, const Done& done) override;
   member::QueryTicket send_query(const member::QueryParams& params,

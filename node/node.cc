@@ -246,9 +246,11 @@ Status Node::status() const {
   for (const member::Service* service : member_.services()) {
     if (!service->loading().empty()) return {Phase::loading, service->loading()};
   }
-  if (fleet_ != nullptr && fleet_->lacks_subscribed_members())
+  if (fleet_ != nullptr && fleet_->lacks_subscribed_members()) {
     return {Phase::loading,
-            "loading the subscribed members, which needs a ready agent with -view all"};
+            "loading the subscribed members, which needs a ready agent with -view all and a "
+            "sufficient directory_rows_max"};
+  }
   return {Phase::serving, address_error_.empty() ? service_fault() : address_error_};
 }
 

@@ -81,12 +81,6 @@ class CellMember final : public CellService, member::Service {
   void on_member(const events::Member&) override {}
   bool take(const events::User&) override { return false; }
   bool drained() const override { return mailbox_.idle(); }
-  // Unlike an agent, the node cannot pass a lookup to a directory instead.
-  std::string loading() const override {
-    if (!cell_.fleet.view.loading()) return {};
-    return "loading the subscribed members, which needs an agent with -view all and a sufficient "
-           "directory_rows_max";
-  }
 
   Node& node_;
   node::Cell cell_;

@@ -34,11 +34,6 @@ class View {
   bool complete() const { return complete_; }
   // Returns true while most members may be missing.
   bool loading() const { return loading_; }
-  // Returns true on a subscriber until its first snapshot has ended, or has exceeded its table.
-  bool awaits_subscription() const {
-    const auto feed = feeds_.find("");
-    return loading_ && feed != feeds_.end() && !feed->second.refused;
-  }
   // Returns true on a directory that has started in a minority, while it would retain members whose
   // rows no other directory has supplied.
   bool partial() const { return partial_until_.has_value(); }
