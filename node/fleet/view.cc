@@ -707,8 +707,13 @@ void View::copy_departed() {
     sources_[*rows_->row_of(departed->row.name)].departed_s -= departed->age_s;
     feed.review_at = std::min(feed.review_at, context_.host.now() + left_cell_time);
   };
-  const auto end = [this](std::string_view) {
-    has_departed_ = true;
+  // Directories that start together refuse each other. One that has failed leaves the roster.
+  const auto end = [this, is_alone = others.empty()](std::string_view error) {
+    has_departed_ = error.empty() || error == Call::refusal || is_alone;
+    if (!has_departed_) {
+      context_.log.refused("departed rows")
+          .warn("fleet: Failed to copy the departed members from a directory, retrying: {}", error);
+    }
     departed_.copy = nullptr;
   };
   departed_.copy =

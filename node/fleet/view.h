@@ -243,7 +243,7 @@ class View {
   std::map<std::string, Feed, std::less<>> feeds_;  // by cell; a subscriber's has the key ""
   // The source of the rows from copy_departed() whose cell has no feed. They yield to any other.
   Feed departed_;
-  bool has_departed_ = false;  // that copy has ended, or no directory could serve it
+  bool has_departed_ = false;  // that copy has ended, or no other directory has such rows
   std::map<std::string, std::string, std::less<>> bridge_cells_;
   std::deque<Feed*> waiting_;                                  // the paused feeds
   std::shared_ptr<Channel> draining_;                          // see drain()

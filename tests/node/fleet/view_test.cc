@@ -135,6 +135,29 @@ TEST_F(WholeFleetTest, DepartedMembersOutliveARollingRestartOfTheDirectoriesUnti
   }
 }
 
+TEST_F(WholeFleetTest, DirectoryRepeatsAFailedCopyOfTheDepartedMembers) {
+  ASSERT_TRUE(form("AaBb"));
+  int calls = 0;
+  const auto serve = [&](Bytes, const auto& reply) { reply->finish(++calls < 3 ? "broken" : ""); };
+  const CallServer server(fleet_at(0).channels,
+                          {.kind = ChannelKind::departed_rows, .handler = serve});
+  boot(2);
+  run_for(1min);
+  EXPECT_EQ(calls, 3);
+}
+
+TEST_F(WholeFleetTest, SubscriberIsNotReadyWithPartOfItsRows) {
+  ASSERT_TRUE(form("Aaabb"));
+  cut_power(4);
+  world.start(sim::node_id(4),
+              {.options = {.retry_join = {sim::name_of(sim::node_id(0))}},
+               .cell = FleetOptions{.cell = "b", .subscriptions = {"svc.web"}, .rows_max = 3},
+               .kv = false});
+  run_for(1min);
+  EXPECT_TRUE(host(4)->node.status().not_ready.contains("directory_rows_max"))
+      << host(4)->node.status().not_ready;
+}
+
 TEST_F(WholeFleetTest, SubscriberIsNotReadyWithoutItsRows) {
   ASSERT_TRUE(form("Aabbb"));
   exit(0);
