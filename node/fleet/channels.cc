@@ -184,10 +184,7 @@ std::shared_ptr<Channel> Channels::open(const Endpoint& to, ChannelKind kind,
 bool Channels::accept(const ReplyTo& from, const Route& route, const channel::Frame& frame) {
   const auto listener = listeners_.find(static_cast<ChannelKind>(frame.service.low));
   if (!may_accept(from, frame) || listener == listeners_.end()) return false;
-  // Only the load generator of a benchmark has no cell, and stands for many.
-  if (frame.service.high != 0 && !own_cell().empty() &&
-      frame.service.high != to_number(hash_name(own_cell())))
-    return false;
+  if (frame.service.high != 0 && !serves_cell(NameHash{frame.service.high})) return false;
   if (channels_.size() >= channels_max) {
     cell_.context().log.refused("limit:fleet_channels").warn("fleet: Refused a channel");
     return false;

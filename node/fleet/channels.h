@@ -126,8 +126,8 @@ class Channels {
   // Passes incoming channels of `kind` to `accept`, which refuses one by releasing it.
   void listen(ChannelKind kind, Accept accept) { listeners_[kind] = std::move(accept); }
 
-  // Returns the name of this agent's cell.
-  std::function<std::string_view()> own_cell = [] { return std::string_view(); };
+  // Returns true to accept a channel that open() has addressed to the cell with this name.
+  std::function<bool(NameHash)> serves_cell = [](NameHash) { return true; };
   // Returns the gossip addresses of agents that may serve as relays, preferably in all zones.
   std::function<std::vector<Endpoint>()> relays = [] { return std::vector<Endpoint>(); };
 

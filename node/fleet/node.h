@@ -22,7 +22,9 @@ class Node final : member::FleetLink {
   Node(member::Member& cell, const EngineOptions& engine, const FleetOptions& options)
       : topology(cell, engine, options), channels(cell, ~options.seed, engine.delay_ceiling()) {
     cell.context().fleet = this;
-    channels.own_cell = [this] { return std::string_view(topology.options().cell); };
+    channels.serves_cell = [this](NameHash cell) {
+      return cell == hash_name(topology.options().cell);
+    };
     channels.relays = [this] {
       std::vector<Endpoint> relays = roster.directories();
       for (const Contact& contact : topology.current_contacts()) relays.push_back(contact.gossip);
