@@ -120,7 +120,7 @@ void MemberClients::on_member(NodeId observer, const events::Member& row) {
 }
 
 Duration MemberClients::detection_time(NodeId observer, NodeId subject) const {
-  constexpr Duration process_exit = 400ms, heartbeats = 2500ms, swim = 90s;
+  constexpr Duration process_exit = 400ms, heartbeats = 2500ms, keepalive = 61s, swim = 90s;
   const Exit exit = site_.run(subject).exit;
   if (site_.has(Feature::serf_peers) || !site_.is_established(observer) ||
       !site_.same_cell(observer, subject))
@@ -135,6 +135,10 @@ Duration MemberClients::detection_time(NodeId observer, NodeId subject) const {
       !site_.calm(site_.run(subject).ended - 2min))
     return swim;
   const bool clean = !site_.has(Feature::loss) && !site_.has(Feature::competing_traffic);
+  // A restored machine lacks the connections that it had accepted since its snapshot.
+  const auto resumed = site_.resumed_at.find(subject);
+  if (resumed != site_.resumed_at.end() && site_.run(subject).ended < resumed->second + keepalive)
+    return heartbeats;
   return exit == Exit::crash && others == 1 && clean ? process_exit : heartbeats;
 }
 

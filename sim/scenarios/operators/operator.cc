@@ -99,8 +99,8 @@ void Operator::exit(const Nodes& nodes, Exit how) {
   for (const NodeId node : nodes) {
     if (how != Exit::leave && site_.has(Feature::detect) && !site_.has(Feature::crash_loop))
       wait(spared_until_[node] - world_.now());
-    if (how == Exit::power_loss && site_.has(Feature::detect) && resumed_at_.contains(node))
-      wait(resumed_at_[node] + 2min - world_.now());
+    if (how == Exit::power_loss && site_.has(Feature::detect) && site_.resumed_at.contains(node))
+      wait(site_.resumed_at[node] + 2min - world_.now());
   }
   if (failed()) return;
   constexpr std::array names{"leave", "stop", "", "crash", "power loss"};
@@ -489,7 +489,7 @@ void Operator::return_to_earlier_state(bool memory) {
   exit({node}, Exit::power_loss);
   world_.restore(node, backup, memory);
   start({node}, 10s);
-  if (memory) resumed_at_[node] = world_.now();
+  if (memory) site_.resumed_at[node] = world_.now();
 }
 
 }  // namespace starling::sim

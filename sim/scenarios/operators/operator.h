@@ -66,9 +66,7 @@ class Operator {
   Random jitter_ = random_.fork("jitter");
   KeyRotation rotation_{world_};
   std::map<NodeId, Instant> spared_until_;  // see Feature::crash_loop
-  // A restored virtual machine has paused, which raises its detection time.
-  std::map<NodeId, Instant> resumed_at_;
-  NodeId afflicted_{};  // by the latest fault or crash
+  NodeId afflicted_{};                      // by the latest fault or crash
   std::uint32_t link_rules_ = 0;
   std::vector<std::string> history_;
 };

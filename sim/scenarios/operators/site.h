@@ -85,7 +85,9 @@ class Site final : private Client {
   std::function<Instant()> journal_faults_until = Instant::min;
   std::optional<NodeId> unseeded;  // starts without join targets, and has no clients
   std::set<NodeId> pruned;         // by a forced leave
-  member::CallbackList<> checks;   // called once per check_interval
+  // When each virtual machine was last restored with its memory. To its observers, it has paused.
+  std::map<NodeId, Instant> resumed_at;
+  member::CallbackList<> checks;  // called once per check_interval
 
  private:
   void configure(NodeId node, NodeSetup& setup) override;
