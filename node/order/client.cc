@@ -24,8 +24,7 @@ void Client::disconnect() {
 }
 
 void Client::add(std::uint64_t number, Call call) {
-  // A call that waited for its group can follow later ones. A new connection sends all in order.
-  if (number <= written_) disconnect();
+  CHECK(number > written_);
   next_deadline_ = std::min(next_deadline_, call.deadline);
   calls_.emplace_hint(calls_.end(), number, std::move(call));
 }

@@ -48,7 +48,7 @@ class Client {
   // `state` must outlive this object.
   Client(OrderState& state, GroupId group) : state_(state), group_(group) {}
 
-  // `number` must be unique. Calls are sent in the order of their numbers.
+  // `number` must exceed those of all earlier calls. Calls are sent in that order.
   void add(std::uint64_t number, Call call);
   void cancel(std::uint64_t number);
   std::size_t size() const { return calls_.size(); }

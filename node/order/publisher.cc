@@ -140,12 +140,9 @@ std::expected<void, std::string> Publisher::publish(Publication event,
                     .fallback = event.fallback && !state_.is_verified(event.topic),
                     .optimistic = event.optimistic,
                     .borrowed = event.borrowed ? event.payload : Bytes()};
-  // After a revert of this member's memory, a new event must not pass for the retry of an old one.
-  if (std::exchange(numbered_at_, state_.now.at) != state_.now.at)
-    last_number_ += Rng(nanoseconds_of(state_.now.at)).next() % number_step_max;
   const BatchEntry entry{
       .run = state_.run,
-      .number = ++last_number_,
+      .number = next_number(),
       .sender = state_.options.self,
       .topic = event.topic,
       .name = event.name,
@@ -295,6 +292,25 @@ void Publisher::add_call(std::optional<GroupId> group, std::uint64_t number, Cli
   clients_.try_emplace(*group, state_, *group).first->second.add(number, std::move(call));
 }
 
+// After a revert of this member's memory, a new event must not pass for the retry of an old one.
+std::uint64_t Publisher::next_number() {
+  if (std::exchange(numbered_at_, state_.now.at) != state_.now.at)
+    last_number_ += Rng(nanoseconds_of(state_.now.at)).next() % number_step_max;
+  return ++last_number_;
+}
+
+// A sequencer takes a number that the run has passed for a sign of a revert.
+std::uint64_t Publisher::renumber(Client::Call& call) {
+  const std::uint64_t number = next_number();
+  if (call.kind != Request::Kind::submit) return number;
+  BatchEntry entry = entry_of(call);
+  entry.number = number;
+  state_.publication_bytes -= call.bytes();
+  call.body = body_of(entry, state_.memory);
+  state_.publication_bytes += call.bytes();
+  return number;
+}
+
 // The random numbers were reverted too, but the time was not, to the nanosecond.
 void Publisher::begin_run() {
   state_.run =
@@ -324,6 +340,9 @@ Instant Publisher::route_waiting() {
     if (retries) each.retry_at = Instant::max();
     if (each.retry_at != Instant::max()) refusing.insert(each.refusal);
   }
+  // A refused event returns behind those that were published in the meantime.
+  if (!std::ranges::is_sorted(waiting_, {}, &Waiting::number))
+    std::ranges::sort(waiting_, {}, &Waiting::number);
   Instant due = Instant::max();
   std::vector<std::pair<Client::Call, std::size_t>> expired;
   for (Waiting& next : std::exchange(waiting_, {})) {
@@ -338,7 +357,8 @@ Instant Publisher::route_waiting() {
     }
     if (next.group) {
       Client& client = clients_.try_emplace(*next.group, state_, *next.group).first->second;
-      client.add(next.number, std::move(next.call));
+      const std::uint64_t number = renumber(next.call);
+      client.add(number, std::move(next.call));
     } else if (next.call.deadline <= now) {
       expired.emplace_back(std::move(next.call), reserved);
     } else {

@@ -41,6 +41,9 @@ class Publisher {
   void broadcast_copy(StampKind kind, const Client::Call& call, OrderState::Broadcast pending);
   std::vector<GroupId> groups_with(std::string_view name) const;
   void add_call(std::optional<GroupId> group, std::uint64_t number, Client::Call call);
+  std::uint64_t next_number();
+  // Gives a call that has had no effect the next number, and returns that.
+  std::uint64_t renumber(Client::Call& call);
   void submit_again(GroupId group, Client::Call call);
   Instant route_waiting();
   bool await_owner(GroupId group, std::uint64_t number, Client::Call& call,

@@ -126,6 +126,19 @@ TEST_F(NestedLists, EventsWaitInOrderForAnOwnerThatLeftLongAgo) {
   }
 }
 
+TEST_F(NestedLists, RetriesOfAWaitingEventLeaveOtherTopicsInOrder) {
+  remove_owner();
+  run(15s);
+  a.publish({.order = Order::total, .topic = "bills", .timeout = 20s});
+  std::vector<std::shared_ptr<TestOutcome>> outcomes;
+  for (int i = 0; i < 10'000; ++i, run(1ms)) outcomes.push_back(a.total("a", "other"));
+  run(1s);
+  for (std::size_t i = 0; i < outcomes.size(); ++i) {
+    ASSERT_TRUE(outcomes[i]->ok()) << i << outcomes[i]->error;
+    ASSERT_EQ(outcomes[i]->position.counter, outcomes[0]->position.counter + i) << i;
+  }
+}
+
 TEST_F(NestedLists, ReleaseNeedsOnlyTheShorterPrefixAndAppliesAtOnce) {
   crash(owner);
   const auto released = a.commit("prefix:bill", std::nullopt);
