@@ -494,8 +494,11 @@ void View::connect_feeds() {
       feeds_, [](const auto& entry) { return entry.second.channel && !entry.second.current; });
   auto copies =
       std::ranges::count_if(feeds_, [](const auto& entry) { return entry.second.copy != nullptr; });
-  std::size_t called = 0;
-  for (const auto& [cell, feed] : feeds_) called += feed.roll_call ? feed.roll_call->size() : 0;
+  std::size_t called = 0, recalled = 0;  // in live cells, and in lost ones
+  for (const auto& [cell, feed] : feeds_) {
+    if (feed.roll_call)
+      (feed.state == CellState::live ? called : recalled) += feed.roll_call->size();
+  }
   const Instant now = context_.host.now();
   update_status();
   // The roster follows the backbone by a poll, and until then may lack all directories.
@@ -539,7 +542,9 @@ void View::connect_feeds() {
     } else if (expire_cell(feed)) {
       return connect_.after({});  // one cell per poll, because a zone has hundreds
     } else if (!feed.roll_call && !(feed.present.empty() && feed.orphans.empty())) {
-      call_survivors(feed);
+      call_survivors(
+          feed, called_members_max - std::min(recalled, called_members_max - RollCall::agents_max));
+      recalled += feed.roll_call->size();
     }
     if (feed.current && now >= feed.review_at) {
       review_missing_rows(feed);
@@ -629,7 +634,7 @@ void View::call_roll(Feed& feed, std::size_t called_max) {
 
 // A roll call of survivors takes all its rounds, which paces the next one. Only its ack shows that
 // an orphan has returned.
-void View::call_survivors(Feed& feed) {
+void View::call_survivors(Feed& feed, std::size_t orphans_max) {
   const auto done = [this, &feed](const std::vector<Endpoint>& present) {
     feed.roll_call = nullptr;
     const auto responds = [&](const Endpoint& at) { return std::ranges::count(present, at) > 0; };
@@ -645,14 +650,17 @@ void View::call_survivors(Feed& feed) {
       apply({&feed, sources_[index].attempt}, row);
     }
   };
-  std::set<Endpoint> agents = feed.orphans;
-  agents.insert(feed.present.begin(), feed.present.end());
+  std::vector<Endpoint> agents = feed.present;
+  std::ranges::set_difference(feed.orphans, std::set(agents.begin(), agents.end()),
+                              std::back_inserter(agents));
+  const std::size_t called = std::min(agents.size(), feed.present.size() + orphans_max);
   feed.roll_call = std::make_unique<RollCall>(
       roll_calls_,
       RollCall::Options{.cell = std::string(feed.cell),
-                        .agents = {agents.begin(), agents.end()},
-                        .called_max = static_cast<std::uint16_t>(agents.size()),
-                        .enough = feed.present.empty() ? 1 + agents.size() / 32 : agents.size() + 1,
+                        .agents = std::move(agents),
+                        .preferred = feed.present.size(),
+                        .called_max = static_cast<std::uint16_t>(called),
+                        .enough = feed.present.empty() ? 1 + called / 32 : called + 1,
                         .interval = feed.present.empty() ? RollCall::slow_interval : feed.interval,
                         .done = done});
 }

@@ -185,7 +185,8 @@ class View {
   void remove_left_bridges(const Feed& feed);
   // Calls all members if there are at most `called_max`, and otherwise a sample.
   void call_roll(Feed& feed, std::size_t called_max);
-  void call_survivors(Feed& feed);
+  // Calls Feed::present, and a sample of at most `orphans_max` orphans.
+  void call_survivors(Feed& feed, std::size_t orphans_max);
   void copy_rows(Feed& feed);
   void copy_departed();
   void serve_departed(Reply& reply);
