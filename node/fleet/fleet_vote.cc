@@ -113,9 +113,10 @@ void FleetVote::ask(const std::string& name, Duration round) {
 // A survivor observes only a few members at a time, and would need minutes for a large cell.
 void FleetVote::request_census(const Endpoint& directory) {
   if (census_ || topology_.cell().mirror().living() <= observed_members_max) return;
-  const auto add = [this](Bytes name) {
-    silent_.emplace_back(as_text(name));
-    if (silent_.size() == 1) confirm_silent_.after({});
+  const auto add = [this](Bytes name) { silent_.emplace_back(as_text(name)); };
+  const auto end = [this](std::string_view) {
+    confirm_silent_.after({});
+    census_ = nullptr;
   };
   census_ = std::make_unique<Call>(
       channels_, Call::Options{.kind = ChannelKind::silent_members,
@@ -123,7 +124,7 @@ void FleetVote::request_census(const Endpoint& directory) {
                                .request = topology_.cell().name(),
                                .response_timeout = 2 * RollCall::rounds * RollCall::slow_interval,
                                .on_response = add,
-                               .on_end = [this](std::string_view) { census_ = nullptr; }});
+                               .on_end = end});
 }
 
 void FleetVote::confirm_silent() {
