@@ -39,7 +39,8 @@ void Cells::on_remote_change(const events::Member& event, MemberStatus before) {
   const bool reaps = event.change == MemberEventKind::reap;
   // The update that drops the tag is the last event, because coalescing would keep only the reap of
   // its row. An agent other than a directory receives no further rows without the tag.
-  const bool drops_tag = options.directory ? subscribed_.erase(hash_name(event.name)) > 0 : !reaps;
+  const bool drops_tag = options.directory ? subscribed_.erase(hash_name(event.name)) > 0
+                                           : !reaps && before != MemberStatus::none;
   if (options.directory && subscribed && !reaps) subscribed_.insert(hash_name(event.name));
   if (subscribed || drops_tag) parts_.on_subscribed(event, before);
 }
