@@ -41,8 +41,7 @@ void Call::attempt() {
   channel->on_open = [this, server] { on_open(server); };
   channel->on_message = [this](Bytes message) { on_message(message); };
   channel->on_closed = [this, server] {
-    constexpr const char* lost = "the connection was lost";
-    if (server_) return options_.failover ? fail_over(lost) : end(lost);
+    if (server_) return options_.failover ? fail_over(std::string(lost)) : end(lost);
     refused_ = true;
     open_.erase(server);
     if (attempts_ < options_.servers.size()) attempt_.after({});

@@ -76,7 +76,9 @@ void RemoteBody::call(std::vector<Endpoint> servers, bool insists) {
     notify_.after({});
   };
   const auto end = [this, servers, insists](std::string_view error) {
-    if (error == cut_off_error && !insists && !head_) return call(servers, true);
+    // The loss of the last directory hides the errors of those before it.
+    if ((error == cut_off_error || error == fleet::Call::lost) && !insists && !head_)
+      return call(servers, true);
     outcome_ = error.empty() && !head_ ? "invalid response" : error;
     notify_.after({});
   };
