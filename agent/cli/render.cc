@@ -24,6 +24,7 @@ namespace starling::agent::cli {
 namespace {
 
 constexpr Duration render_poll_interval = std::chrono::milliseconds(500);
+constexpr Duration render_poll_interval_max = std::chrono::seconds(5);
 // Delay before retrying a failed render if the instances have not changed.
 constexpr Duration retry_interval = std::chrono::seconds(30);
 // Keeps two writers of one file from reloading continuously.
@@ -196,6 +197,7 @@ int follow(std::optional<RpcClient> client, RenderFlags options, const DebounceT
   ServedServices last;
   std::optional<std::string> installed;  // the file after the last success
   Instant retry = Instant::max();
+  Duration request_time{};
   for (;;) {
     const Instant began = EventLoop::now();
     auto now = input_of(*client, options);
@@ -219,8 +221,10 @@ int follow(std::optional<RpcClient> client, RenderFlags options, const DebounceT
       installed = rendered ? std::optional(*rendered) : std::nullopt;
       retry = rendered ? Instant::max() : EventLoop::now() + retry_interval;
     }
-    // Poll less often when the request is slow, as in a large cluster.
-    const Duration pause = std::max(render_poll_interval, 10 * (seen - began));
+    // Poll less often when requests are slow, as in a large cluster. A single one may be a
+    // failover.
+    const Duration usual = std::min(std::exchange(request_time, seen - began), seen - began);
+    const Duration pause = std::clamp(10 * usual, render_poll_interval, render_poll_interval_max);
     if (interrupt.wait(std::chrono::ceil<std::chrono::milliseconds>(pause))) return 0;
   }
 }
