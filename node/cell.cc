@@ -120,8 +120,11 @@ void Cell::save_contacts() {
 
 void Cell::request_placement(const std::vector<Endpoint>& seeds, Placed done) {
   const auto call = placements_.emplace(placements_.end());
+  const auto role = node_.tags.get().find(fleet::bridge_tag);
+  const bool needs_bridge = role != node_.tags.get().end() && role->second == fleet::bridge_never;
   *call = fleet::request_placement(
-      fleet.channels, fleet.topology.options(), seeds, [this, call, done](auto placement) {
+      fleet.channels, fleet.topology.options(), needs_bridge, seeds,
+      [this, call, done](auto placement) {
         const std::unique_ptr<fleet::Call> ended = std::move(*call);
         placements_.erase(call);
         if (!placement && !ended->server())

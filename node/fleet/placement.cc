@@ -48,7 +48,8 @@ bool is_assigned_in(std::string_view cell, std::string_view zone) {
 }
 
 std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& options,
-                                        std::vector<Endpoint> seeds, PlacementDone done) {
+                                        bool needs_bridge, std::vector<Endpoint> seeds,
+                                        PlacementDone done) {
   const auto placement = std::make_shared<Placement>();
   PlacementRequest request{options.cell == unassigned_cell ? "" : options.cell, options.zone,
                            options.serf, options.cell_size, options.advertise};
@@ -56,6 +57,7 @@ std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& 
     std::ranges::sort(seeds, {}, rank_for(options.zone + "-1"));
     seeds.resize(std::min(seeds.size(), asked_seeds_max));
     request.seeds = seeds;
+    request.needs_bridge = needs_bridge;
   }
   // The seeds of a Serf cell may be Serf agents, which never respond.
   const Duration timeout = std::chrono::seconds(options.serf ? 1 : 5);
@@ -118,10 +120,12 @@ std::string PlacementServer::assign(const PlacementRequest& request,
                                     const std::vector<CellInfo>& cells) {
   std::map<std::string, std::uint64_t> sizes;
   for (const auto& [name, recent] : recent_) sizes[name] = recent.alive;
+  std::set<std::string> with_bridges;
   for (const CellInfo& cell : cells) {
     // An unreachable cell counts as empty, so that a zone keeps its names after a power failure.
     const bool usable = conflict_between(request, cell).empty();
     if (usable && cell.bridges.empty()) continue;
+    if (usable && is_assigned_in(cell.name, request.zone)) with_bridges.insert(cell.name);
     sizes[cell.name] = std::max(sizes[cell.name], usable ? cell.summary.alive : UINT64_MAX);
   }
   const Instant now = context_.host.now();
@@ -148,8 +152,13 @@ std::string PlacementServer::assign(const PlacementRequest& request,
   std::string chosen;
   for (const auto& [name, size] : sizes) {
     if (size >= request.cell_size || !is_assigned_in(name, request.zone)) continue;
+    if (request.needs_bridge && !with_bridges.contains(name)) continue;
     if ((chosen.empty() || size > sizes.at(chosen)) && (has_share(name) || owns(name)))
       chosen = name;
+  }
+  if (chosen.empty() && request.needs_bridge) {
+    if (with_bridges.empty()) return "";
+    chosen = std::ranges::min(with_bridges, {}, [&](const auto& name) { return sizes.at(name); });
   }
   for (unsigned number = 2; chosen.empty(); ++number) {
     const std::string name = member::format_text("{}-{}", request.zone, number);
@@ -169,6 +178,11 @@ void PlacementServer::respond(const PlacementRequest& request, const std::vector
   if (recent_.size() >= recent_cells_max) return reply.finish("too many new cells; retry later");
   Placement placement{.cell = request.cell.empty() ? assign(request, cells) : request.cell,
                       .seed_cell = topology_.options().cell};
+  if (placement.cell.empty()) {
+    return reply.finish(member::format_text(
+        "no automatic cell of zone '{}' has a bridge; start an agent with -cell auto there",
+        request.zone));
+  }
   const auto cell = std::ranges::find(cells, placement.cell, &CellInfo::name);
   if (cell != cells.end()) placement.alive = cell->summary.alive;
   const std::string conflict = cell != cells.end() ? conflict_between(request, *cell) : "";

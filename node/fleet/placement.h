@@ -5,7 +5,9 @@
 //
 // Seeds do not coordinate. Each cell has one owner among them, by rendezvous hashing, and only the
 // owner fills it in a burst. The others share a quarter of its size. The agents of a zone ask the
-// seeds in one order, so that few cells fill at a time. Control thread only.
+// seeds in one order, so that few cells fill at a time.
+//
+// A member that is never a bridge gets a cell that has one, even a full one. Control thread only.
 #pragma once
 
 #include "node/fleet/cell_list.h"
@@ -20,6 +22,7 @@ struct PlacementRequest {
   std::uint32_t cell_size = 0;
   Endpoint gossip;
   std::vector<Endpoint> seeds = {};  // without a cell: those that the requester may ask
+  bool needs_bridge = false;         // the requester has bridge_never
 
   static constexpr const char* label = "placement_request";
   static void fields(auto& self, auto&& field) {
@@ -29,6 +32,7 @@ struct PlacementRequest {
     field("cell_size", self.cell_size);
     field("gossip", self.gossip);
     field("seeds", self.seeds);
+    field("needs_bridge", self.needs_bridge);
   }
 };
 
@@ -54,7 +58,8 @@ bool is_assigned_in(std::string_view cell, std::string_view zone);
 // Asks one of `seeds` that responds. `done` is called once, and may destroy the call.
 using PlacementDone = std::function<void(const std::expected<Placement, std::string>&)>;
 std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& options,
-                                        std::vector<Endpoint> seeds, PlacementDone done);
+                                        bool needs_bridge, std::vector<Endpoint> seeds,
+                                        PlacementDone done);
 
 class PlacementServer {
  public:
@@ -71,6 +76,7 @@ class PlacementServer {
     std::vector<Instant> assigned;  // the times of the latest assignments, if another seed owns it
   };
   void serve(const PlacementRequest& request, const std::weak_ptr<Reply>& reply);
+  // Returns "" if no cell can take the requester.
   std::string assign(const PlacementRequest& request, const std::vector<CellInfo>& cells);
   void respond(const PlacementRequest& request, const std::vector<CellInfo>& cells, Reply& reply);
 

@@ -26,6 +26,26 @@ TEST_F(PlacementTest, SeedCountsAssignmentsBeforeTheirAgentsJoin) {
     EXPECT_EQ(place("", "z"), expected);
 }
 
+TEST_F(WholeFleetTest, MemberThatIsNeverABridgeWaitsForACellThatHasOne) {
+  zones = "y";
+  ASSERT_TRUE(form("A"));
+  const auto place = [&](std::size_t machine, const char* role) {
+    node::NodeSetup setup{.options = {.tags = {{bridge_tag, role}}},
+                          .cell = FleetOptions{.cell = "auto", .zone = "z", .cell_size = 2},
+                          .kv = false};
+    setup.options.zone = "z";
+    setup.options.retry_join = {sim::name_of(sim::node_id(0))};
+    world.start(sim::node_id(machine), std::move(setup));
+  };
+  for (const std::size_t machine : {1, 2, 3, 4}) place(machine, bridge_never);
+  run_for(10s);
+  EXPECT_FALSE(fleet_at(1).topology.has_cell());
+  place(5, "no");
+  ASSERT_TRUE(within(2min, [&] { return all_ready(); }));
+  for (const std::size_t machine : {1, 2, 3, 4})
+    EXPECT_EQ(fleet_at(machine).topology.options().cell, "z-1");
+}
+
 TEST_F(PlacementTest, FoundersOfANewCellJoinEachOther) {
   for (const char* expected : {"new/1", "new/2", "new/3", "new/4", "new/4"})
     EXPECT_EQ(place("new", "z"), expected);
