@@ -365,7 +365,23 @@ void AgentBackend::host_member(const HostMemberRequest& request, Done done) {
       parts_.config.validate_node_names ? validate_node_name(request.name) : std::nullopt;
   if (invalid) return done({ErrorCode::invalid, *invalid});
   if (const Error error = parts_.node.admit(); !error.empty()) return done(error);
-  hosting_.host(request, std::move(done));
+  if (parts_.cells == nullptr) return hosting_.host(request, std::move(done));
+  fleet::Node& fleet = parts_.cells->fleet_node();
+  const auto endpoint = hosted_endpoint(request.advertise, fleet.topology.options().advertise);
+  // The engine checks the names of its cell.
+  const auto row = parts_.members.find(request.name);
+  if (!endpoint || (row && member::is_live_status(row->status)))
+    return hosting_.host(request, std::move(done));
+  // A directory learns of a departure after the cell.
+  const Endpoint former = row ? row->endpoint : *endpoint;
+  // As in a flat cluster, a name that cannot be checked during a partition counts as free.
+  const auto on_located = [=, this](const std::expected<Endpoint, Error>& holder) {
+    if (holder && !same_endpoint(*holder, *endpoint) && !same_endpoint(*holder, former))
+      return done("name is in use by a live member of another cell");
+    const Error error = parts_.node.admit();
+    error.empty() ? hosting_.host(request, done) : done(error);
+  };
+  fleet.requests.locate_listed(request.name, on_located);
 }
 
 void AgentBackend::unhost_member(const UnhostMemberRequest& request, Done done) {

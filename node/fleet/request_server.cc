@@ -149,7 +149,8 @@ void RequestServer::serve(const LocateRequest& request, const std::shared_ptr<Re
       (request.in_fleet ? view_.members() : topology_.cell().mirror()).find(request.name);
   const bool live = row && member::is_live_status(row->status);
   if (!live && request.in_fleet && view_.stale()) return reply->finish("the directory is stale");
-  if (live && speaks_extensions(row->versions)) reply->send(encode_fields(row->endpoint));
+  if (live && (request.with_serf || speaks_extensions(row->versions)))
+    reply->send(encode_fields(row->endpoint));
   reply->finish();
 }
 

@@ -89,12 +89,14 @@ struct CellForceLeave {
 // The response is the gossip address of the live starling member with this name, if there is one.
 struct LocateRequest {
   std::string name;
-  bool in_fleet = false;  // search all cells, which only a directory can
+  bool in_fleet = false;   // search all cells, which only a directory can
+  bool with_serf = false;  // also find a Serf member
 
   static constexpr const char* label = "locate_request";
   static void fields(auto& self, auto&& field) {
     field("name", self.name);
     field("in_fleet", self.in_fleet);
+    field("with_serf", self.with_serf);
   }
 };
 

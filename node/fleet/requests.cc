@@ -464,6 +464,12 @@ void Requests::locate(const std::string& name, const Located& done) {
   });
 }
 
+void Requests::locate_listed(const std::string& name, const Located& done) {
+  if (roster_.directories().empty()) return done(std::unexpected(Error("no directory is alive")));
+  locate_in({{.bridges = roster_.directories()}},
+            {.name = name, .in_fleet = true, .with_serf = true}, done);
+}
+
 // The first address ends the wait, so that an unreachable cell does not delay it.
 void Requests::locate_in(const std::vector<CellInfo>& servers, const LocateRequest& request,
                          Located done) {

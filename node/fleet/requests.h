@@ -42,6 +42,8 @@ class Requests {
   // cells if none responds. Fails with not_found only if the search was complete.
   using Located = std::function<void(const std::expected<Endpoint, Error>& address)>;
   void locate(const std::string& name, const Located& done);
+  // Like locate(), but asks only a directory, and also finds a Serf member.
+  void locate_listed(const std::string& name, const Located& done);
 
  private:
   // One request to many cells.

@@ -202,6 +202,19 @@ def cells_report_a_duplicate_name(stage):
 
 
 @check(60)
+def cells_refuse_to_host_the_name_of_a_live_member(stage):
+    fleet = Fleet(stage)
+    fleet.add("directory", "hub", "-view=all")
+    east = fleet.add("east", "east")
+    fleet.add("west", "west")
+    fleet.expect_formed()
+    expect_error(east.cli("host", "west"), "name is in use")
+    east.do("host", "lamp")
+    east.do("unhost", "lamp")
+    east.do("host", "lamp")
+
+
+@check(60)
 def cells_do_not_reap_a_member_that_has_moved(stage):
     fleet = Fleet(stage)
     subscriber = fleet.add("subscriber", "east", "-view=all", "-subscribe=svc.web")
