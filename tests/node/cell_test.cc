@@ -369,6 +369,7 @@ TEST(Cell, MembersThatAllDeclineAreNotReadyUntilABridgeStarts) {
   cluster.start(0, in_zone("east", {"n000"}));
   NodeSetup declines = in_zone("west", {"n000"});
   declines.options.tags[fleet::bridge_tag] = fleet::bridge_never;
+  declines.cell->cell = "west-1";
   const NodeHost& west = cluster.start(1, declines);
   cluster.start(2, declines);
   EXPECT_FALSE(cluster.within(2min, [&] { return west.ready(); }));

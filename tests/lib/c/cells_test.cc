@@ -142,7 +142,7 @@ TEST_F(LibraryCells, PolledNodeWaitsForABridgeAndThenReachesTheOtherCell) {
   const Peer& east = managed(with_kv);
   ASSERT_TRUE(becomes_ready(east));
   ASSERT_EQ(starling_kv_set(east.node, "old", "early", 5, 0), STARLING_OK);
-  const Options in_west{{"cell", "auto"}, {"zone", "west"}, {"retry_join", east.address}};
+  const Options in_west{{"cell", "west-1"}, {"zone", "west"}, {"retry_join", east.address}};
   const Peer& west = polled(config("west", in_west));
   EXPECT_TRUE(reports(west, STARLING_LOG, "can be a bridge: cell=west-1"));
   EXPECT_EQ(starling_ready(west.node), STARLING_ENOTREADY);
