@@ -464,9 +464,11 @@ bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
     }
     append_fields(*fetch, reply.fetch);
     // A deposed leader lacks the newest events and commits. A read that depends on their absence
-    // therefore waits for an append, which only the journal's writer can complete.
-    peer.fetching = !fetch->name.empty() || fetch->start == Fetch::Start::age ||
-                    fetch->after > archive_->head() || archive_->head().epoch != last_.epoch;
+    // therefore waits for an append, which only the journal's writer can complete. A journal that
+    // is not shared has no other writer, and the records would only displace events.
+    const bool needs_newest = fetch->start == Fetch::Start::age || fetch->after > archive_->head();
+    peer.fetching = !fetch->name.empty() || (needs_newest && journal_.shared()) ||
+                    archive_->head().epoch != last_.epoch;
     if (!peer.fetching || (is_full() && reply.reads_only)) {
       send_reply(reply);
       return true;
