@@ -272,6 +272,18 @@ def access_https_requires_tls_1_2(stage):
 
 
 @check(60)
+def access_request_cannot_multiply_its_size(stage):
+    agent = started(stage, all_token_files(stage))
+    response = fetch(agent, "/v1/event", ADMIN, method="POST", body="[" * 100_000)
+    expect(b"more than 65536 values" in response.read(), "a deep body is refused before it is parsed")
+    body = json.dumps({"name": "e", "payload": '",' * 70_000, "starling_only": True})
+    expect_equal(fetch(agent, "/v1/event", ADMIN, method="POST", body=body).status, 200, "commas in a payload")
+    # Each empty map repeats the last request.
+    dial(stage, agent, 7373, HANDSHAKE + request("members", 2) + b"\x80" * 500_000)
+    agent.expect_logged("too many refused requests", 20)
+
+
+@check(60)
 def access_foreign_origin_is_refused(stage):
     """Another site cannot make a browser open a stream. The agent's own page, a listed proxy and links work."""
     agent = started(stage, {"http_hosts": ["proxy.example.com"]})

@@ -60,9 +60,29 @@ bool is_payload_field(const JsonField& field) {
   return std::holds_alternative<std::optional<std::string>*>(field.value);
 }
 
+// A parsed value takes about 80 bytes, however short its text is.
+constexpr std::size_t json_values_max = 65'536;
+
+// Counts the separators and opening brackets outside of strings.
+std::size_t count_values(std::string_view text) {
+  std::size_t count = 0;
+  bool in_string = false;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    in_string ^= text[i] == '"';
+    if (in_string) {
+      i += text[i] == '\\';
+    } else {
+      count += text[i] == ',' || text[i] == '[' || text[i] == '{';
+    }
+  }
+  return count;
+}
+
 }  // namespace
 
 std::string read_json_fields(std::string_view text, std::span<const JsonField> fields) {
+  if (text.size() > json_values_max && count_values(text) > json_values_max)
+    return fmt::format("request body has more than {} values", json_values_max);
   auto object = nlohmann::json::parse(text.empty() ? "{}" : text, nullptr, false);
   if (!object.is_object()) return "request body is not a JSON object";
   for (const JsonField& field : fields) {

@@ -14,6 +14,7 @@ namespace {
 constexpr Duration requests_time_max = std::chrono::milliseconds(5);
 // A buffer above this capacity is freed when it is empty.
 constexpr std::size_t retained_bytes_max = 4U << 20;
+constexpr std::size_t unauthenticated_output_bytes_max = 16U << 10;
 
 // Deduces a command's body type from its handler.
 template <class Session, class Request>
@@ -227,12 +228,14 @@ void RpcSession::on_header(std::string_view value) {
         .refused("rpc-not-authenticated")
         .warn("agent.ipc: Client is not authenticated: client={}", peer_);
     respond("Authentication required");
+    // These responses must not take the memory that all consumers share.
+    if (output().size() > unauthenticated_output_bytes_max) close("too many refused requests");
     return;
   }
   const Operation* const command = rpc_operation(header_.command);
   if (command == nullptr) {
     respond("Unsupported command");
-    close("command " + go_quote(header_.command) + " not recognized");
+    close("command " + go_quote(header_.command.substr(0, 64)) + " not recognized");
     return;
   }
   if (command->request_has_body) {
@@ -761,6 +764,10 @@ void RpcSession::topics(const TopicsRequest& request) {
 
 void RpcSession::stream(const StreamRequest& request) {
   const std::uint64_t stream = header_.sequence;
+  // A filter takes far more memory than its comma. Only a key prefix may contain commas.
+  const auto commas = static_cast<std::size_t>(std::ranges::count(request.type, ','));
+  if (commas >= RpcStreams::stream_filters_max && !request.type.starts_with("kv:"))
+    return respond("Invalid event filter");
   const std::vector<EventFilter> filters = parse_event_filters(request.type);
   // The list is read first, because reading expires keys, which must not reach the new stream.
   KvResponse current;
