@@ -22,8 +22,8 @@ class Node final : member::FleetLink {
   Node(member::Member& cell, const EngineOptions& engine, const FleetOptions& options)
       : topology(cell, engine, options), channels(cell, ~options.seed, engine.delay_ceiling()) {
     cell.context().fleet = this;
-    channels.serves_cell = [this](NameHash cell) {
-      return cell == hash_name(topology.options().cell);
+    channels.serves_cell = [this](NameHash name) {
+      return name == hash_name(topology.options().cell);
     };
     channels.relays = [this] {
       std::vector<Endpoint> relays = roster.directories();
