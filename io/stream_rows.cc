@@ -21,7 +21,7 @@ constexpr Duration recheck_interval = std::chrono::milliseconds(10);
 
 bool known_to_shard(StreamRows::Phase phase) {
   using enum StreamRows::Phase;
-  return phase == connecting || phase == open || phase == half_closed;
+  return phase == connecting || phase == open;
 }
 
 }  // namespace
@@ -51,10 +51,6 @@ void StreamRows::submit(const StreamOp& op, Instant now) {
   if (op.kind == StreamOp::Kind::write) write(*row, op.bytes);
   if (op.kind == StreamOp::Kind::close) close(*row, now);
   if (op.kind == StreamOp::Kind::keep) keep(*row);
-  if (op.kind == StreamOp::Kind::finish) {
-    streams_[*row].finishing = true;
-    if (!streams_[*row].writing) half_close(*row, now);
-  }
 }
 
 void StreamRows::dial(const StreamOp& op) {
@@ -77,21 +73,12 @@ void StreamRows::dial(const StreamOp& op) {
 
 void StreamRows::write(std::size_t row, Bytes bytes) {
   Stream& stream = streams_[row];
-  CHECK(stream.phase == Phase::open && !stream.writing && !stream.finishing);
+  CHECK(stream.phase == Phase::open && !stream.writing);
   stream.writing = true;
   // A stream that has already failed reports the failure instead of writing.
   if (stream.error_number == 0) stream.unwritten = bytes;
   if (stream.unwritten.empty()) return make_due(row);
   tasks_.push_back({Task::Kind::write, row});
-}
-
-void StreamRows::half_close(std::size_t row, Instant now) {
-  Stream& stream = streams_[row];
-  if (stream.phase != Phase::open) return;
-  stream.phase = Phase::half_closed;
-  stream.linger_until = now + limits_.linger_max;
-  ++lingering_;
-  tasks_.push_back({Task::Kind::end_output, row});
 }
 
 void StreamRows::close(std::size_t row, Instant now) {
@@ -100,9 +87,7 @@ void StreamRows::close(std::size_t row, Instant now) {
   // abandoned, was ended by the peer, or has failed.
   const bool abandon = stream.phase == Phase::connecting || !stream.unwritten.empty() ||
                        stream.peer_ended || stream.error_number != 0;
-  if (abandon) return retire(row);
-  half_close(row, now);
-  detach(row);
+  abandon ? retire(row) : detach(row, now);
 }
 
 void StreamRows::keep(std::size_t row) {
@@ -120,20 +105,21 @@ std::size_t& StreamRows::count_of(const Stream& stream) {
   return stream.dialled ? dialled_ : accepted_;
 }
 
-void StreamRows::detach(std::size_t row) {
+void StreamRows::detach(std::size_t row, Instant now) {
   if (detached_ == limits_.streams_max) retire(oldest_detached());
   Stream& stream = streams_[row];
   ids_.forget(row);
   --count_of(stream);
   ++detached_;
   stream.phase = Phase::detached;
+  stream.linger_until = now + limits_.linger_max;
+  tasks_.push_back({Task::Kind::end_output, row});
   if (std::exchange(stream.chunk, {}).empty()) return;
   tasks_.push_back({Task::Kind::read, row});
 }
 
 void StreamRows::retire(std::size_t row) {
   Stream& stream = streams_[row];
-  if (stream.phase == Phase::half_closed || stream.phase == Phase::detached) --lingering_;
   if (stream.phase == Phase::detached) {
     --detached_;
   } else {
@@ -256,7 +242,8 @@ std::size_t StreamRows::deliver(Instant now, StreamTransport::Sink& sink) {
     reported += report(row, now, sink);
   }
   delivering_.clear();
-  return reported + expire(now, sink);
+  expire(now);
+  return reported;
 }
 
 std::size_t StreamRows::report(std::size_t row, Instant now, StreamTransport::Sink& sink) {
@@ -278,7 +265,7 @@ std::size_t StreamRows::report(std::size_t row, Instant now, StreamTransport::Si
   if (stream.writing && stream.unwritten.empty()) {
     stream.writing = false;
     emit(StreamEvent::Kind::written);
-    if (stream.peer_ended && !stream.finishing) {  // the shard may continue its response
+    if (stream.peer_ended) {  // the shard may continue its response
       make_due(row);
       return reported;
     }
@@ -289,7 +276,6 @@ std::size_t StreamRows::report(std::size_t row, Instant now, StreamTransport::Si
     recheck_at_ = std::min(recheck_at_, now + recheck_interval);
     return reported;
   }
-  if (stream.finishing && !stream.writing) half_close(row, now);
   if (more) tasks_.push_back({Task::Kind::read, row});
   return reported;
 }
@@ -305,30 +291,15 @@ std::size_t StreamRows::end(std::size_t row, StreamEvent::Kind kind, StreamTrans
   return 1;
 }
 
-std::size_t StreamRows::expire(Instant now, StreamTransport::Sink& sink) {
-  std::size_t reported = 0;
-  for (std::size_t row = 0; row < streams_.size() && lingering_ > 0; ++row) {
-    const Stream& stream = streams_[row];
-    const bool lingers = stream.phase == Phase::half_closed || stream.phase == Phase::detached;
-    if (!lingers || stream.linger_until > now) continue;
-    if (stream.phase == Phase::detached) {
-      retire(row);
-    } else {
-      reported += end(row, StreamEvent::Kind::closed, sink);
-    }
+void StreamRows::expire(Instant now) {
+  for (std::size_t row = 0; row < streams_.size() && detached_ > 0; ++row) {
+    if (streams_[row].phase == Phase::detached && streams_[row].linger_until <= now) retire(row);
   }
-  return reported;
 }
 
 Instant StreamRows::next_due() const {
-  Instant next = recheck_at_;
-  if (lingering_ == 0) return next;
-  for (const Stream& stream : streams_) {
-    if (stream.phase == Phase::half_closed || stream.phase == Phase::detached) {
-      next = std::min(next, stream.linger_until);
-    }
-  }
-  return next;
+  if (detached_ == 0) return recheck_at_;
+  return std::min(recheck_at_, streams_[oldest_detached()].linger_until);
 }
 
 }  // namespace starling::io

@@ -11,7 +11,7 @@
 //
 // A row passes through these phases in order. It may skip any except `gone` and `free`:
 //
-//   connecting -> open -> half_closed -> detached -> gone -> free
+//   connecting -> open -> detached -> gone -> free
 //
 // The inputs are the shard's operations and the results of socket calls. The outputs are events for
 // the shard and tasks for the transport. This class makes no system calls and reads no clock.
@@ -39,12 +39,11 @@ class StreamRows {
   };
   // The state of a row.
   enum class Phase : std::uint8_t {
-    free,         // unused
-    connecting,   // an outbound connect is in progress
-    open,         // both directions are open
-    half_closed,  // the local FIN is sent; input is still delivered to the shard
-    detached,     // closed by the shard; further input is discarded
-    gone,         // ended, but the transport has not closed the socket yet
+    free,        // unused
+    connecting,  // an outbound connect is in progress
+    open,        // both directions are open
+    detached,    // closed by the shard: the local FIN is sent, and input is discarded
+    gone,        // ended, but the transport has not closed the socket yet
   };
   // One row. The transport can read it through operator[].
   struct Stream {
@@ -53,7 +52,6 @@ class StreamRows {
     bool long_lived = false;   // counts against long_lived_max instead of streams_max
     bool announced = false;    // the `connected` or `accepted` event was delivered
     bool writing = false;      // a write awaits its `written` event
-    bool finishing = false;    // half-close after the pending write
     bool peer_ended = false;   // the peer's FIN was received
     int error_number = 0;      // errno value for the `failed` event, or 0
     std::uint32_t serial = 0;  // incremented each time the row is freed
@@ -61,7 +59,7 @@ class StreamRows {
     Endpoint peer;
     Bytes unwritten;         // rest of the pending write; owned by the shard
     Bytes chunk;             // input not yet delivered; owned by the transport
-    Instant linger_until{};  // deadline in the half_closed and detached phases
+    Instant linger_until{};  // deadline in the detached phase
   };
   // A socket operation that the transport must perform for `row`.
   struct Task {
@@ -116,7 +114,7 @@ class StreamRows {
   // Returns true if deliver() may have events now.
   bool due() const { return !due_.empty() || !refused_.empty(); }
   // Returns true if no event is pending and no stream lingers, so deliver() can be skipped.
-  bool idle() const { return !due() && lingering_ == 0 && recheck_at_ == Instant::max(); }
+  bool idle() const { return !due() && detached_ == 0 && recheck_at_ == Instant::max(); }
   // Returns the earliest deadline, when deliver() must be called, or Instant::max() if none.
   Instant next_due() const;
 
@@ -131,9 +129,8 @@ class StreamRows {
   void dial(const StreamOp& op);
   void write(std::size_t row, Bytes bytes);
   void close(std::size_t row, Instant now);
-  void half_close(std::size_t row, Instant now);
   void keep(std::size_t row);
-  void detach(std::size_t row);
+  void detach(std::size_t row, Instant now);
   void retire(std::size_t row);
   std::size_t oldest_detached() const;
   std::optional<std::size_t> free_row() const;
@@ -141,7 +138,7 @@ class StreamRows {
   std::size_t& count_of(const Stream& stream);
   void make_due(std::size_t row);
   std::size_t end(std::size_t row, StreamEvent::Kind kind, StreamTransport::Sink& sink);
-  std::size_t expire(Instant now, StreamTransport::Sink& sink);
+  void expire(Instant now);
 
   Limits limits_;
   std::vector<Stream> streams_;
@@ -155,7 +152,6 @@ class StreamRows {
   std::size_t accepted_ = 0;
   std::size_t long_lived_count_ = 0;
   std::size_t detached_ = 0;
-  std::size_t lingering_ = 0;            // detached and half-closed streams, which have a deadline
   Instant recheck_at_ = Instant::max();  // of the streams whose `closed` the sink has delayed
 };
 

@@ -68,7 +68,7 @@ struct TransportOptions {
   // Maximum long-lived streams (StreamOp::Kind::keep), which do not count against `streams_max`.
   // Long-lived streams beyond this limit do count against `streams_max`.
   std::size_t long_lived_max = 128;
-  // How long a finished or closed stream waits for the peer's FIN before its socket is closed.
+  // How long a closed stream waits for the peer's FIN before its socket is closed.
   Duration linger_max = std::chrono::seconds(1);
 };
 

@@ -49,10 +49,7 @@ struct StreamOp {
   enum class Kind : std::uint8_t {
     connect,  // open a connection to `to`
     write,    // send `bytes`, valid until `written`, `failed` or `close`; one at a time per stream
-    close,    // close the stream and discard pending writes
-    // Half-close after the last write. `readable` events may follow, then `closed` when the peer
-    // closes its side or after one second.
-    finish,
+    close,    // close the stream: a completed write still arrives, and a pending one is discarded
     // The stream is long-lived: it stops counting against the transport's stream limit, and the
     // transport enables TCP keepalive.
     keep,

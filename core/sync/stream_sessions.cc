@@ -274,7 +274,7 @@ void serve(SyncState& sync, Instant now, Session& session) {
     if (!receipt.error.empty())
       answer = encode_small_message(sync, session, ErrorMessage{.text = receipt.error});
   }
-  if (answer.empty()) return end(sync, session, StreamOp::Kind::finish);
+  if (answer.empty()) return end(sync, session, StreamOp::Kind::close);
   arm_deadline(sync, session, now + shard.options.swim.stream_timeout);
   write(sync, session, answer, answer.size());
 }
@@ -470,7 +470,7 @@ void written(SyncState& sync, Instant now, Session& session) {
       return submit(sync.shard, session, StreamOp::Kind::write, session.outgoing.front());
     session.output = Session::Output::none;
   }
-  if (session.kind == Session::Kind::inbound) return end(sync, session, StreamOp::Kind::finish);
+  if (session.kind == Session::Kind::inbound) return end(sync, session, StreamOp::Kind::close);
   if (session.kind == Session::Kind::push_pull) {
     arm_deadline(sync, session, now + sync.shard.options.swim.stream_timeout);
   }

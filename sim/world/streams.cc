@@ -60,7 +60,7 @@ void Streams::submit(Instant now, NodeId node, std::span<const StreamOp> ops) {
         }
         break;
       case StreamOp::Kind::write:
-        CHECK(!self.writing && !self.finishing);  // one write at a time per stream
+        CHECK(!self.writing);  // one write at a time per stream
         self.writing = true;
         self.rest = op.bytes;
         if (write_hook_) {
@@ -72,14 +72,6 @@ void Streams::submit(Instant now, NodeId node, std::span<const StreamOp> ops) {
         send_fin(now, number, side);
         release(self);
         erase_if_over(number);
-        break;
-      case StreamOp::Kind::finish:
-        self.finishing = true;
-        if (!self.writing) {
-          send_fin(now, number, side);
-          release(self);
-          erase_if_over(number);
-        }
         break;
     }
   }
@@ -258,13 +250,7 @@ std::optional<StreamDelivery> Streams::apply(Instant now, const Action& action) 
       return on_chunk(now, action, connection);
     case ActionKind::written: {
       if (!self.live) return std::nullopt;
-      const StreamDelivery delivery = plain(StreamEvent::Kind::written);
-      if (self.finishing) {
-        send_fin(now, action.connection, action.side);
-        release(self);
-        erase_if_over(action.connection);
-      }
-      return delivery;
+      return plain(StreamEvent::Kind::written);
     }
     case ActionKind::fin: {
       if (!self.live) return std::nullopt;

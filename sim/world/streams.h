@@ -95,8 +95,7 @@ class Streams {
   struct Side {
     NodeId node{};
     StreamId id{};
-    bool live = false;       // the shard knows the id
-    bool finishing = false;  // finish was requested during a write
+    bool live = false;  // the shard knows the id
     bool fin_sent = false;
     bool writing = false;
     bool established = false;  // the handshake has ended on this side

@@ -52,8 +52,7 @@ void send_stream(test::LoneNode& node, Bytes input, std::uint8_t chunk_seed) {
   // The node may also have opened streams of its own, to members that the input announced.
   bool stream_closed = false;
   for (const StreamOp& op : node.take_stream_ops()) {
-    stream_closed |=
-        op.stream == id && (op.kind == StreamOp::Kind::close || op.kind == StreamOp::Kind::finish);
+    stream_closed |= op.stream == id && op.kind == StreamOp::Kind::close;
   }
   CHECK(stream_closed);
 }

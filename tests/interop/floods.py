@@ -482,6 +482,18 @@ def slow_stream_flood_does_not_block_peers(stage):
 
 
 @check(60)
+def refused_stream_flood_does_not_block_peers(stage):
+    """800 streams each begin an encrypted message, receive an error, and stay open."""
+    target = Target(stage)
+    for _ in range(800):
+        peer = target.dial()
+        stage.at_end(peer.close)
+        peer.sendall(b"\x0a")
+    took = round(target.push_pull(), 3)
+    target.end("refused streams", {"s for a legitimate push/pull": (took, RESPONSE_SECONDS_MAX)}, 32 * MEBIBYTE)
+
+
+@check(60)
 def event_flood_stays_within_bounds(stage):
     """Sends distinct user events faster than the agent can gossip them."""
     target = Target(stage)

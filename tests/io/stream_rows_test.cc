@@ -112,29 +112,6 @@ TEST_F(StreamRowsTest, LongLivedStreamDoesNotCountAgainstLimit) {
   EXPECT_FALSE(try_accept()) << "the closed stream did not count against streams_max";
 }
 
-TEST_F(StreamRowsTest, FinishHalfClosesAfterPendingWrite) {
-  open_stream();
-  write("bye");
-  submit(StreamOp::Kind::finish);
-  EXPECT_EQ(tasks(), "write 0");
-  rows.wrote(0, 3);
-  EXPECT_EQ(events(), "written");
-  EXPECT_EQ(tasks(), "end output 0");
-  rows.received(0, as_bytes("you too"));
-  EXPECT_EQ(events(), "readable you too");
-  rows.peer_ended(0);
-  EXPECT_EQ(events(), "closed");
-}
-
-TEST_F(StreamRowsTest, FinishBeforeConnectHalfClosesOnceConnected) {
-  submit(StreamOp::Kind::connect);
-  submit(StreamOp::Kind::finish);
-  EXPECT_EQ(tasks(), "connect 0");
-  rows.connected(0);
-  EXPECT_EQ(events(), "connected");
-  EXPECT_EQ(tasks(), "end output 0");
-}
-
 TEST_F(StreamRowsTest, ClosedEventWaitsForPendingWrite) {
   open_stream();
   write("answer");
@@ -167,7 +144,7 @@ TEST_F(StreamRowsTest, ClosedStreamLingersUntilPeerEnds) {
 
 TEST_F(StreamRowsTest, LingeringEndsAfterLingerMax) {
   open_stream();
-  submit(StreamOp::Kind::finish);
+  submit(StreamOp::Kind::close);
   const auto accepted = rows.accepted(peer);
   ASSERT_TRUE(accepted);
   EXPECT_EQ(events(), "accepted");
@@ -176,7 +153,7 @@ TEST_F(StreamRowsTest, LingeringEndsAfterLingerMax) {
   EXPECT_EQ(tasks(), "end output 0, end output 1");
   EXPECT_EQ(rows.next_due(), now + milliseconds(600));
   now = rows.next_due();
-  EXPECT_EQ(events(), "closed");  // the shard finished this stream but did not close it
+  EXPECT_EQ(events(), "");
   EXPECT_EQ(tasks(), "close 0");
   now = rows.next_due();
   EXPECT_EQ(events(), "");
@@ -303,7 +280,7 @@ class RandomStreamDriver : public StreamTransport::Sink {
 
  private:
   struct Known {
-    bool open = false, writing = false, finished = false;
+    bool open = false, writing = false;
   };
   static constexpr std::size_t streams_max = 3;
 
@@ -323,13 +300,10 @@ class RandomStreamDriver : public StreamTransport::Sink {
     if (pick(3) == 0) {
       submit(StreamOp::Kind::close, id);
       known_.erase(chosen);
-    } else if (!stream.open || stream.finished) {
+    } else if (!stream.open) {
       return;
     } else if (pick(8) == 0) {
       submit(StreamOp::Kind::keep, id);
-    } else if (pick(3) == 0) {
-      stream.finished = true;
-      submit(StreamOp::Kind::finish, id);
     } else if (!stream.writing) {
       stream.writing = true;
       submit(StreamOp::Kind::write, id, as_bytes(std::string_view("bytes").substr(pick(6))));

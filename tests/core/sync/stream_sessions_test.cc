@@ -34,7 +34,7 @@ StreamResponse ask(LoneNode& node, Bytes request, std::size_t piece, bool half_c
         node.stream_event(
             {.kind = StreamEvent::Kind::written, .stream = accepted, .peer = dialer, .bytes = {}});
         for (const StreamOp& end : node.take_stream_ops()) {
-          response.ended |= end.kind == StreamOp::Kind::close || end.kind == StreamOp::Kind::finish;
+          response.ended |= end.kind == StreamOp::Kind::close;
         }
       } else {
         response.ended = true;

@@ -115,9 +115,6 @@ struct Side {
   void keep(StreamId id) {
     submit({.kind = StreamOp::Kind::keep, .stream = id, .to = {}, .bytes = {}});
   }
-  void finish(StreamId id) {
-    submit({.kind = StreamOp::Kind::finish, .stream = id, .to = {}, .bytes = {}});
-  }
 };
 
 // Opens transports of the suite's kind. Skips the test, with the reason, if they are unavailable.

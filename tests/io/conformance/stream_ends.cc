@@ -30,17 +30,6 @@ TEST_P(StreamConformance, RejectedConnectIsNotReportedAfterClose) {
   EXPECT_EQ(a.seen.events.size(), 1U);
 }
 
-TEST_P(StreamConformance, FinishBeforeConnectClosesBothSides) {
-  OPEN(a);
-  OPEN(b);
-  a.connect(dialled, b.transport->bound());
-  a.finish(dialled);
-  // b receives a's FIN, which also ends b's side.
-  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed) == 1; }));
-  ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::closed) == 1; }));
-  EXPECT_EQ(a.seen.count(Kind::connected), 1U);
-}
-
 TEST_P(StreamConformance, DeliversInputWhileClosedStreamsDiscardTheirs) {
   OPEN(a);
   OPEN(b, {.bind = loopback_v4(), .linger_max = 6 * io_test_timeout});

@@ -6,11 +6,41 @@
 #include <cerrno>
 #include <csignal>
 
+#include "io/address.h"
+#include "io/file.h"
+
 namespace starling::io {
 
 namespace {
 
 using Kind = StreamEvent::Kind;
+
+// A peer with its own socket, which can half-close and stay open, unlike a transport.
+class PlainPeer {
+ public:
+  explicit PlainPeer(const Endpoint& to) {
+    SocketAddress address;
+    EXPECT_TRUE(to_socket_address(to, AF_INET, Zone::none, address));
+    EXPECT_EQ(::connect(socket_.descriptor(), address.get(), address.bytes), 0);
+  }
+  // Returns false if the connection was reset.
+  bool send(std::string_view text) {
+    return ::send(socket_.descriptor(), text.data(), text.size(), MSG_NOSIGNAL) > 0;
+  }
+  void half_close() { shutdown(socket_.descriptor(), SHUT_WR); }
+  // Returns all input so far.
+  const std::string& input() {
+    std::array<char, 65536> buffer;
+    for (ssize_t n;
+         (n = recv(socket_.descriptor(), buffer.data(), buffer.size(), MSG_DONTWAIT)) > 0;)
+      input_.append(buffer.data(), static_cast<std::size_t>(n));
+    return input_;
+  }
+
+ private:
+  File socket_{socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
+  std::string input_;
+};
 
 std::string pattern(std::size_t bytes) {
   std::string text(bytes, '\0');
@@ -122,47 +152,48 @@ TEST_P(StreamConformance, CarriesBigWritesBothWaysAtOnce) {
   EXPECT_EQ(b.seen.bytes_of(accepted), up);
 }
 
-TEST_P(StreamConformance, FinishSendsPendingWriteThenFin) {
+TEST_P(StreamConformance, CloseAfterWriteSendsAllBytesThenFin) {
   OPEN_PAIR();
   const std::string state = pattern(1u << 20);
   b.write(accepted, state);
-  b.finish(accepted);
+  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::written) == 1; }));
+  b.close(accepted);
   ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::closed) == 1; }));
   EXPECT_EQ(a.seen.bytes_of(dialled), state);
   EXPECT_EQ(a.seen.count(Kind::failed), 0U);
-  // The `closed` event freed the stream at a, which also ends it at b.
-  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed) == 1; }));
-  EXPECT_EQ(b.seen.count(Kind::written), 1U);
   expect_no_events();
 }
 
 TEST_P(StreamConformance, HalfClosedStreamLastsWhileAResponseIsOwed) {
-  OPEN(a, {.bind = loopback_v4(), .linger_max = 6 * io_test_timeout});
   OPEN(b);
   b.seen.responds = true;
-  a.connect(dialled, b.transport->bound());
-  a.finish(dialled);
-  ASSERT_TRUE(poll_until([&] { return b.seen.asked; }));
+  PlainPeer peer(b.transport->bound());
+  const auto poll_b_until = [&](auto done) { return until(done, [&] { b.poll_once(); }); };
+  peer.half_close();
+  ASSERT_TRUE(poll_b_until([&] { return b.seen.asked; }));
   b.write(b.seen.first(Kind::accepted).stream, "response");
-  ASSERT_TRUE(poll_until([&] { return a.seen.bytes_of(dialled) == "response"; }));
+  ASSERT_TRUE(poll_b_until([&] { return peer.input() == "response"; }));
   b.seen.asked = false;
-  ASSERT_TRUE(poll_until([&] { return b.seen.asked; }));
+  ASSERT_TRUE(poll_b_until([&] { return b.seen.asked; }));
   EXPECT_EQ(b.seen.count(Kind::closed), 0U);
   b.seen.responds = false;
-  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed) == 1; }));
+  ASSERT_TRUE(poll_b_until([&] { return b.seen.count(Kind::closed) == 1; }));
 }
 
-TEST_P(StreamConformance, PeerCanRespondAfterFinish) {
-  OPEN_PAIR();
-  a.write(dialled, "question");
-  a.finish(dialled);
-  ASSERT_TRUE(poll_until([&] { return b.seen.bytes_of(accepted) == "question"; }));
-  const std::string response = pattern(200'000);
-  // b must report `closed` only after its response is written.
-  b.write(accepted, response);
-  ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed) == 1; }));
-  ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::closed) == 1; }));
-  EXPECT_EQ(a.seen.bytes_of(dialled), response);
+TEST_P(StreamConformance, HalfClosedStreamLastsUntilItsResponseIsWritten) {
+  OPEN(b);
+  b.seen.responds = true;
+  PlainPeer peer(b.transport->bound());
+  peer.half_close();
+  ASSERT_TRUE(until([&] { return b.seen.asked; }, [&] { b.poll_once(); }));
+  const std::string response = pattern(8u << 20);
+  b.write(b.seen.first(Kind::accepted).stream, response);
+  b.seen.responds = false;
+  const auto is_complete = [&] {
+    return peer.input().size() == response.size() && b.seen.count(Kind::closed) == 1;
+  };
+  ASSERT_TRUE(until(is_complete, [&] { b.poll_once(); }));
+  EXPECT_TRUE(peer.input() == response);
 }
 
 TEST_P(StreamConformance, CloseWithUnreadInputPreservesWrittenBytes) {
@@ -231,7 +262,6 @@ TEST_P(StreamConformance, OperationsOnEndedStreamAreIgnored) {
   a.close(dialled);
   ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed) == 1; }));
   a.close(dialled);
-  a.finish(dialled);
   a.write(dialled, "late");
   b.write(accepted, "late");
   b.close(accepted);
@@ -314,15 +344,12 @@ TEST_P(StreamConformance, DialsBeyondTheLimitFail) {
   EXPECT_EQ(a.seen.first(Kind::failed).error_number, ENOBUFS);
 }
 
-TEST_P(StreamConformance, FinishedStreamClosesAfterLingerMaxWithoutPeerFin) {
-  OPEN_PAIR({.bind = loopback_v4(), .linger_max = std::chrono::milliseconds(50)});
-  b.write(accepted, "bye");
-  b.finish(accepted);
-  // a is never polled, so its side stays open.
-  const Instant before = MonotonicClock::now();
-  ASSERT_TRUE(until([&] { return b.seen.count(Kind::closed) == 1; },
-                    [&] { b.poll_once(std::chrono::milliseconds(500)); }));
-  EXPECT_LT(MonotonicClock::now() - before, io_test_timeout / 2);
+TEST_P(StreamConformance, SocketClosesAfterLingerMaxWithoutPeerFin) {
+  OPEN(b, {.bind = loopback_v4(), .linger_max = std::chrono::milliseconds(50)});
+  PlainPeer peer(b.transport->bound());
+  ASSERT_TRUE(until([&] { return b.seen.count(Kind::accepted) == 1; }, [&] { b.poll_once(); }));
+  b.close(b.seen.first(Kind::accepted).stream);
+  EXPECT_TRUE(until([&] { return !peer.send("x"); }, [&] { b.poll_once(); }));
 }
 
 TEST_P(StreamConformance, SurvivesAThousandShortStreams) {
@@ -337,10 +364,10 @@ TEST_P(StreamConformance, SurvivesAThousandShortStreams) {
     a.write(dialled, "ping");
     ASSERT_TRUE(poll_until([&] { return b.seen.bytes_of(id) == "ping"; }));
     b.write(id, "ack");
-    b.finish(id);
+    ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::written) == 1; }));
+    b.close(id);
     ASSERT_TRUE(poll_until([&] { return a.seen.count(Kind::closed) == 1; }));
     ASSERT_EQ(a.seen.bytes_of(dialled), "ack");
-    ASSERT_TRUE(poll_until([&] { return b.seen.count(Kind::closed) == 1; }));
     a.seen.events.clear();
     b.seen.events.clear();
   }

@@ -30,11 +30,12 @@ class EchoShard {
     return result;
   }
   void on_stream(Instant, const StreamEvent& event) {
+    if (event.kind == StreamEvent::Kind::written)
+      ops.push_back({.kind = StreamOp::Kind::close, .stream = event.stream, .to = {}, .bytes = {}});
     if (event.kind != StreamEvent::Kind::readable) return;
     held = std::string(as_text(event.bytes));
     ops.push_back(
         {.kind = StreamOp::Kind::write, .stream = event.stream, .to = {}, .bytes = as_bytes(held)});
-    ops.push_back({.kind = StreamOp::Kind::finish, .stream = event.stream, .to = {}, .bytes = {}});
   }
   bool owes_response(StreamId) const { return false; }
   bool accepts_stream_events() const { return true; }

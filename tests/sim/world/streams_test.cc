@@ -38,7 +38,6 @@ class StreamsTest : public testing::Test {
     op(node, {StreamOp::Kind::write, id, {}, as_bytes(text)});
   }
   void close(NodeId node, StreamId id) { op(node, {StreamOp::Kind::close, id, {}, {}}); }
-  void finish(NodeId node, StreamId id) { op(node, {StreamOp::Kind::finish, id, {}, {}}); }
 
   // Delivers all events that are due within `at_most`.
   void run(Duration at_most = seconds(120)) {
@@ -95,19 +94,20 @@ TEST_F(StreamsTest, ConnectsAndCarriesBothWaysInOrder) {
 
   write(b, accepted_, "answer");
   run(milliseconds(50));
-  finish(b, accepted_);
+  close(b, accepted_);
   run(milliseconds(50));
   EXPECT_EQ(read_[0], "answer");
   EXPECT_EQ(count(a, Kind::closed), 1U);
   EXPECT_EQ(streams_.open_connections(), 0U);
 }
 
-TEST_F(StreamsTest, FinishDuringWriteDeliversAllBytes) {
+TEST_F(StreamsTest, CloseAfterWriteDeliversAllBytes) {
   connect(a, b);
   run(milliseconds(50));
   const std::string big(300'000, 'x');  // several windows
   write(a, dialed, big);
-  finish(a, dialed);
+  for (int i = 0; i < 5000 && count(a, Kind::written) == 0; ++i) run(milliseconds(1));
+  close(a, dialed);
   run(seconds(5));
   EXPECT_EQ(read_[1].size(), big.size());
   EXPECT_EQ(count(a, Kind::written), 1U);
