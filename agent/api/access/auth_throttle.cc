@@ -5,8 +5,19 @@
 
 namespace starling::agent {
 
+namespace {
+
+// Any local user can send from every address in 127.0.0.0/8.
+IpAddress throttled_source_of(const IpAddress& from) {
+  const IpAddress source = source_of(from);
+  const bool is_local = source.bytes().size() == 4 && source.bytes().front() == std::byte{127};
+  return is_local ? IpAddress::v4(127, 0, 0, 1) : source;
+}
+
+}  // namespace
+
 Duration AuthThrottle::record_attempt(const IpAddress& from, Instant now) {
-  const IpAddress key = source_of(from);
+  const IpAddress key = throttled_source_of(from);
   if (sources_.size() >= sources_max && !sources_.contains(key)) evict(now);
   Source& source =
       sources_.try_emplace(key, Source{.counted_at = now, .last_seen = now}).first->second;
@@ -22,7 +33,7 @@ Duration AuthThrottle::record_attempt(const IpAddress& from, Instant now) {
 }
 
 void AuthThrottle::right(const IpAddress& from) {
-  const auto at = sources_.find(source_of(from));
+  const auto at = sources_.find(throttled_source_of(from));
   if (at == sources_.end()) return;
   if (at->second.wrong > 0) --at->second.wrong;
   if (at->second.wrong == 0) sources_.erase(at);

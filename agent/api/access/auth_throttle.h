@@ -7,8 +7,8 @@
 // at most longest_wait, unless AccessTokens::bypasses_throttle() applies. Other sources are
 // unaffected.
 //
-// Sources are defined in core/base/source.h. Owned by RpcServer; control thread only. Tracks at
-// most sources_max sources and evicts the least recently seen.
+// Sources are defined in core/base/source.h, but 127.0.0.0/8 is one source. Owned by RpcServer;
+// control thread only. Tracks at most sources_max sources and evicts the least recently seen.
 #pragma once
 
 #include <algorithm>

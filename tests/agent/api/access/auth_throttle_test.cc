@@ -85,6 +85,8 @@ TEST(AuthThrottle, GroupsAddressesOfOneMachine) {
   std::ranges::copy(guesser.bytes(), mapped.begin() + 12);
   EXPECT_EQ(guesses.record_attempt(guesser, Instant{}), 0ms);
   EXPECT_EQ(guesses.record_attempt(IpAddress(mapped), Instant{}), 100ms);
+  EXPECT_EQ(guesses.record_attempt(IpAddress::v4(127, 0, 0, 1), Instant{}), 0ms);
+  EXPECT_EQ(guesses.record_attempt(IpAddress::v4(127, 9, 9, 9), Instant{}), 100ms);
 }
 
 TEST(AuthThrottle, SourceTableIsBounded) {

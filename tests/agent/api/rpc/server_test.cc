@@ -260,10 +260,14 @@ int introduce(const RpcServerFixture& f, const std::string& sends, const std::st
   return -1;
 }
 
+const std::string welcome = [] {
+  std::string bytes;
+  append(bytes, ResponseHeader{.error = "", .sequence = 1});
+  return bytes;
+}();
+
 TEST(RpcServer, DisconnectsClientWithoutHandshake) {
   RpcServerFixture f({.handshake_timeout = 300ms});
-  std::string welcome;
-  append(welcome, ResponseHeader{.error = "", .sequence = 1});
   const int silent = dial(f), greeted = introduce(f, greeting(), welcome);
   EXPECT_TRUE(closes_within(silent, 1min));
   EXPECT_FALSE(closes_within(greeted, 1s));
@@ -328,12 +332,13 @@ TEST(RpcServer, WrongTokensAreThrottled) {
     EXPECT_EQ(compared.get(), ++guesses) << "the delay is no longer than expected";
     close(socket);
   }
-  // Neither the loop nor other sources are delayed: another source is authenticated before the
-  // guess is rejected. Retries in case the test was descheduled.
+  // The loop is not delayed, and another loopback address does not help: a later client is greeted
+  // before the guess is rejected. Retries in case the test was descheduled.
   bool at_once = false;
   for (int tries = 0; tries < 5 && !at_once; ++tries) {
-    const int guess = show(f, "guess"), good = show(f, "secret", INADDR_LOOPBACK + 1);
-    EXPECT_EQ(read_some(good, accept_connection.size()), accept_connection);
+    const int guess = show(f, "guess", INADDR_LOOPBACK + 1);
+    f.settle();
+    const int good = introduce(f, greeting(), welcome);
     std::array<char, 256> buffer;
     const ssize_t received = recv(guess, buffer.data(), buffer.size(), MSG_DONTWAIT);
     at_once = received < std::ssize(token_refused);
