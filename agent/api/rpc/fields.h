@@ -186,6 +186,16 @@ struct NilWhenEmpty {
   }
 };
 
+// A map that is refused above `pairs_max`, because a pair takes far more memory than its encoding.
+template <std::size_t pairs_max>
+struct BoundedMap : ByType {
+  static void read(Reader& in, auto& map) {
+    Reader header = in;
+    if (msgpack::read_map_header(header) > pairs_max) return in.fail(WireFault::too_large);
+    read_value(in, map);
+  }
+};
+
 // A string field that Serf does not define. It is omitted when empty.
 struct LeftOutWhenEmpty : ByType {
   static bool left_out(std::string_view value) { return value.empty(); }

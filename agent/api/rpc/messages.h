@@ -104,7 +104,7 @@ inline constexpr auto form_of<IncidentsRequest> = form("incidents");
 
 template <>
 inline constexpr auto form_of<MembersFilteredRequest> = form(
-    "members-filtered", field("Tags", &MembersFilteredRequest::tags),
+    "members-filtered", field("Tags", &MembersFilteredRequest::tags, BoundedMap<4'096>{}),
     field("Status", &MembersFilteredRequest::status), field("Name", &MembersFilteredRequest::name),
     field("CellOnly", &MembersFilteredRequest::cell_only, LeftOutWhenZero{}));
 

@@ -311,6 +311,14 @@ TEST(RpcMessages, PayloadNilAndEmptyDiffer) {
           .is_binary());
 }
 
+TEST(RpcMessages, TagFiltersAreBounded) {
+  MembersFilteredRequest request;
+  while (request.tags.size() < 4'096) request.tags[std::to_string(request.tags.size())];
+  EXPECT_TRUE(decode_as<MembersFilteredRequest>(as_bytes(encoded(request))));
+  request.tags["one more"];
+  EXPECT_FALSE(decode_as<MembersFilteredRequest>(as_bytes(encoded(request))));
+}
+
 TEST(RpcMessages, WrongTypesAreErrors) {
   EventRequest event;
   EXPECT_FALSE(decode_into(as_bytes("\x05"), event));
