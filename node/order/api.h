@@ -180,6 +180,9 @@ class Consumer {
   virtual bool cursor_is_id() const = 0;
   // The number of events, of all topics, between the cursor and the newest known event.
   virtual std::uint64_t lag() const = 0;
+  // The memory of the fetched events that it has not passed yet. It can change in next(), and
+  // before Subscription::on_ready is called.
+  virtual std::size_t fetched_bytes() const = 0;
   // Appends the text of cursor() to `out`, without an allocation of its own.
   virtual void append_cursor(std::string& out) const = 0;
 };

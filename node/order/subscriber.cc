@@ -105,6 +105,7 @@ void Subscribers::verify(const Unverified& response, Subscriber& subscriber) {
     return state_.reject("response", "epoch above the limit");
   Position& head = state_.groups.at(group).head;
   head = std::max(head, fetched->head);
+  place.response_bytes = response.body.size();
   subscriber.apply_fetched(group, place, *fetched, std::move(batches));
 }
 
@@ -682,6 +683,14 @@ std::uint64_t Subscriber::lag() const {
     if (place.located) lag += head - std::min(head, place.position.counter);
   }
   return lag;
+}
+
+std::size_t Subscriber::fetched_bytes() const {
+  std::size_t bytes = 0;
+  for (const auto& [id, place] : places_) {
+    if (place.current.fetched || !place.fetched.empty()) bytes += place.response_bytes;
+  }
+  return bytes;
 }
 
 }  // namespace starling::order

@@ -73,6 +73,7 @@ class Subscriber final : public Consumer {
   void append_cursor(std::string& out) const override;
   bool cursor_is_id() const override;
   std::uint64_t lag() const override;
+  std::size_t fetched_bytes() const override;
 
  private:
   friend class Subscribers;
@@ -92,9 +93,10 @@ class Subscriber final : public Consumer {
     ReceivedBatch current = {};
     Reader entries{Bytes()};  // those of `current` that follow `position`
     std::deque<ReceivedBatch> fetched = {};
-    std::uint64_t fetch = 0;    // the number of the fetch in progress, or 0
-    std::uint64_t reverts = 0;  // Group::reverts that a gap has reported
-    Instant fetch_at{};         // the earliest time of the next fetch
+    std::size_t response_bytes = 0;  // of the last fetch, whose batches share it
+    std::uint64_t fetch = 0;         // the number of the fetch in progress, or 0
+    std::uint64_t reverts = 0;       // Group::reverts that a gap has reported
+    Instant fetch_at{};              // the earliest time of the next fetch
   };
 
   void fill_cursor(auto& cursor) const;

@@ -4,12 +4,15 @@ import hashlib
 import json
 import os
 import signal
+import socket
 import urllib.error
 import urllib.request
 
+from event_load import resident_peak_mib
 from failures import PartitionedNetwork
 from harness import check, expect, expect_equal
 from order import Follower, Members, pipeline, publication, publish, publish_all
+from servers import request
 from web import TOKEN
 
 
@@ -52,6 +55,32 @@ def handler_resumes_after_last_finished_event(stage, stop_signal, repeats_max):
     repeats = len(handled) - len(expected)
     expect(repeats <= repeats_max, f"{repeats} events were repeated")
     return f"{repeats} repeated"
+
+
+@check(90)
+def fetched_events_count_against_consumer_memory(stage):
+    """1,280 streams replay a journal, and their clients do not read. One fetch for each would take 320 MiB."""
+    members = Members(stage)
+    sequencer, reader = members.sequencer("sequencer"), members.agent("reader", config={"consumer_memory": 32 << 20})
+    members.start([sequencer])
+    members.wait_serving([sequencer])
+    payloads = [f"{number:04}" * 250 for number in range(1000)]
+    publish_all(sequencer, [publication("bill", "total", payload) for payload in payloads])
+    members.start([reader], others=[sequencer])
+    Follower(reader, "before", "-after=oldest", "-count=1", "bill").expect(payloads[:1])
+    before = resident_peak_mib(reader)
+    follows = b"".join(request("follow", number, {"Topic": "bill", "After": "oldest"}) for number in range(1, 129))
+    for _ in range(10):
+        client = socket.socket(socket.AF_UNIX)
+        stage.at_end(client.close)
+        client.connect(reader.rpc)
+        client.sendall(request("handshake", 0, {"Version": 1}) + follows)
+    # Its fetches follow those of the other clients.
+    Follower(reader, "after", "-after=oldest", "bill").expect(payloads)
+    grown = resident_peak_mib(reader) - before
+    expect(grown < 96, f"the agent grew by {grown} MiB")
+    reader.expect_logged("consumer_memory", 10)
+    return f"{grown} MiB"
 
 
 @check(60)

@@ -407,9 +407,18 @@ bool RpcSession::admits_essential(std::size_t bytes) {
   return !evicted_;
 }
 
+void RpcSession::hold_fetched(std::size_t bytes) {
+  if (evicted_) return;
+  if (bytes <= fetched_.bytes() || fetched_.admits_essential(bytes - fetched_.bytes()))
+    return fetched_.resize(evicted_ ? 0 : bytes);
+  backend_.log().count_limit("consumer_memory", "client=" + peer_);
+  evict();
+}
+
 // This can run while the streams are iterated, so it changes nothing else.
 void RpcSession::evict() {
   evicted_ = true;
+  fetched_.resize(0);
   account();
   on_output_();
 }

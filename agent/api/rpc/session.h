@@ -207,6 +207,7 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   void on_event_added(std::size_t buffered_before, bool live);
   bool has_room() const override { return buffered() < Backlog::lag_bytes; }
   void add_ordered(std::uint64_t stream, const HandlerEvent& event, bool live) override;
+  void hold_fetched(std::size_t bytes) override;
   void close(std::string_view why);
   void close_invalid(const WireError& error);  // for a body that cannot be decoded
   // Marks a request as pending. The returned function completes it with its response.
@@ -288,6 +289,8 @@ class RpcSession : public std::enable_shared_from_this<RpcSession>, private RpcS
   std::size_t output_sent_ = 0;
   BacklogPool& backlogs_ = backend_.backlogs();
   Backlog backlog_{backlogs_, "client=" + peer_, [this] { evict(); }};
+  // Separate from the output, because a replay must not slow the senders down.
+  Backlog fetched_{backlogs_, "client=" + peer_, [this] { evict(); }};
   bool evicted_ = false;
   std::optional<MembersMirror::Listing> listing_;  // the list that is being sent
   MemberSelector selector_;                        // empty once selection is complete

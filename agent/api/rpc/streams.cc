@@ -59,7 +59,9 @@ std::string RpcStreams::add(Stream stream, std::optional<order::Subscription> su
   if (streams_.size() >= streams_max) return "Too many streams";
   if (subscription) {
     subscription->on_ready = [this, number = stream.number] {
-      std::ranges::find(streams_, number, &Stream::number)->ready = true;
+      Stream& woken = *std::ranges::find(streams_, number, &Stream::number);
+      woken.ready = true;
+      account(woken, woken.consumer->fetched_bytes());
       pull();
     };
     auto consumer = ordering_.subscribe(order_now(), std::move(*subscription));
@@ -83,6 +85,7 @@ void RpcStreams::pull() {
 
 void RpcStreams::pull_one(Stream& stream) {
   const order::Delivery* const delivery = stream.consumer->next();
+  account(stream, stream.consumer->fetched_bytes());
   if (delivery == nullptr) {
     stream.ready = false;
     stream.live = stream.live || stream.consumer->lag() == 0;
@@ -94,8 +97,22 @@ void RpcStreams::pull_one(Stream& stream) {
   }
 }
 
+void RpcStreams::account(Stream& stream, std::size_t fetched_bytes) {
+  if (fetched_bytes == stream.fetched_bytes) return;
+  fetched_bytes_ += fetched_bytes - std::exchange(stream.fetched_bytes, fetched_bytes);
+  output_.hold_fetched(fetched_bytes_);
+}
+
 void RpcStreams::close(std::uint64_t stream) {
-  std::erase_if(streams_, [&](const Stream& open) { return open.number == stream; });
+  const auto open = std::ranges::find(streams_, stream, &Stream::number);
+  if (open == streams_.end()) return;
+  account(*open, 0);
+  streams_.erase(open);
+}
+
+void RpcStreams::close_all() {
+  for (Stream& stream : streams_) account(stream, 0);
+  streams_.clear();
 }
 
 std::optional<std::uint64_t> RpcStreams::query(std::uint64_t shown) const {

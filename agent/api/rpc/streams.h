@@ -45,6 +45,8 @@ class RpcStreams {
     virtual bool has_room() const = 0;
     // `live` is false while the stream replays earlier events.
     virtual void add_ordered(std::uint64_t stream, const HandlerEvent& event, bool live) = 0;
+    // The streams' consumers now hold `bytes` of fetched events. Too many end the connection.
+    virtual void hold_fetched(std::size_t bytes) = 0;
   };
   // `output` and `ordering` must outlive the streams.
   RpcStreams(Output& output, order::Ordering& ordering) : output_(output), ordering_(ordering) {}
@@ -56,7 +58,7 @@ class RpcStreams {
   // Sends the available ordered events, one per stream in turn, while the output has room.
   void pull();
   void close(std::uint64_t stream);
-  void close_all() { streams_.clear(); }
+  void close_all();
   // For `coalesce`, see EventPipeline::Sink.
   void publish(const HandlerEvent& event, bool coalesce);
   // The same for an unordered user event, which is read in place.
@@ -76,16 +78,19 @@ class RpcStreams {
     MissedCounts missed = {};
     // Null without ordered events. A stream of `follow` has no filters and gets every delivery.
     std::unique_ptr<order::Consumer> consumer = nullptr;
-    bool ready = false;  // the consumer may have a delivery
-    bool live = false;   // the consumer has reached the newest event at least once
+    bool ready = false;             // the consumer may have a delivery
+    bool live = false;              // the consumer has reached the newest event at least once
+    std::size_t fetched_bytes = 0;  // its part of fetched_bytes_
   };
   std::string add(Stream stream, std::optional<order::Subscription> subscription);
   void pull_one(Stream& stream);
+  void account(Stream& stream, std::size_t fetched_bytes);
   void show(Stream& stream, const HandlerEvent& event, bool coalesce);
 
   Output& output_;
   order::Ordering& ordering_;
   std::vector<Stream> streams_;
+  std::size_t fetched_bytes_ = 0;
   std::size_t turn_ = 0;  // the stream that pull() tried last
   HandlerEvent pulled_;   // reused, so that an event needs no allocation
   ShownQueries shown_;

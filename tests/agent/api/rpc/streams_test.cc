@@ -26,6 +26,7 @@ struct StreamsFixture : RpcStreams::Output {
          kind != "gap" ? kind : "gap " + record.value("Sender", "") + " " + record["Count"].dump());
   }
   void add_user_event(std::uint64_t stream, const UserEventView&) override { show(stream, "user"); }
+  void hold_fetched(std::size_t) override {}
   bool has_room() const override { return has_space; }
   void add_ordered(std::uint64_t stream, const HandlerEvent& event, bool) override {
     EXPECT_TRUE(show(stream, "ordered " + event.position->topic));
