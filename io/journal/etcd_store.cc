@@ -265,6 +265,15 @@ Store::Appended EtcdStore::append(const Journal::Record& record, std::uint64_t n
   return {.result = Journal::Result::durable};
 }
 
+// etcd runs a transaction with a linearizable read, in either branch, on its newest revision.
+Store::Appended EtcdStore::confirm() {
+  const auto response = client_.call(if_writer().request());
+  if (!response) return {Journal::Result::failed, response.error().text};
+  if (response->succeeded) return {.result = Journal::Result::durable};
+  meta_ = meta_in(*response);
+  return {Journal::Result::failed, why_not_writer(meta_.holder())};
+}
+
 // etcd applies the transaction that exceeds its quota, and then returns the error.
 Store::Appended EtcdStore::after_quota_error(const EtcdClient::Error& error, std::uint64_t number,
                                              const std::string& sealed) {

@@ -44,6 +44,7 @@ class EtcdStore final : public Store {
 
   Opened open(std::optional<std::uint64_t> replace) override;
   Appended append(const Journal::Record& record, std::uint64_t needed) override;
+  Appended confirm() override;
   void close() override;
   std::string maintain() override;
   void set_reach(std::uint32_t members) override { reach_ = members; }

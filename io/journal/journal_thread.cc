@@ -61,8 +61,16 @@ void JournalThread::rekey(const Keyring& keyring) {
 }
 
 void JournalThread::append(Record record, std::uint64_t needed) {
-  CHECK(session_ && !appending_);
   CHECK(!record.content->empty() && record.content->size() <= record_bytes_max());
+  request_append(std::move(record), needed);
+}
+
+void JournalThread::confirm() {
+  request_append({}, 0);
+}
+
+void JournalThread::request_append(Record record, std::uint64_t needed) {
+  CHECK(session_ && !appending_);
   appending_ = true;
   request([&](Requests& requests) {
     requests.record = std::move(record);
@@ -121,7 +129,9 @@ void JournalThread::run() {
       due = {};
     }
     if (state_ == State::open && requests.record) {
-      Store::Appended appended = store_->append(*requests.record, requests.needed);
+      Store::Appended appended = requests.record->content
+                                     ? store_->append(*requests.record, requests.needed)
+                                     : store_->confirm();
       if (appended.result == Result::failed) {
         close_store(std::move(appended.error));
       } else {

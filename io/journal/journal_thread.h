@@ -38,6 +38,7 @@ class JournalThread final : public Journal {
   void take_over(const Holder& holder) override;
   void set_reach(std::uint32_t members) override;
   void append(Record record, std::uint64_t needed) override;
+  void confirm() override;
   void close() override;
   void rekey(const Keyring& keyring) override;
 
@@ -49,13 +50,14 @@ class JournalThread final : public Journal {
     std::unique_ptr<Keyring> keyring;
     std::weak_ptr<User*> open;  // the session that open() has started
     std::optional<std::uint64_t> replace;
-    std::optional<Record> record;
+    std::optional<Record> record;  // without content for confirm()
     std::uint64_t needed = 0;
   };
   enum class State : std::uint8_t { closed, opening, open };
 
   template <class Change>
   void request(Change change);
+  void request_append(Record record, std::uint64_t needed);
   void run();
   Requests take_requests(Instant until);
   void try_to_open(std::optional<std::uint64_t> replace);

@@ -37,6 +37,8 @@ class Store {
   virtual Opened open(std::optional<std::uint64_t> replace) = 0;
   // After Result::failed, call close().
   virtual Appended append(const Journal::Record& record, std::uint64_t needed) = 0;
+  // See Journal::confirm(). The default suits a store that no other writer can take over.
+  virtual Appended confirm() { return {.result = Journal::Result::durable}; }
   // Releases the journal to another writer until the next open(). Callable at any time.
   virtual void close() = 0;
   // Maintenance of an open store, about ten times a second. Blocks only if a lease is overdue.

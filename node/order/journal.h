@@ -73,6 +73,9 @@ class Journal {
   // Appends the next record. Once it is durable, records below `needed` may be deleted. One append
   // at a time, and only while open.
   virtual void append(Record record, std::uint64_t needed) = 0;
+  // Like append(), but writes nothing. Result::durable then means that no other sequencer had
+  // opened the journal before this call.
+  virtual void confirm() = 0;
   // Releases the journal to another writer, or stops waiting for it. Callable at any time. No
   // callback for an earlier call follows; a pending append may or may not become durable.
   virtual void close() = 0;

@@ -196,7 +196,9 @@ Sequencer::Pending& Sequencer::pending_with_space(std::size_t bytes) {
 
 void Sequencer::start_append() {
   Pending& next = pending_.front();
-  if (!next.content) {
+  if (!next.content && next.batch.end() == next.batch.previous && next.names.empty()) {
+    next.content = std::make_shared<const Buffer>();
+  } else if (!next.content) {
     next.batch.timestamp = state_.now.wall_us;
     Writer header(next.record);
     header.u32(static_cast<std::uint32_t>(next.record.size() - sizeof(std::uint32_t)));
@@ -210,6 +212,7 @@ void Sequencer::start_append() {
   append_ = Append::running;
   commit_delay_ = {};
   append_at_ = state_.now.at;
+  if (next.content->empty()) return journal_.confirm();
   journal_.append({archive_->next_number(), next.content}, next.needed);
 }
 
@@ -217,6 +220,17 @@ void Sequencer::finish_append() {
   Pending done = std::move(pending_.front());
   pending_.pop_front();
   append_ = Append::idle;
+  if (!done.content->empty()) publish_record(done);
+  for (Reply& reply : done.replies) {
+    durable_.empty() && serf_members_missed_.empty()
+        ? send_reply(reply)
+        : durable_.push_back({state_.now.at + copy_wait_max, std::move(reply)});
+  }
+  spare_replies_ = std::move(done.replies);
+}
+
+// Adds a durable record to the archive, and broadcasts its batch.
+void Sequencer::publish_record(const Pending& done) {
   ++state_.counters.appends;
   state_.counters.sequenced += done.batch.count;
   state_.counters.append_nanoseconds +=
@@ -240,12 +254,6 @@ void Sequencer::finish_append() {
   archive_->add(*record, done.needed);
   if (batch.end() != batch.previous) broadcast(record->stored.bytes, false);
   broadcast_serf_copies(batch);
-  for (Reply& reply : done.replies) {
-    durable_.empty() && serf_members_missed_.empty()
-        ? send_reply(reply)
-        : durable_.push_back({state_.now.at + copy_wait_max, std::move(reply)});
-  }
-  spare_replies_ = std::move(done.replies);
 }
 
 void Sequencer::on_copied(Position event, const events::Done& done) {
@@ -445,30 +453,26 @@ bool Sequencer::execute(std::uint64_t connection, Peer& peer, Bytes message) {
       is_full() ? send_reply(reply) : pending_with_space(0).replies.push_back(std::move(reply));
       return true;
     }
-    consumer = fetch->name;
+    const bool is_named = !fetch->name.empty();
     reply.reads_only =
-        fetch->after <= archive_->head() && (consumer.empty() || archive_->is_durable(consumer));
+        fetch->after <= archive_->head() && (!is_named || archive_->is_durable(fetch->name));
     if (refuses_writes && !reply.reads_only) return refuse_write();
-    const bool is_new = !consumer.empty() && !archive_->consumers().contains(consumer);
-    if (!consumer.empty() &&
-        !archive_->register_consumer(*fetch, window_since(reply.subscribed_at))) {
-      // A refusal appends no record, so that its retries do not displace events.
-      reply.response.status = Response::Status::too_many_consumers;
-      send_reply(reply);
-      return true;
-    }
-    if (is_new) {
+    if (is_named && !archive_->consumers().contains(fetch->name)) {
+      if (!archive_->register_consumer(*fetch, window_since(reply.subscribed_at))) {
+        reply.response.status = Response::Status::too_many_consumers;
+        send_reply(reply);
+        return true;
+      }
+      consumer = fetch->name;
       state_.host.log(
           Host::Severity::info, "sequencer-consumers",
           "Registered a new consumer: name=" + in_quotes(consumer) + " topics=" + topics_text_);
     }
     append_fields(*fetch, reply.fetch);
     // A deposed leader lacks the newest events and commits. A read that depends on their absence
-    // therefore waits for an append, which only the journal's writer can complete. A journal that
-    // is not shared has no other writer, and the records would only displace events.
-    const bool needs_newest = fetch->start == Fetch::Start::age || fetch->after > archive_->head();
-    peer.fetching = !fetch->name.empty() || (needs_newest && journal_.shared()) ||
-                    archive_->head().epoch != last_.epoch;
+    // therefore waits for an append or a confirmation, which only the writer can complete.
+    peer.fetching = is_named || fetch->start == Fetch::Start::age ||
+                    fetch->after > archive_->head() || archive_->head().epoch != last_.epoch;
     if (!peer.fetching || (is_full() && reply.reads_only)) {
       send_reply(reply);
       return true;

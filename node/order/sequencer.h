@@ -80,7 +80,8 @@ class Sequencer final : private Journal::User {
     Instant subscribed_at{};  // for Fetch::Start::age
     bool repeated = false;    // an earlier submission has stored the event
   };
-  // A record that is not durable yet, and the replies that wait for it.
+  // A record that is not durable yet, and the replies that wait for it. A record that would change
+  // nothing is not written: its content is empty, and the journal only confirms the writer.
   struct Pending {
     Batch batch;
     Buffer record;
@@ -115,6 +116,7 @@ class Sequencer final : private Journal::User {
   void send_reply(const Reply& reply);
   void start_append();
   void finish_append();
+  void publish_record(const Pending& done);
   Instant send_durable_replies();
   Buffer stamp_for(TokenKeys::Purpose purpose, Bytes content, bool repeated);
   void broadcast(Bytes batch, bool repeated);

@@ -26,20 +26,24 @@ void MemoryJournal::Handle::take_over(const Holder& holder) {
 }
 
 void MemoryJournal::Handle::append(Record record, std::uint64_t needed) {
-  CHECK(term_ != 0 && !append_ && needed <= record.number);
+  CHECK(needed <= record.number);
   CHECK(!record.content->empty() && record.content->size() <= record_bytes_max());
+  start({std::move(record), needed});
+}
+
+void MemoryJournal::Handle::start(Stored stored) {
+  CHECK(term_ != 0 && !append_);
   append_ = std::make_shared<std::optional<Result>>();
   World& world = journal_.world_;
   const Duration time = journal_.random_.between(Duration(1), journal_.faults.append_time_max);
-  world.at_instant(world.now() + time,
-                   [this, &journal = journal_, node = node_, term = term_,
-                    stored = Stored{std::move(record), needed}, weak = std::weak_ptr(append_)] {
-                     const Result result = journal.write(node, term, stored);
-                     const auto pending = weak.lock();
-                     if (!pending) return;  // the handle is closed or destroyed
-                     *pending = result;
-                     process_.wake_at(journal.world_.now());
-                   });
+  world.at_instant(world.now() + time, [this, &journal = journal_, node = node_, term = term_,
+                                        stored = std::move(stored), weak = std::weak_ptr(append_)] {
+    const Result result = journal.write(node, term, stored);
+    const auto pending = weak.lock();
+    if (!pending) return;  // the handle is closed or destroyed
+    *pending = result;
+    process_.wake_at(journal.world_.now());
+  });
 }
 
 void MemoryJournal::Handle::close() {
@@ -111,6 +115,7 @@ order::Journal::Result MemoryJournal::write(NodeId node, std::uint64_t term, Sto
   using Result = order::Journal::Result;
   if (term != term_) return Result::failed;  // fencing
   const bool fails = random_.chance(faults.failure) || !reachable(node);
+  if (!stored.record.content) return fails ? Result::failed : Result::durable;
   if (faults.full && !fails) return Result::full;
   if (!fails || random_.chance(0.5)) {
     CHECK(stored.record.number == records_.size() + 1);

@@ -14,6 +14,11 @@
 namespace starling::sim {
 
 class MemoryJournal {
+  struct Stored {
+    order::Journal::Record record;
+    std::uint64_t needed = 0;
+  };
+
  public:
   struct Options {
     bool shared = false;
@@ -40,10 +45,12 @@ class MemoryJournal {
     void take_over(const Holder& holder) override;
     void set_reach(std::uint32_t members) override { reach_ = members; }
     void append(Record record, std::uint64_t needed) override;
+    void confirm() override { start({}); }
     void close() override;
     void rekey(const Keyring&) override {}
 
    private:
+    void start(Stored stored);  // without content for confirm()
     void on_timer();
     void try_to_open();
     void renew();
@@ -74,10 +81,6 @@ class MemoryJournal {
   std::vector<order::Journal::Record> retained() const;
 
  private:
-  struct Stored {
-    order::Journal::Record record;
-    std::uint64_t needed = 0;
-  };
   bool reachable(NodeId node) const;
   void set_writer(std::string name, std::uint32_t reach);
   order::Journal::Result write(NodeId node, std::uint64_t term, Stored stored);

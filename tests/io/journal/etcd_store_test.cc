@@ -108,6 +108,17 @@ TEST_F(EtcdStores, TakeOverOnlyFromTheExpectedVersionAndFenceTheWriter) {
   append(second, 3, 3);
 }
 
+TEST_F(EtcdStores, ConfirmOnlyTheWriterAndWriteNothing) {
+  EtcdStore first(options("n1"), keys), second(options("n2"), keys);
+  ASSERT_TRUE(first.open({}).open);
+  append(first, 1, 1);
+  EXPECT_EQ(first.confirm().result, Result::durable);
+  EXPECT_EQ(numbers_of(second.open(second.open({}).holder.version).records), numbers_from(1, 1));
+  const Store::Appended fenced = first.confirm();
+  EXPECT_EQ(fenced.result, Result::failed);
+  EXPECT_EQ(fenced.error, "n2 has taken over");
+}
+
 // The earlier process stands for a delayed request of it.
 TEST_F(EtcdStores, RestartedMemberReplacesAndFencesItself) {
   EtcdStore earlier(options("n1"), keys);

@@ -72,7 +72,10 @@ TEST_F(JournalThreads, CallBackOnApplicationThread) {
     run_until([&] { return user.appended == static_cast<int>(i); });
     EXPECT_EQ(user.result, Journal::Result::durable);
   }
-  EXPECT_EQ(callbacks, 4);
+  first->confirm();
+  run_until([&] { return user.appended == 4; });
+  EXPECT_EQ(user.result, Journal::Result::durable);
+  EXPECT_EQ(callbacks, 5);
   first.reset();
 
   auto second = journal("n1");

@@ -39,6 +39,10 @@ class MemoryJournal final : public Journal {
     pending_ = std::move(record);
     needed_ = needed;
   }
+  void confirm() override {
+    EXPECT_TRUE(open_ && !pending_);
+    pending_.emplace();
+  }
   void close() override {
     if (store_.holder.name == name_) store_.holder = {"", 0, store_.holder.version + 1};
     user_ = nullptr;
@@ -63,6 +67,7 @@ class MemoryJournal final : public Journal {
     if (holder.reach != reach_) holder = {name_, reach_, holder.version + 1};
     if (!pending_ || ++steps_ % steps_per_append != 0) return;
     Record record = *std::exchange(pending_, std::nullopt);
+    if (!record.content) return user_->on_appended(Result::durable, "");
     if (store_.full) return user_->on_appended(Result::full, "disk full");
     EXPECT_EQ(record.number, store_.records.empty() ? 1 : store_.records.back().number + 1);
     store_.records.push_back(std::move(record));

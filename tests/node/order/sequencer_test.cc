@@ -152,20 +152,19 @@ TEST_F(Sequencing, DeposedLeaderNeitherAcksNorReportsAFalseGap) {
   EXPECT_EQ(standby.status().counters.sequenced, 2u);
 }
 
-TEST_F(Sequencing, ReadsAppendNothingToAJournalThatIsNotShared) {
+TEST_F(Sequencing, ReadsAppendNothing) {
   Node& a = add();
-  add(&separate, {.sequencer_topics = "all"});
-  run(15s);
+  add_sequencer();
   const auto first = a.total("first");
   run(1s);
   ASSERT_TRUE(first->ok());
-  const std::size_t records = separate.records.size();
+  const std::size_t records = shared.records.size();
   const Position future{first->position.epoch + 1, 1};
   a.subscribe({.after = Cursor{{GroupId::all, future}}});
   const TestReader& reader = a.subscribe({.age = 5s});
   run(1s);
   EXPECT_EQ(reader.names, Texts{"first"});
-  EXPECT_EQ(separate.records.size(), records);
+  EXPECT_EQ(shared.records.size(), records);
 }
 
 TEST_F(Sequencing, EventTooLargeForTheJournalFailsAlone) {
