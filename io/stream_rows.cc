@@ -106,6 +106,7 @@ std::size_t& StreamRows::count_of(const Stream& stream) {
 }
 
 void StreamRows::detach(std::size_t row, Instant now) {
+  tasks_.push_back({Task::Kind::end_output, row});
   if (detached_ == limits_.streams_max) retire(oldest_detached());
   Stream& stream = streams_[row];
   ids_.forget(row);
@@ -113,7 +114,6 @@ void StreamRows::detach(std::size_t row, Instant now) {
   ++detached_;
   stream.phase = Phase::detached;
   stream.linger_until = now + limits_.linger_max;
-  tasks_.push_back({Task::Kind::end_output, row});
   if (std::exchange(stream.chunk, {}).empty()) return;
   tasks_.push_back({Task::Kind::read, row});
 }
