@@ -111,7 +111,11 @@ void Subscribers::verify(const Unverified& response, Subscriber& subscriber) {
 
 Instant Subscribers::poll() {
   std::erase_if(unverified_, [this](const Unverified& response) { return try_verify(response); });
+  // Further responses wait at their sequencers, because they can arrive faster than they are
+  // verified.
+  const bool may_read = unverified_.empty();
   for (auto& [group, client] : clients_) {
+    if (!may_read) break;
     // A fetch has no deadline, so it always has a response.
     client.finish_calls(
         [this](GroupId id, std::uint64_t number, Client::Call& call, const Response* response) {
