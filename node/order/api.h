@@ -153,6 +153,9 @@ struct Subscription {
   // Called from Ordering::poll() when next() has returned nullptr and may now return more. It may
   // call next(), and may create and destroy consumers.
   std::function<void()> on_ready = {};
+  // Called from Ordering::poll() when a fetch has completed. It must not create or destroy
+  // consumers.
+  std::function<void()> on_fetched = {};
   // For a consumer that resumes before it had a position in any group: the time since its first
   // subscription. It starts at that time, where `after` would start at the beginning.
   std::optional<Duration> age = {};
@@ -181,7 +184,7 @@ class Consumer {
   // The number of events, of all topics, between the cursor and the newest known event.
   virtual std::uint64_t lag() const = 0;
   // The memory of the fetched events that it has not passed yet. It can change in next(), and
-  // before Subscription::on_ready is called.
+  // before Subscription::on_fetched is called.
   virtual std::size_t fetched_bytes() const = 0;
   // Appends the text of cursor() to `out`, without an allocation of its own.
   virtual void append_cursor(std::string& out) const = 0;

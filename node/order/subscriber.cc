@@ -107,6 +107,7 @@ void Subscribers::verify(const Unverified& response, Subscriber& subscriber) {
   head = std::max(head, fetched->head);
   place.response_bytes = response.body.size();
   subscriber.apply_fetched(group, place, *fetched, std::move(batches));
+  if (subscriber.subscription_.on_fetched) subscriber.subscription_.on_fetched();
 }
 
 Instant Subscribers::poll() {

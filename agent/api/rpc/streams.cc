@@ -59,10 +59,12 @@ std::string RpcStreams::add(Stream stream, std::optional<order::Subscription> su
   if (streams_.size() >= streams_max) return "Too many streams";
   if (subscription) {
     subscription->on_ready = [this, number = stream.number] {
-      Stream& woken = *std::ranges::find(streams_, number, &Stream::number);
-      woken.ready = true;
-      account(woken, woken.consumer->fetched_bytes());
+      std::ranges::find(streams_, number, &Stream::number)->ready = true;
       pull();
+    };
+    subscription->on_fetched = [this, number = stream.number] {
+      Stream& filled = *std::ranges::find(streams_, number, &Stream::number);
+      account(filled, filled.consumer->fetched_bytes());
     };
     auto consumer = ordering_.subscribe(order_now(), std::move(*subscription));
     if (!consumer) return consumer.error();
