@@ -53,8 +53,10 @@ void Subscribers::on_fetched(GroupId group, std::uint64_t number, const Client::
                                "; delete unused ones with 'starling topics -delete-consumer'");
   }
   Unverified received{group, number, call.tag, {}, response.body};
-  if (needs_digest(response.body)) {
-    received.storage = state_.host.share(clients_.at(group).take_response());
+  // The connection's buffer may have grown for other responses, which this one must not retain.
+  Buffer taken = needs_digest(response.body) ? clients_.at(group).take_response() : Buffer();
+  if (!taken.empty() && taken.capacity() <= 2 * response.body.size()) {
+    received.storage = state_.host.share(std::move(taken));
   } else {
     auto copy = std::make_shared<std::string>(as_text(response.body));
     received.body = as_bytes(*copy);
