@@ -101,6 +101,18 @@ struct Contacts {
   }
 };
 
+// Tells an agent that a bridge of its cell has failed on the backbone. It forwards this to its
+// bridges.
+struct BridgeSought {
+  std::string seeker;  // the member of the backbone that reaches the agent
+
+  static constexpr const char* label = "bridge_sought";
+  static void fields(auto& self, auto&& field) {
+    field("kind", DirectMessageKind::bridge_sought, field::Constant{});
+    field("seeker", self.seeker);
+  }
+};
+
 // Only an agent of the named cell acks it, with the same fields.
 template <DirectMessageKind Kind>
 struct RollCallMessage {

@@ -142,8 +142,10 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
     if (!departs && (contacts.front().gossip != from.at ||
                      (backbone_ != nullptr && lists_alive(*backbone_, contacts.front().name))))
       seeds_.set_state(from.at, Seeds::State::present);
-    if (!departs && contacts.front().gossip == from.at && contacts.front().cell != options_.cell)
+    if (!departs && contacts.front().gossip == from.at && contacts.front().cell != options_.cell) {
       outsider_ = {from.at, now()};
+      seeker_.reset();
+    }
     on_contacts(contacts);
   });
   cell_.direct().read({DirectMessageKind::backbone_ping}, [this](const ReplyTo& from, Bytes) {
@@ -157,12 +159,15 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
     relieved_ = true;
     update_role_.after({});
   });
+  cell_.direct().read({DirectMessageKind::bridge_sought},
+                      std::bind_front(&Topology::on_sought, this));
   tick_.after(std::chrono::milliseconds(rng_.below(1000)));
 }
 
 Topology::~Topology() {
   cell_.direct().read({DirectMessageKind::contacts_request, DirectMessageKind::contacts,
-                       DirectMessageKind::backbone_ping, DirectMessageKind::backbone_ack},
+                       DirectMessageKind::backbone_ping, DirectMessageKind::backbone_ack,
+                       DirectMessageKind::bridge_sought},
                       {});
   if (backbone_ != nullptr) stop_backbone();
   cell_.detach(*this);
@@ -523,7 +528,8 @@ void Topology::ping_backbone() {
         .log.refused("backbone")
         .warn("fleet: No member of the backbone responds; allow UDP and TCP on the backbone port");
   }
-  // The members of the own cell suffice, and their traffic stays in the zone.
+  if (seeker_) request_contacts(*seeker_);
+  // The members of the own cell usually suffice, and their traffic stays in the zone.
   const bool overdue = silent_ticks_ > 0;
   for (const auto& [name, gossip] : siblings_) {
     if (name == cell_.name()) continue;
@@ -807,7 +813,12 @@ void Topology::start_backbone() {
     backbone_->direct().reply(from, bridge_ack);
   });
   backbone_->direct().read({DirectMessageKind::backbone_ack}, [this](const ReplyTo& from, Bytes) {
-    if (from.proven) acked_at_ = now();
+    const auto is_sender = [&](const auto& sibling) {
+      return backbone_->mirror().find(sibling.first)->endpoint == from.at;
+    };
+    if (!from.proven || (seeker_ && std::ranges::any_of(siblings_, is_sender))) return;
+    acked_at_ = now();
+    seeker_.reset();
   });
   backbone_changes.notify(backbone_);
   acked_at_ = whole_at_ = next_request_ = backbone_started_ = now();
@@ -827,6 +838,7 @@ void Topology::stop_backbone() {
   siblings_.clear();
   lost_directories_.clear();
   unsucceeded_.clear();
+  seeker_.reset();
   failed_at_.clear();
   joining_.clear();
   dialed_seeds_.clear();
@@ -876,7 +888,27 @@ void Topology::seek_successor() {
   const std::vector<Endpoint> successors =
       row ? summary_of(*row).successors : std::vector<Endpoint>();
   if (successors.empty()) return void(unsucceeded_.erase(cell));
-  request_contacts(successors[rng_.next() % successors.size()]);
+  const Endpoint& successor = successors[rng_.next() % successors.size()];
+  request_contacts(successor);
+  cell_.direct().reply({.at = successor, .fleet = true},
+                       as_bytes(encode_fields(BridgeSought{std::string(cell_.name())})));
+}
+
+// Bridges that reach only each other cannot tell that from a partition of their cell. Once another
+// cell has reached a successor, their own acks no longer count, so that they resign.
+void Topology::on_sought(const ReplyTo& from, Bytes message) {
+  const auto sought = read_message<BridgeSought>(message);
+  if (!sought) return;
+  if (!bridge_rank()) {
+    if (!from.fleet) return;
+    for (const auto& [hash, bridge] : bridges_) cell_.direct().reply({.at = bridge}, message);
+    return;
+  }
+  if (backbone_ == nullptr || from.fleet || now() < outsider_.second + isolation_time) return;
+  const auto row = backbone_->mirror().find(sought->seeker);
+  const auto contact = row ? contact_of(*row) : std::nullopt;
+  if (contact && contact->cell != options_.cell && !std::exchange(seeker_, contact->gossip))
+    request_contacts(*seeker_);
 }
 
 // `draw` is uniform up to the backbone's size, and selects the few members that act in this tick.

@@ -237,6 +237,7 @@ class Topology final : member::Service {
   void stop_backbone();
   void repair_backbone();
   void seek_successor();
+  void on_sought(const ReplyTo& from, Bytes message);
   void seek_lost_seeds(std::uint32_t draw);
   void dial_seed();
   void on_contacts(std::vector<Contact> contacts);
@@ -257,6 +258,8 @@ class Topology final : member::Service {
   std::vector<Contact> contacts_;  // the latest response; its sender's backbone member is first
   std::pair<Endpoint, Instant> outsider_{
       {}, Instant::min()};  // the last bridge of another cell to respond
+  // A member of another cell that reaches this cell, until any other cell responds to this bridge.
+  std::optional<Endpoint> seeker_;
   Instant next_request_{};
   std::set<Endpoint> dialed_seeds_;  // see dial_seed()
 

@@ -39,12 +39,13 @@ TEST(FleetMessages, TruncatedRowIsAnError) {
 }
 
 TEST(FleetMessages, MatchesItsSpecification) {
-  EXPECT_EQ((test::missing_field_table<
-                Contacts, Contact, RollCallPing, RollCallAck, RelayedFrame, FeedRow, DepartedRow,
-                MissingRow, CellInfo, CellSummary, PlacementRequest, Placement, NameConflict,
-                BackboneState, CellQuery, CellQueryResult, CellKeyRequest, CellKeyResult,
-                CellForceLeave, LocateRequest, IndirectRollCall, VoteRequest, MessagePart>()),
-            "");
+  EXPECT_EQ(
+      (test::missing_field_table<
+          Contacts, Contact, BridgeSought, RollCallPing, RollCallAck, RelayedFrame, FeedRow,
+          DepartedRow, MissingRow, CellInfo, CellSummary, PlacementRequest, Placement, NameConflict,
+          BackboneState, CellQuery, CellQueryResult, CellKeyRequest, CellKeyResult, CellForceLeave,
+          LocateRequest, IndirectRollCall, VoteRequest, MessagePart>()),
+      "");
 }
 
 }  // namespace

@@ -55,6 +55,29 @@ TEST_F(FleetTest, BridgesThatLoseTheBackboneAreReplacedUntilItReturns) {
   }));
 }
 
+TEST_F(FleetTest, BridgesThatReachOnlyTheirCellAreReplacedUntilOthersRespond) {
+  const auto bridges = in_last_cell(sim::FleetRole::bridge);
+  const auto serves = [&](std::size_t agent) { return cluster.bridge_rank(agent).has_value(); };
+  cut([&](std::size_t one, std::size_t other) {
+    return std::ranges::count(bridges, one) > 0 && other < 30;
+  });
+  run_for(25s);
+  EXPECT_TRUE(std::ranges::none_of(bridges, serves));
+  EXPECT_TRUE(cluster.fleet_node(0).view.unreachable_cells().empty());
+  EXPECT_FALSE(within(1min, [&] { return std::ranges::any_of(bridges, serves); }));
+  cluster.world().links().heal_all();
+  EXPECT_TRUE(within(2min, [&] { return std::ranges::all_of(bridges, serves); }));
+}
+
+TEST_F(FleetTest, BridgesOfAPartitionedCellKeepTheirRoles) {
+  const auto bridges = in_last_cell(sim::FleetRole::bridge);
+  const auto has_changed = [&] { return in_last_cell(sim::FleetRole::bridge) != bridges; };
+  cut([](std::size_t one, std::size_t other) { return one >= 30 && other < 30; });
+  EXPECT_FALSE(within(1min, has_changed));
+  cluster.world().links().heal_all();
+  EXPECT_FALSE(within(1min, has_changed));
+}
+
 TEST_F(FleetTest, BridgesWhoseEnginesCannotStartAreReplaced) {
   const auto bridges = in_last_cell(sim::FleetRole::bridge);
   for (const std::size_t bridge : bridges) cluster.power_off(bridge);
