@@ -286,7 +286,7 @@ void AgentBackend::maintenance(const MaintenanceRequest& request, MaintenanceDon
 }
 
 std::expected<node::FittedTags, std::string> AgentBackend::fit(const Tags& wanted) {
-  auto published = publish_tags(wanted, services_.states(), parts_.config.protocol);
+  auto published = publish_tags(wanted, services_.states(), parts_.config);
   if (!published) return std::unexpected(published.error());
   if (published->shortened) {
     parts_.log.refused("service-reasons")
@@ -314,8 +314,8 @@ std::optional<std::string> AgentBackend::validate_reload(const Config& fresh) co
   if (fresh.services == parts_.config.services) return std::nullopt;
   const Config next = reloaded(parts_.config, fresh);
   const Tags before = tags_before_rejection_.value_or(own_tags(parts_.config));
-  const auto fitted = publish_tags(reloaded_tags(own(), before, own_tags(next)),
-                                   initial_states(next), next.protocol);
+  const auto fitted =
+      publish_tags(reloaded_tags(own(), before, own_tags(next)), initial_states(next), next);
   if (fitted) return std::nullopt;
   return "Failed to reload configs: " + fitted.error();
 }
@@ -330,7 +330,7 @@ void AgentBackend::reload_tags(Tags before, const Tags& now, Done done) {
   const Tags reloaded_set =
       without_configured_instances(reloaded_tags(own(), before, now), parts_.config);
   services_.set(configured_services(parts_.config));
-  const auto published = publish_tags(reloaded_set, services_.states(), parts_.config.protocol);
+  const auto published = publish_tags(reloaded_set, services_.states(), parts_.config);
   if (reloaded_set == own() && published && published->tags == tags() &&
       !parts_.node.tags.file_is_outdated())
     return done("");

@@ -1,6 +1,7 @@
 #include "node/own_tags.h"
 
 #include "core/swim/tree_position.h"
+#include "node/fleet/messages.h"
 #include "node/member/commands/command_error.h"
 #include "node/member/mirror/tag_text.h"
 
@@ -16,9 +17,16 @@ member::Tags option_tags(const Options& options) {
 
 }  // namespace
 
+member::Tags with_reserved_tags(member::Tags tags, const Options& options) {
+  if (!options.cell.empty()) tags.emplace(fleet::bridge_tag, fleet::bridge_resigned);
+  return tags;
+}
+
 std::expected<FittedTags, std::string> with_option_tags(member::Tags tags, const Options& options) {
   tags.merge(option_tags(options));
-  auto meta = member::metadata_of(tags, static_cast<std::uint8_t>(options.protocol));
+  const auto protocol = static_cast<std::uint8_t>(options.protocol);
+  auto meta = member::metadata_of(with_reserved_tags(tags, options), protocol);
+  if (meta) meta = member::metadata_of(tags, protocol);
   if (!meta) return std::unexpected(meta.error());
   return FittedTags{std::move(tags), std::move(*meta)};
 }

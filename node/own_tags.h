@@ -16,6 +16,8 @@ struct FittedTags {
   member::Tags tags;  // as peers will list them
   std::string meta;   // their encoding
 };
+// Adds the tag that a member of a cell needs to resign as a bridge. The result must fit.
+member::Tags with_reserved_tags(member::Tags tags, const Options& options);
 // Adds the tags of the options `zone` and `detect`, or returns why the result is too large.
 std::expected<FittedTags, std::string> with_option_tags(member::Tags tags, const Options& options);
 

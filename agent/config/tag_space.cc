@@ -60,14 +60,16 @@ std::string maintenance_state(const Tags& own, const ServiceState& service) {
 
 std::expected<PublishedTags, std::string> publish_tags(const Tags& own,
                                                        std::span<const ServiceState> services,
-                                                       int protocol) {
+                                                       const node::Options& options) {
   PublishedTags result{{own, ""}};
   std::erase_if(result.tags,
                 [](const auto& tag) { return tag.first.starts_with(maintenance_key("")); });
-  const auto encode = [&] { return metadata_of(result.tags, static_cast<std::uint8_t>(protocol)); };
+  const auto protocol = static_cast<std::uint8_t>(options.protocol);
+  const auto encode = [&] { return metadata_of(result.tags, protocol); };
   for (const ServiceState& service : services) result.tags[service.key] = service.value + " down";
-  if (const auto fits = encode(); !fits)
-    return std::unexpected(fits.error() + ": " + tag_space_advice(result.tags));
+  const Tags largest = node::with_reserved_tags(result.tags, options);
+  if (const auto fits = metadata_of(largest, protocol); !fits)
+    return std::unexpected(fits.error() + ": " + tag_space_advice(largest));
   Tags detailed;
   for (const ServiceState& service : services) {
     const std::string manual = maintenance_state(own, service);

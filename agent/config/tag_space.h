@@ -32,10 +32,10 @@ std::string maintenance_state(const Tags& own, const ServiceState& service);
 struct PublishedTags : node::FittedTags {
   bool shortened = false;  // a reason or a warning did not fit
 };
-// Fails, with a message for the user, unless the tags fit with every instance down. A removal or a
-// maintenance thus always fits. `protocol` is Serf's version.
+// Fails, with a message for the user, unless the tags fit with every instance down and with
+// node::with_reserved_tags(). A removal, a maintenance or a resignation thus always fits.
 std::expected<PublishedTags, std::string> publish_tags(const Tags& own,
                                                        std::span<const ServiceState> services,
-                                                       int protocol);
+                                                       const node::Options& options);
 
 }  // namespace starling::agent

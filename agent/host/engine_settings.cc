@@ -207,10 +207,10 @@ std::expected<EngineOptions, std::string> engine_options(const EngineInputs& in)
     later[order::since_tag] = "1700000000000000";
     if (!in.config.sequencer_key.empty())
       later[member::sequencer_proof_tag] = std::string(member::sequencer_proof_bytes, 'x');
-    const auto fits = publish_tags(later, initial_states(in.config), in.config.protocol);
+    const auto fits = publish_tags(later, initial_states(in.config), in.config);
     if (!fits) return std::unexpected(fits.error());
   }
-  auto fitted = publish_tags(in.files.tags, initial_states(in.config), in.config.protocol);
+  auto fitted = publish_tags(in.files.tags, initial_states(in.config), in.config);
   if (!fitted && in.files.runtime_tags.current != in.files.runtime_tags.configured)
     return std::unexpected(fitted.error() + "; to drop the tags set at run time, remove " +
                            state_paths(in.config).tags);

@@ -18,7 +18,7 @@ std::string validate(std::string_view text) {
 Tags service_tags(const std::vector<std::string>& texts) {
   Config config;
   config.services = texts;
-  return publish_tags({}, initial_states(config), 5).value().tags;
+  return publish_tags({}, initial_states(config), config).value().tags;
 }
 
 TEST(Services, ParsesNameAndPort) {
