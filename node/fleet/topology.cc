@@ -132,6 +132,11 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
   cell_.direct().read({DirectMessageKind::contacts}, [this](const ReplyTo& from, Bytes message) {
     const auto response = read_message<Contacts>(message);
     if (!response || !from.proven) return;
+    if (sought_ == from.at) {
+      sought_.reset();
+      cell_.direct().reply({.at = from.at, .fleet = true},
+                           as_bytes(encode_fields(BridgeSought{std::string(cell_.name())})));
+    }
     if (response->contacts.raw.empty())
       return cell_.direct().reply(from, repeated_contacts_request);
     std::vector<Contact> contacts = response->contacts.to_vector();
@@ -888,10 +893,8 @@ void Topology::seek_successor() {
   const std::vector<Endpoint> successors =
       row ? summary_of(*row).successors : std::vector<Endpoint>();
   if (successors.empty()) return void(unsucceeded_.erase(cell));
-  const Endpoint& successor = successors[rng_.next() % successors.size()];
-  request_contacts(successor);
-  cell_.direct().reply({.at = successor, .fleet = true},
-                       as_bytes(encode_fields(BridgeSought{std::string(cell_.name())})));
+  sought_ = successors[rng_.next() % successors.size()];
+  request_contacts(*sought_);
 }
 
 // Bridges that reach only each other cannot tell that from a partition of their cell. Once another

@@ -260,6 +260,7 @@ class Topology final : member::Service {
       {}, Instant::min()};  // the last bridge of another cell to respond
   // A member of another cell that reaches this cell, until any other cell responds to this bridge.
   std::optional<Endpoint> seeker_;
+  std::optional<Endpoint> sought_;  // the last target of seek_successor(), until it responds
   Instant next_request_{};
   std::set<Endpoint> dialed_seeds_;  // see dial_seed()
 
