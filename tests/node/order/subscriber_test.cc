@@ -143,7 +143,7 @@ TEST_F(Subscribing, NamedConsumerOfTheOldestEventGetsAGapOnlyForLaterLosses) {
   fill(leader, 10, "u");
   TestReader& second = leader.subscribe({.oldest = true, .name = "me"});
   run(1s);
-  EXPECT_EQ(second.names, (Texts{"gap", "u8", "u9"}));
+  EXPECT_EQ(second.names, (Texts{"gap", "u7", "u8", "u9"}));
 }
 
 TEST_F(Subscribing, NamedConsumerGetsNoProgressUntilEveryGroupHasStoredItsStart) {
