@@ -185,7 +185,9 @@ void resync_if_refuted(DetectorState& detector, Instant now, HeartbeatTarget& ro
 void on_direct_ack(DetectorState& detector, Instant now, HeartbeatTarget& row, bool first_ping) {
   ShardState& shard = detector.shard;
   const Duration gap = now - row.silent_since;
-  const bool unusual = row.sent >= heartbeat_attempts && gap > 2 * row.round_trip;
+  // A refutation restarts `sent`, but only this ack ends the isolation that the silence has shown.
+  const bool unusual = (row.sent >= heartbeat_attempts && gap > 2 * row.round_trip) ||
+                       row.broken == PathState::unreachable;
   if (row.silent_since != Instant{} && !first_ping && has_acked(row) && !row.restarts)
     send_to_shard(detector, now, shard_zero,
                   detector_messages::HeartbeatGap{row.silent_since, now});
