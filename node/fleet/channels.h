@@ -43,7 +43,6 @@ enum class ChannelKind : std::uint32_t {
   locate = 19,
   backbone_state = 21,
   indirect_roll_call = 22,
-  cell_losses = 23,
   leave_notice = 24,
   cell_rows = 25,
   leave_witness = 26,

@@ -22,20 +22,6 @@ void add_key_result(const CellKeyResult& result, const Keyring& own, member::Key
   }
 }
 
-std::vector<std::string> lost_cells(const std::vector<CellInfo>& cells) {
-  std::vector<std::string> names;
-  for (const CellInfo& cell : cells) {
-    if (cell.bridges.empty()) names.push_back(cell.name);
-  }
-  return names;
-}
-
-bool has_bridged_majority(const std::vector<CellInfo>& cells) {
-  std::uint64_t reached = 0, lost = 0;
-  for (const CellInfo& cell : cells) (cell.bridges.empty() ? lost : reached) += cell.summary.hosts;
-  return reached > lost;
-}
-
 // Returns the default timeout of a flat cluster of the fleet's size, so that the members of a small
 // cell have as long to respond. Gossip stays within cells, so the timeout need not grow further.
 Duration fleet_query_timeout(member::Member& own, const std::vector<CellInfo>& cells) {
@@ -289,37 +275,14 @@ void Requests::forget(member::QueryTicket ticket) {
 void Requests::request_keys(const CellKeyRequest& request, member::KeyManager::Done done) {
   cells_.fetch([this, request, done](const CellList::Result& cells) {
     if (!cells) return done({}, cells.error());
-    const auto change = member::key_change_from(request.change);
-    if (has_bridged_majority(*cells) || !change || change == member::KeyChange::install)
-      return request_own_keys(request, *cells, done);
-    // The fleet may have shrunk in steps, each of which a majority has confirmed.
-    const Id id = ++last_id_;
-    const auto end = [this, id, request, all = *cells, done](std::string_view error) {
-      const bool confirmed = error.empty();
-      finish_step(id);
-      if (confirmed) return request_own_keys(request, all, done);
-      done({},
-           "no majority of the fleet is reachable, so no key was changed; wait, or "
-           "remove the lost cells with 'starling force-leave'");
+    const auto go_on = [=, this, all = *cells](const member::KeyOutcome& local,
+                                               const Error& error) {
+      // No member of this cell has accepted the request, so it is invalid or denied.
+      if (local.num_err == local.num_resp) return done(local, error);
+      request_remote_keys(request, all, local, error, done);
     };
-    open_[id].calls.emplace_back(channels_,
-                                 Call::Options{.kind = ChannelKind::cell_losses,
-                                               .servers = roster_.directories(),
-                                               .request = encode_fields(lost_cells(*cells)),
-                                               .failover = true,
-                                               .on_end = end});
+    fleet::request_keys(topology_.cell(), request, go_on);
   });
-}
-
-void Requests::request_own_keys(const CellKeyRequest& request, const std::vector<CellInfo>& cells,
-                                member::KeyManager::Done done) {
-  fleet::request_keys(topology_.cell(), request,
-                      [=, this](const member::KeyOutcome& local, const Error& error) {
-                        // No member of this cell has accepted the request, so it is invalid or
-                        // denied.
-                        if (local.num_err == local.num_resp) return done(local, error);
-                        request_remote_keys(request, cells, local, error, done);
-                      });
 }
 
 void Requests::request_remote_keys(const CellKeyRequest& request,
@@ -363,7 +326,7 @@ void Requests::call_again(Id id, const std::string& cell, const std::string& req
   ++open_.at(id).pending;
   cells_.fetch([=, this](const CellList::Result& cells) {
     if (!open_.contains(id)) return;
-    if (!cells || !has_bridged_majority(*cells)) {
+    if (!cells) {
       open_.at(id).on_failure(cell, error);
     } else if (const auto found = std::ranges::find(*cells, cell, &CellInfo::name);
                found != cells->end()) {

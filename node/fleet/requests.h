@@ -31,8 +31,7 @@ class Requests {
   member::QueryTicket send_query(const member::QueryParams& params,
                                  member::QueryCallbacks callbacks, Done asked);
   void forget(member::QueryTicket ticket);
-  // As in member::KeyManager. Without a majority of the fleet, `use` and `remove` fail without an
-  // effect, because they could split it permanently.
+  // As in member::KeyManager, which omits failed members. Likewise, this omits failed cells.
   void request_keys(const CellKeyRequest& request, member::KeyManager::Done done);
   // Marks a member of any cell as left. With cell_name_prefix, forgets a failed cell.
   void force_leave(const std::string& name, bool prune, Done done);
@@ -77,8 +76,6 @@ class Requests {
   void locate_in(const std::vector<CellInfo>& servers, const LocateRequest& request, Located done);
   void query_other_cells(Id id, const member::QueryParams& params, std::size_t ack_bytes_max,
                          const CellList::Result& cells);
-  void request_own_keys(const CellKeyRequest& request, const std::vector<CellInfo>& cells,
-                        member::KeyManager::Done done);
   void request_remote_keys(const CellKeyRequest& request, const std::vector<CellInfo>& cells,
                            member::KeyOutcome local, const std::string& local_error,
                            member::KeyManager::Done done);

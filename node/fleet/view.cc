@@ -149,15 +149,6 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   };
   failure_server_.emplace(channels,
                           CallServer::Options{.kind = ChannelKind::cell_failure, .handler = judge});
-  const auto confirm = [this](Bytes request, const std::shared_ptr<Reply>& reply) {
-    const auto cells = read_message<std::vector<std::string>>(request);
-    const auto is_confirmed = [this](const std::string& cell) {
-      return feeds_.contains(cell) && feeds_.at(cell).is_loss_confirmed();
-    };
-    reply->finish(cells && std::ranges::all_of(*cells, is_confirmed) ? "" : "unconfirmed");
-  };
-  loss_server_.emplace(channels,
-                       CallServer::Options{.kind = ChannelKind::cell_losses, .handler = confirm});
   const auto serve = [this](Bytes cell, const auto& reply) { serve_rows(cell, *reply); };
   rows_server_.emplace(channels,
                        CallServer::Options{.kind = ChannelKind::cell_rows, .handler = serve});

@@ -269,8 +269,6 @@ class View {
   // A call names a cell. It has a response if some members may be alive, and otherwise succeeds if
   // the directory has seen all of them fail.
   std::optional<CallServer> failure_server_;
-  // A call lists cells. It succeeds if a majority has confirmed the loss of each.
-  std::optional<CallServer> loss_server_;
   // A call names a cell, and receives its rows. It fails if the directory has never loaded them.
   std::optional<CallServer> rows_server_, leaves_server_, failures_server_;
   std::optional<CallServer> departed_server_;  // a call receives all DepartedRows

@@ -103,13 +103,16 @@ TEST_F(FleetTest, KeyChangeInASplitCellFailsUntilTheOtherPartIsRemoved) {
   EXPECT_EQ(change_key(cluster, 5, "install-key"), 36);
 }
 
-TEST_F(FleetTest, MinorityOfTheFleetCannotSwitchTheKey) {
-  cut([](std::size_t one, std::size_t other) { return one >= 30 && other < 30; });
-  run_for(1min);
-  change_key(cluster, 35, "install-key");
-  EXPECT_EQ(change_key(cluster, 35, "use-key"), std::nullopt);
-  cluster.world().links().heal_all();
-  EXPECT_TRUE(within(3min, [&] { return cluster.converged(); }));
+TEST(FleetPartitions, MinorityCannotChangeKeysWhileItRetainsALargeCell) {
+  sim::FleetCluster cluster({.cells = 3, .cell_size = 16}, 1);
+  ASSERT_TRUE(cluster.form());
+  cluster.world().run_until(cluster.world().now() + 15s);
+  for (std::size_t agent = 16; agent < 48; ++agent) cluster.power_off(agent);
+  cluster.world().run_until(cluster.world().now() + 1min);
+  EXPECT_EQ(change_key(cluster, 5, "install-key"), std::nullopt);
+  cluster.world().run_until(cluster.world().now() + View::minority_time);
+  EXPECT_EQ(change_key(cluster, 5, "install-key"), 16);
+  EXPECT_EQ(change_key(cluster, 5, "use-key"), 16);
 }
 
 TEST(FleetPartitions, KeyChangeReachesOrReportsSurvivorsBeyondTheSuccessors) {

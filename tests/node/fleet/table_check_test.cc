@@ -22,7 +22,7 @@ TEST_F(WholeFleetTest, NewDirectoryListsACellWithoutTheBackboneUntilItIsRemoved)
   EXPECT_EQ(fleet_at(0).topology.cells().size(), 2u);
 }
 
-TEST_F(WholeFleetTest, BridgesThatRestartInTurnInAMinorityStillRefuseToUseAKey) {
+TEST_F(WholeFleetTest, BridgesThatRestartInTurnInAMinorityStillListTheOtherCells) {
   ASSERT_TRUE(form("AAbbcc"));
   cut_off(2);
   run_for(3min);
@@ -30,20 +30,11 @@ TEST_F(WholeFleetTest, BridgesThatRestartInTurnInAMinorityStillRefuseToUseAKey) 
     boot(machine);
     run_for(1min);
   }
-  const auto is_refused = [this](std::size_t machine) {
-    std::optional<Error> result;
-    host(machine)->node.request_keys(member::KeyChange::use, "MDEyMzQ1Njc4OWFiY2RlZg==",
-                                     [&](const auto&, const Error& error) { result = error; });
-    EXPECT_TRUE(within(1min, [&] { return result.has_value(); }));
-    return result && result->text.contains("no majority");
-  };
-  EXPECT_TRUE(is_refused(0));
-  EXPECT_TRUE(is_refused(1));
+  for (const std::size_t machine : {0, 1}) EXPECT_EQ(fleet_at(machine).topology.cells().size(), 3U);
   for (const char* cell : {"cell:b", "cell:c"})
     host(0)->node.force_leave(cell, false, [](const Error& error) { EXPECT_EQ(error.text, ""); });
   run_for(30s);
-  EXPECT_FALSE(is_refused(0));
-  EXPECT_FALSE(is_refused(1));
+  for (const std::size_t machine : {0, 1}) EXPECT_EQ(fleet_at(machine).topology.cells().size(), 1U);
 }
 
 TEST_F(WholeFleetTest, InheritedCellExpiresAlthoughItsHeirsKeepRestarting) {
@@ -404,6 +395,18 @@ TEST_F(WholeFleetTest, CellsThatFailInTurnDoNotBlockTheUseOfAKey) {
     cut_power(machine + 1);
     run_for(1min);
   }
+  std::uint64_t responses = 0;
+  host(1)->node.request_keys(member::KeyChange::use,
+                             "MDEyMzQ1Njc4OWFiY2RlZg==", [&](const auto& outcome, const Error&) {
+                               responses = outcome.num_resp;
+                             });
+  EXPECT_TRUE(within(1min, [&] { return responses == 3; }));
+}
+
+TEST_F(WholeFleetTest, HalfOfTheFleetThatFailsAtOnceDoesNotBlockTheUseOfAKey) {
+  ASSERT_TRUE(form("Aaabbb"));
+  for (const std::size_t machine : {3, 4, 5}) cut_power(machine);
+  run_for(1min);
   std::uint64_t responses = 0;
   host(1)->node.request_keys(member::KeyChange::use,
                              "MDEyMzQ1Njc4OWFiY2RlZg==", [&](const auto& outcome, const Error&) {
