@@ -102,9 +102,9 @@ struct Contacts {
 };
 
 // Tells an agent that a bridge of its cell has failed on the backbone. It forwards this to its
-// bridges.
+// bridges. It also sends them one if they know no other cell, but one of its seeds is in one.
 struct BridgeSought {
-  std::string seeker;  // the member of the backbone that reaches the agent
+  Endpoint seeker;  // the gossip address in another cell that reaches the agent
 
   static constexpr const char* label = "bridge_sought";
   static void fields(auto& self, auto&& field) {

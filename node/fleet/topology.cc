@@ -132,10 +132,15 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
   cell_.direct().read({DirectMessageKind::contacts}, [this](const ReplyTo& from, Bytes message) {
     const auto response = read_message<Contacts>(message);
     if (!response || !from.proven) return;
+    if (seeker_ == from.at) seeker_.reset();
     if (sought_ == from.at) {
       sought_.reset();
-      cell_.direct().reply({.at = from.at, .fleet = true},
-                           as_bytes(encode_fields(BridgeSought{std::string(cell_.name())})));
+      if (backbone_ == nullptr) {
+        report_seeker(from.at);
+      } else {
+        cell_.direct().reply({.at = from.at, .fleet = true},
+                             as_bytes(encode_fields(BridgeSought{options_.advertise})));
+      }
     }
     if (response->contacts.raw.empty())
       return cell_.direct().reply(from, repeated_contacts_request);
@@ -902,16 +907,25 @@ void Topology::seek_successor() {
 void Topology::on_sought(const ReplyTo& from, Bytes message) {
   const auto sought = read_message<BridgeSought>(message);
   if (!sought) return;
-  if (!bridge_rank()) {
-    if (!from.fleet) return;
-    for (const auto& [hash, bridge] : bridges_) cell_.direct().reply({.at = bridge}, message);
-    return;
-  }
+  if (!bridge_rank()) return from.fleet ? report_seeker(sought->seeker) : void();
   if (backbone_ == nullptr || from.fleet || now() < outsider_.second + isolation_time) return;
-  const auto row = backbone_->mirror().find(sought->seeker);
-  const auto contact = row ? contact_of(*row) : std::nullopt;
-  if (contact && contact->cell != options_.cell && !std::exchange(seeker_, contact->gossip))
-    request_contacts(*seeker_);
+  if (!std::exchange(seeker_, sought->seeker)) request_contacts(*seeker_);
+}
+
+void Topology::report_seeker(const Endpoint& seeker) {
+  const std::string message = encode_fields(BridgeSought{seeker});
+  for (const auto& [hash, bridge] : bridges_)
+    cell_.direct().reply({.at = bridge}, as_bytes(message));
+}
+
+// No other cell seeks the successors of bridges that it has never listed.
+void Topology::seek_seed_outside() {
+  const std::span<const Seeds::Seed> seeds = seeds_.all();
+  if (seeds.empty()) return;
+  const Seeds::Seed& seed = seeds[rng_.next() % seeds.size()];
+  if (seed.target.empty() || cell_.join_loop().has_peer_at(seed.gossip)) return;
+  sought_ = seed.gossip;
+  request_contacts(*sought_);
 }
 
 // `draw` is uniform up to the backbone's size, and selects the few members that act in this tick.
@@ -974,6 +988,8 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
   const bool keeps_earlier = backbone_ != nullptr || (knows_other_cells() && !contacts_.empty() &&
                                                       now() < started_ + 2 * start_delay);
   if (!keeps_earlier) other_cells_ = OtherCells::unseen;
+  if (!keeps_earlier && !has_other_cells && std::ranges::count(bridges(), first.gossip) > 0)
+    seek_seed_outside();
   if (has_other_cells) other_cells_ = std::max(other_cells_, OtherCells::expected);
   // A bridge keeps its earlier contacts if the sender is a new bridge that has none. It needs the
   // sender's contacts if the sender's backbone port is blocked.

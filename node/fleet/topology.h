@@ -238,6 +238,8 @@ class Topology final : member::Service {
   void repair_backbone();
   void seek_successor();
   void on_sought(const ReplyTo& from, Bytes message);
+  void report_seeker(const Endpoint& seeker);
+  void seek_seed_outside();
   void seek_lost_seeds(std::uint32_t draw);
   void dial_seed();
   void on_contacts(std::vector<Contact> contacts);
@@ -260,7 +262,8 @@ class Topology final : member::Service {
       {}, Instant::min()};  // the last bridge of another cell to respond
   // A member of another cell that reaches this cell, until any other cell responds to this bridge.
   std::optional<Endpoint> seeker_;
-  std::optional<Endpoint> sought_;  // the last target of seek_successor(), until it responds
+  // The last target of seek_successor() or seek_seed_outside(), until it responds.
+  std::optional<Endpoint> sought_;
   Instant next_request_{};
   std::set<Endpoint> dialed_seeds_;  // see dial_seed()
 

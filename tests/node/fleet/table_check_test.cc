@@ -415,5 +415,23 @@ TEST_F(WholeFleetTest, HalfOfTheFleetThatFailsAtOnceDoesNotBlockTheUseOfAKey) {
   EXPECT_TRUE(within(1min, [&] { return responses == 3; }));
 }
 
+TEST_F(WholeFleetTest, BridgesThatHaveNeverReachedAnotherCellAreReplaced) {
+  std::vector<std::size_t> ranked{1, 2, 3, 4, 5, 6, 7};
+  std::ranges::sort(ranked, {}, [](std::size_t machine) {
+    return hash_name(sim::name_of(sim::node_id(machine)));
+  });
+  ordinary_seed = ranked.back();
+  ranked.resize(Topology::bridges_per_cell);
+  block([=, this](std::size_t one, std::size_t other) {
+    return one % size == 0 && std::ranges::count(ranked, other % size) > 0;
+  });
+  form("Abbbbbbb");
+  run_for(30s);
+  EXPECT_TRUE(all_ready());
+  for (std::size_t machine = 1; machine < cells.size(); ++machine)
+    EXPECT_EQ(status_at(0, machine), MemberStatus::alive) << machine;
+  for (const std::size_t machine : ranked) EXPECT_FALSE(fleet_at(machine).topology.bridge_rank());
+}
+
 }  // namespace
 }  // namespace starling::fleet

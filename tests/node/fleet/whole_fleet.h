@@ -32,7 +32,8 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
     setup.options.tombstone_timeout = tombstone_timeout;
     if (subscribes && !setup.cell->directory) setup.cell->subscriptions = {"svc.web"};
     for (std::size_t seed = 0; seed < cells.size(); ++seed) {
-      if (cells[seed] < 'a') setup.options.retry_join.push_back(sim::name_of(sim::node_id(seed)));
+      if (cells[seed] < 'a' || seed == ordinary_seed)
+        setup.options.retry_join.push_back(sim::name_of(sim::node_id(seed)));
     }
     world.start(sim::node_id(machine), std::move(setup));
   }
@@ -90,8 +91,9 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
   }
 
   std::string cells;
-  std::string zones;   // a letter for each machine, or empty
-  std::string detect;  // of every machine
+  std::string zones;                         // a letter for each machine, or empty
+  std::string detect;                        // of every machine
+  std::optional<std::size_t> ordinary_seed;  // a seed that is no directory
   bool subscribes = true;
   char serf_cell = 0;  // the letter of the cell without a label
   Duration reconnect_timeout = 24h, tombstone_timeout = 24h;
