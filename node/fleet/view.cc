@@ -351,20 +351,37 @@ void View::judge_missing(const MissingRow& row, const FeedServer::Respond& respo
                          feed->second.loss != Loss::unconfirmed || !feed->second.bridges.empty());
   if (partial() || (row.retained && !is_own && !is_known)) return respond(RowKind::cut_off);
   if (row.retained) return respond(RowKind::unknown);
+  witnesses_.ask(row.name, witnesses_in(row.cell),
+                 [respond](bool left) { respond(left ? RowKind::left : RowKind::unknown); });
+}
+
+std::vector<Endpoint> View::witnesses_in(std::string_view cell) const {
   std::vector<Endpoint> peers;
   const auto completes_peers = [&](const member::MemberView& peer) {
     if (peer.status == MemberStatus::alive && !is_serf_member(peer)) peers.push_back(peer.endpoint);
     return peers.size() == LeaveWitnesses::asked_max;
   };
-  if (is_own) {
+  if (cell == topology_.options().cell) {
     topology_.cell().mirror().any_of({.statuses = {MemberStatus::alive}}, completes_peers);
-  } else if (is_known && feed->second.current) {
+  } else if (const auto feed = feeds_.find(cell); feed != feeds_.end() && feed->second.current) {
     for (const std::uint32_t index : feed->second.rows) {
       if (completes_peers(row_at(index))) break;
     }
   }
-  witnesses_.ask(row.name, std::move(peers),
-                 [respond](bool left) { respond(left ? RowKind::left : RowKind::unknown); });
+  return peers;
+}
+
+// A bridge that has started since a member's leave has no row of it, but older members do.
+void View::seek_missed_leaves(const Feed& feed) {
+  const std::vector<Endpoint> peers = witnesses_in(feed.cell);
+  for (const std::uint32_t index : feed.rows) {
+    if (sources_[index].attempt == feed.attempts) continue;
+    const member::MemberView row = row_at(index);
+    if (row.status != MemberStatus::failed) continue;
+    witnesses_.ask(row.name, peers, [this, name = std::string(row.name)](bool left) {
+      if (left && remembers(name)) force_leave(name, false);
+    });
+  }
 }
 
 void View::update_status() {
@@ -947,6 +964,7 @@ void View::apply_message(Feed& feed, Bytes message) {
     review_missing_rows(feed);
     feed.failures = 0;
     feed.loaded = feed.current = true;
+    if (!feed.cell.empty()) seek_missed_leaves(feed);
     return connect_.after({});
   }
   if (kind == RowKind::unknown || kind == RowKind::cut_off || kind == RowKind::left) {

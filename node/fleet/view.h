@@ -199,6 +199,9 @@ class View {
   // Departed members that no feed lists are then reaped early.
   bool is_full() const { return rows_->size() >= topology_.options().rows_max; }
   void judge_missing(const MissingRow& row, const FeedServer::Respond& respond);
+  // Returns the gossip addresses of a few live members of a cell whose rows are current.
+  std::vector<Endpoint> witnesses_in(std::string_view cell) const;
+  void seek_missed_leaves(const Feed& feed);
   void probe_feeds();
   // Compares the hosts of the cells that were heard since then with half of the fleet.
   std::strong_ordering compare_with_half(Instant since, bool reaches_cell) const;

@@ -30,5 +30,25 @@ TEST_F(WholeFleetTest, SurvivorLearnsThatItsCellHasLeftWhileItWasCutOff) {
   }
 }
 
+TEST_F(WholeFleetTest, DirectoryLearnsOfALeaveInAPartitionAlthoughTheBridgesHaveRestarted) {
+  ASSERT_TRUE(form("Aabbbbbb"));
+  std::vector<std::size_t> bridges, others;
+  for (std::size_t machine = 2; machine < size; ++machine)
+    (fleet_at(machine).topology.bridge_rank() ? bridges : others).push_back(machine);
+  ordinary_seed = others.back();
+  cut_off(2);
+  run_for(30s);
+  exit(others.front());
+  for (const std::size_t bridge : bridges) {
+    boot(bridge);
+    run_for(20s);
+  }
+  world.links().heal_all();
+  EXPECT_TRUE(within(2min, [&] { return status_at(0, others.back()) == MemberStatus::alive; }));
+  run_for(10s);
+  for (const std::size_t observer : {0, 1})
+    EXPECT_EQ(status_at(observer, others.front()), MemberStatus::left);
+}
+
 }  // namespace
 }  // namespace starling::fleet
