@@ -347,7 +347,7 @@ void View::judge_missing(const MissingRow& row, const FeedServer::Respond& respo
   // A directory that has never heard of the cell may be on a side whose bridges have all restarted.
   const auto feed = feeds_.find(row.cell);
   const bool is_known = feed != feeds_.end() &&
-                        (!feed->second.forgotten || feed->second.loaded ||
+                        (feed->second.last_bridge != BridgeEnd::forgotten || feed->second.loaded ||
                          feed->second.loss != Loss::unconfirmed || !feed->second.bridges.empty());
   if (partial() || (row.retained && !is_own && !is_known)) return respond(RowKind::cut_off);
   if (row.retained) return respond(RowKind::unknown);
@@ -475,8 +475,11 @@ void View::on_backbone_member(const events::Member& event) {
   const std::string name(event.name);
   if (const auto earlier = bridge_cells_.extract(name)) {
     Feed& feed = feeds_[earlier.mapped()];
-    feed.bridges.erase(name);
-    feed.forgotten = is_inherited(event.versions);
+    const auto bridge = feed.bridges.extract(name);
+    const bool forced = bridge && !bridge.mapped().live && event.status == MemberStatus::left;
+    feed.last_bridge = is_inherited(event.versions) ? BridgeEnd::forgotten
+                       : forced                     ? BridgeEnd::forced
+                                                    : BridgeEnd::departed;
   }
   connect_.after({});
   const auto row = topology_.backbone()->mirror().find(name);
@@ -838,7 +841,7 @@ View::CellState View::next_state(const Feed& feed) const {
   if (feed.state == left && elapsed({}) >= left_cell_time &&
       (is_full() || context_.host.now() >= feed.review_at))
     return removed;
-  const bool has_left = feed.bridges.empty() && !feed.forgotten;
+  const bool has_left = feed.bridges.empty() && feed.last_bridge != BridgeEnd::forgotten;
   if (feed.bridges.empty() && !has_left && feed.state == failed && elapsed({}) >= left_cell_time)
     return removed;
   if (has_left || feed.state == left) return left;
@@ -1399,9 +1402,11 @@ void View::expire_rows(Feed& feed, CellState state, bool confirmed) {
     if (row.status == MemberStatus::alive && std::ranges::count(feed.present, row.endpoint) > 0)
       continue;
     // A live member that could have sent a notice may have crashed just before its cell left.
-    const bool leaves =
-        is_leaving(row) || (state == CellState::left &&
-                            (row.status != MemberStatus::alive || sources_[index].cell_only));
+    const bool leaves_with_cell =
+        row.status == MemberStatus::failed
+            ? feed.last_bridge == BridgeEnd::forced
+            : row.status != MemberStatus::alive || sources_[index].cell_only;
+    const bool leaves = is_leaving(row) || (state == CellState::left && leaves_with_cell);
     row.status = state == CellState::removed ? MemberStatus::none
                  : leaves                    ? MemberStatus::left
                                              : MemberStatus::failed;

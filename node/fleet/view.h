@@ -88,6 +88,12 @@ class View {
   };
   // The evidence that a cell is not merely cut off.
   enum class Loss : std::uint8_t { unconfirmed, by_majority, by_exit };
+  // How a bridge has ceased to count for its cell.
+  enum class BridgeEnd : std::uint8_t {
+    departed,   // it has left, moved or been reaped
+    forced,     // it had failed, and a force-leave has removed it
+    forgotten,  // it was an inherited row, and has not left
+  };
   struct Bridge {
     Endpoint gossip;
     bool live = false;
@@ -116,6 +122,7 @@ class View {
     Instant row_at{}, earlier_row_at{};  // the last row, and the last one of an earlier attempt
     Instant joined_at{};  // of its latest bridge; earlier rows may precede a return of the cell
     CellState state = CellState::live;
+    BridgeEnd last_bridge = BridgeEnd::departed;
     Loss loss = Loss::unconfirmed;  // unless it is live
     Instant state_at{};             // its last change, or the start of the last roll call
     std::unique_ptr<RollCall> roll_call;
@@ -124,7 +131,6 @@ class View {
     std::set<Endpoint> orphans;     // the members of a lost cell that cannot become bridges
     Duration interval{};            // of its roll calls
     bool answers = false;           // enough members have, so that a sample suffices for the next
-    bool forgotten = false;         // its last bridge was an inherited row, and has not left
     bool tied = false;              // exactly half of the fleet responded when it failed
     bool loaded = false;            // a snapshot has ended at some time
     bool current = false;           // the snapshot of `channel` has ended

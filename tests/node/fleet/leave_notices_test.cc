@@ -41,6 +41,33 @@ TEST_F(WholeFleetTest, CrashDuringTheLeaveOfItsCellIsTheOnlyFailure) {
   }
 }
 
+TEST_F(WholeFleetTest, FailedMemberStaysFailedWhenItsCellLeavesOrMoves) {
+  for (const bool moves : {false, true}) {
+    for (std::size_t machine = 0; machine < 8; ++machine) cut_power(machine);
+    ASSERT_TRUE(form("Aabbbbbb"));
+    std::size_t crashed = 2;
+    while (fleet_at(crashed).topology.backbone() != nullptr) ++crashed;
+    cut_power(crashed);
+    run_for(30s);
+    for (std::size_t machine = 2; machine < 8; ++machine) {
+      if (machine != crashed && !moves) exit(machine);
+      cut_power(machine);
+    }
+    run_for(30s);
+    cells = "Aacccccc";
+    for (std::size_t machine = 2; machine < 8; ++machine) {
+      if (moves && machine != crashed) boot(machine);
+    }
+    run_for(1min);
+    EXPECT_EQ(fleet_at(0).topology.cells().size(), moves ? 2u : 1u);
+    for (const std::size_t observer : {0, 1})
+      EXPECT_EQ(status_at(observer, crashed), MemberStatus::failed) << moves;
+    host(0)->node.force_leave(sim::name_of(sim::node_id(crashed)), false, [](const Error&) {});
+    run_for(10s);
+    EXPECT_EQ(status_at(1, crashed), MemberStatus::left) << moves;
+  }
+}
+
 TEST_F(WholeFleetTest, MembersThatOutliveTheirLastBridgesHaveNotLeft) {
   serf_cell = 'b';
   ASSERT_TRUE(form("Aaabb"));
