@@ -23,6 +23,7 @@ struct LogPlace {
   Instant appended_at{};      // no earlier packet was appended later
   std::uint16_t nonce = 0;    // LogData::nonce of the previous packet
   bool old = false;           // all earlier packets precede the join, and so may later ones
+  Endpoint origin = {};       // LogOrigin::at
 };
 
 // The time between two runs, by the wall clock. It is part of the age of each resumed place.

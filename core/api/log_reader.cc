@@ -34,7 +34,8 @@ LogPlace end_of(const log_records::Packet& packet) {
       .epoch = start.epoch,
       .position = {start.position.packet + 1, start.position.event + start.taken + packet.starts},
       .appended_at = start.appended_at,
-      .nonce = packet.nonce};
+      .nonce = packet.nonce,
+      .origin = start.origin};
 }
 
 }  // namespace

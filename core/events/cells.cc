@@ -79,13 +79,13 @@ void note_origin(LogState& state, SenderLog& log, const LogOrigin& origin) {
 std::optional<Endpoint> sender_or_origin(LogState& state, const SenderLog& log) {
   const std::optional<Endpoint> sender = state.sender_endpoint(log);
   if (sender || !state.in_fleet() || log.id.sender == state.own_id.sender) return sender;
-  if (log.origin.at.port != 0) return log.origin.at;
-  // A checkpoint has no origin, so after a power cut only a later run names the sender's address.
+  if (log.origin.at.port != 0 && !log.resumed) return log.origin.at;
+  // After a power cut, the sender may have returned at another address than the checkpoint's.
   const SenderLog* latest = &log;
   state.logs.for_each_run(log.id, [&](const SenderLog& run) {
     if (run.origin.at.port != 0 && run.epoch > latest->epoch) latest = &run;
   });
-  return latest != &log ? std::optional(latest->origin.at) : std::nullopt;
+  return latest->origin.at.port != 0 ? std::optional(latest->origin.at) : std::nullopt;
 }
 
 }  // namespace starling

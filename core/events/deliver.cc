@@ -42,7 +42,8 @@ bool write_skipped(LogState& state, Instant now, const SenderLog& log, const Log
                                               .epoch = log.epoch,
                                               .position = position,
                                               .appended_at = appended_at,
-                                              .old = old},
+                                              .old = old,
+                                              .origin = log.origin.at},
                                     .forked = log.fork.conflict || missed > position.event,
                                     .at = of_peer ? log.origin.at : Endpoint{}};
   const bool written = LogRecords::send(state.ring, now, record);
@@ -80,14 +81,15 @@ bool write_packet(LogState& state, Instant now, SenderLog& log, const StoredPack
   if (log.skipped && !write_gap(state, now, log, stored.position)) return false;
   const std::uint16_t offset = std::clamp(log.offset, stored.first_start, stored.size);
   const std::uint16_t taken = std::min(log.taken, stored.starts);
-  const log_records::Packet record{.log = log.id,
-                                   .starts = static_cast<std::uint16_t>(stored.starts - taken),
-                                   .first_start = offset,
-                                   .bytes = stored.bytes(),
-                                   .place = {log.id, log.epoch, stored.position, offset, taken,
-                                             stored.appended_at, stored.previous_nonce},
-                                   .past = stored.appended_at < state.shard.created,
-                                   .nonce = stored.nonce};
+  const log_records::Packet record{
+      .log = log.id,
+      .starts = static_cast<std::uint16_t>(stored.starts - taken),
+      .first_start = offset,
+      .bytes = stored.bytes(),
+      .place = {log.id, log.epoch, stored.position, offset, taken, stored.appended_at,
+                stored.previous_nonce, false, log.origin.at},
+      .past = stored.appended_at < state.shard.created,
+      .nonce = stored.nonce};
   if (!LogRecords::send(state.ring, now, record)) return false;
   state.ring_written = true;
   state.shard.counters.log_events_delivered += record.starts;

@@ -137,6 +137,7 @@ void resume_logs(LogState& state, Instant start) {
     if (check_own_log(state, place.log, UINT64_MAX, {})) replace_reverted_run(state, start);
     const Instant appended_at = start + place.appended_at.time_since_epoch();
     SenderLog& log = find_or_add_log(state, start, place.log, place.epoch);
+    log.origin.at = place.origin;
     state.skip_old(log, place.position, appended_at, true);
     state.set_head_time(log, appended_at);
     log.fork = {place.position.packet, place.nonce};
@@ -151,8 +152,9 @@ void resume_logs(LogState& state, Instant start) {
   }
   for (const LogPlace& head : state.shard.options.events.heads) {
     if (state.owner(head.log.sender) != state.shard.id || state.writer(head.log)) continue;
-    state.extend(find_or_add_log(state, start, head.log, head.epoch), head.position,
-                 start + head.appended_at.time_since_epoch());
+    SenderLog& log = find_or_add_log(state, start, head.log, head.epoch);
+    log.origin.at = head.origin;
+    state.extend(log, head.position, start + head.appended_at.time_since_epoch());
     // The earlier run may have ended before its consumers had the gap for this head.
     state.horizon.on_news(start, start + head.appended_at.time_since_epoch());
   }

@@ -14,8 +14,9 @@ namespace {
 using std::chrono::milliseconds;
 
 // "time:" has identity_of() the member, the wall clock and the timeline at the last checkpoint, the
-// join, and the cluster time. "log:SENDER:RUN" has the other fields of a LogPlace.
-// "head:SENDER:RUN" has those of the reader's place while the checkpoint trails it.
+// join, and the cluster time. "log:SENDER:RUN" has the other fields of a LogPlace, and last
+// its origin, if any. "head:SENDER:RUN" has those of the reader's place while the checkpoint trails
+// it.
 constexpr const char* timeline_key = "time:";
 constexpr const char* dropped_key = "dropped:";  // present once a place has been dropped
 // Has the hash of the member's name until the consumers have taken the gap of a move.
@@ -41,6 +42,27 @@ Duration timeline_age(std::uint64_t now_ms, std::uint64_t then_ms) {
 
 std::string head_key_of(const std::string& place_key) {
   return std::string(head_prefix) + place_key.substr(place_prefix.size());
+}
+
+constexpr std::size_t place_numbers = 8;  // without the origin
+
+// The port, and then the address in words of 32 bits.
+std::string origin_numbers(const Endpoint& origin) {
+  if (origin.port == 0) return {};
+  std::string text = member::format_text(" {}", origin.port);
+  Reader address(origin.address.bytes());
+  for (std::size_t i = 0; i < origin.address.bytes().size() / 4; ++i)
+    text += member::format_text(" {}", address.u32());
+  return text;
+}
+
+Endpoint origin_from(std::span<const std::uint64_t> numbers) {
+  if (numbers.size() != 2 && numbers.size() != 5) return {};
+  std::array<std::byte, 16> address{};
+  Writer out(address);
+  for (const std::uint64_t word : numbers.subspan(1)) out.u32(static_cast<std::uint32_t>(word));
+  return {IpAddress(Bytes(address).first(4 * (numbers.size() - 1))),
+          static_cast<std::uint16_t>(numbers[0])};
 }
 
 // Has 32 bits of the name's hash, 31 of the label's, and one that marks a cell.
@@ -109,7 +131,7 @@ void resume_events(const Recovered& earlier, EngineOptions& options) {
     std::vector<LogPlace>& places = is_head ? options.events.heads : options.events.places;
     const std::vector<std::uint64_t> id = numbers_in(key.substr(key.find(':') + 1), ':');
     const std::vector<std::uint64_t> at = numbers_in(value, ' ');
-    if (id.size() != 2 || at.size() != 8 || (at[1] | at[2]) >> 48 != 0) continue;
+    if (id.size() != 2 || at.size() < place_numbers || (at[1] | at[2]) >> 48 != 0) continue;
     places.push_back({.log = {id[0], static_cast<std::uint32_t>(id[1])},
                       .epoch = at[0],
                       .position = {at[1], at[2]},
@@ -117,7 +139,8 @@ void resume_events(const Recovered& earlier, EngineOptions& options) {
                       .taken = static_cast<std::uint16_t>(at[4]),
                       .appended_at = before_start(at[7]),
                       .nonce = static_cast<std::uint16_t>(at[5]),
-                      .old = at[6] != 0});
+                      .old = at[6] != 0,
+                      .origin = origin_from(std::span(at).subspan(place_numbers))});
   }
   // A smaller table then keeps the most recent logs.
   std::ranges::stable_sort(options.events.places, {}, &LogPlace::appended_at);
@@ -151,7 +174,7 @@ Checkpoints::Checkpoints(member::Member& member, const Recovered& earlier, Snaps
               log_head_lifetime.count());
     }
     for (const auto& [id, at] : saved(place_prefix))
-      note_activity(std::string(place_prefix) + id, at.empty() ? 0 : at.back());
+      note_activity(std::string(place_prefix) + id, at.size() < place_numbers ? 0 : at[7]);
     return;
   }
   Cursors obsolete;
@@ -212,16 +235,17 @@ Cursors Checkpoints::take_places() {
     return member::format_text("{}{}:{}", place_prefix, place.log.sender, place.log.run);
   };
   const auto value_of = [this](const LogPlace& place) {
-    return member::format_text("{} {} {} {} {} {} {} {}", place.epoch, place.position.packet,
+    return member::format_text("{} {} {} {} {} {} {} {}{}", place.epoch, place.position.packet,
                                place.position.event, place.offset, place.taken, place.nonce,
-                               place.old ? 1 : 0, to_timeline(place.appended_at));
+                               place.old ? 1 : 0, to_timeline(place.appended_at),
+                               origin_numbers(place.origin));
   };
   Cursors starts, heads;
   for (const LogPlace& place : member_.engine().events().first_places()) {
     const std::string key = key_of(place);
     std::vector<std::uint64_t> at =
         numbers_in(cursors().contains(key) ? cursors().at(key) : "", ' ');
-    if (at.size() == 8 && at[6] == 0) continue;  // the log has its start
+    if (at.size() >= place_numbers && at[6] == 0) continue;  // the log has its start
     // A gap for older events may still be on its way to the consumers.
     if (!moved_.contains(key) && !(pending_ && pending_->changes.contains(key)))
       starts[key] = value_of(place);

@@ -289,5 +289,35 @@ TEST_F(FleetEventsTest, EventForTheCellStaysInIt) {
   EXPECT_EQ(delivered[35], "ff");
 }
 
+TEST_F(WholeFleetTest, EventOfAPartitionPassesBridgesThatHaveResumedFromTheirCheckpoints) {
+  has_disks = true;
+  ASSERT_TRUE(form("Aabbbbbb"));
+  std::vector<std::size_t> bridges, others;
+  for (std::size_t machine = 2; machine < size; ++machine)
+    (fleet_at(machine).topology.bridge_rank() ? bridges : others).push_back(machine);
+  std::size_t events = 0, gaps = 0;
+  host(1)->event_hook = [&](const Event& event) {
+    const auto* user = event.as<events::User>();
+    events += user != nullptr && user->name == "deploy";
+    gaps += event.as<events::Gap>() != nullptr;
+  };
+  cut_off(2);
+  run_for(4s);
+  member::Member& sender = host(others.front())->member();
+  std::make_shared<member::Outbox>(sender.context(), nullptr)->send({.name = "deploy"});
+  sender.commands().flush();
+  run_for(2s);
+  for (const std::size_t bridge : bridges)
+    begin_exit(bridge, node::Exit::stop, [](const Error&) {});
+  ASSERT_TRUE(within(1min, [&] { return world.running_nodes().size() == size - bridges.size(); }));
+  for (const std::size_t bridge : bridges) boot(bridge);
+  run_for(30s);
+  world.links().heal_all();
+  run_for(90s);
+  EXPECT_EQ(events, 1u);
+  EXPECT_EQ(gaps, 0u);
+  host(1)->event_hook = {};
+}
+
 }  // namespace
 }  // namespace starling::fleet

@@ -7,7 +7,7 @@ namespace starling::fleet {
 
 using namespace std::chrono_literals;
 
-// Machines without data directories, so that a restart keeps no contacts.
+// By default, the machines have no data directories, so that a restart keeps no contacts.
 struct WholeFleetTest : testing::Test, node::NodeCluster {
   using NodeCluster::NodeCluster;
 
@@ -26,6 +26,7 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
                              .directory = cells[machine] < 'a',
                              .serf = cells[machine] == serf_cell},
         .kv = false};
+    if (has_disks) setup.disk = &disk(machine);
     setup.options.zone = zones.substr(std::min(machine, zones.size()), 1);
     setup.options.detect = detect;
     setup.options.reconnect_timeout = reconnect_timeout;
@@ -95,6 +96,7 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
   std::string detect;                        // of every machine
   std::optional<std::size_t> ordinary_seed;  // a seed that is no directory
   bool subscribes = true;
+  bool has_disks = false;
   char serf_cell = 0;  // the letter of the cell without a label
   Duration reconnect_timeout = 24h, tombstone_timeout = 24h;
   std::uint32_t rules = 0;
