@@ -988,7 +988,7 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
   const bool keeps_earlier = backbone_ != nullptr || (knows_other_cells() && !contacts_.empty() &&
                                                       now() < started_ + 2 * start_delay);
   if (!keeps_earlier) other_cells_ = OtherCells::unseen;
-  if (!keeps_earlier && !has_other_cells && std::ranges::count(bridges(), first.gossip) > 0)
+  if (!keeps_earlier && !has_other_cells && bridges_.contains(hash_name(first.name)))
     seek_seed_outside();
   if (has_other_cells) other_cells_ = std::max(other_cells_, OtherCells::expected);
   // A bridge keeps its earlier contacts if the sender is a new bridge that has none. It needs the
