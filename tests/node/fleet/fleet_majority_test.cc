@@ -132,6 +132,8 @@ TEST_F(WholeFleetTest, CutOffDirectoryDropsAMemberWhoseExitItHasSeen) {
   ASSERT_TRUE(form("AaaBbbbb"));
   cut_off(3);
   run_for(1min);
+  // The other observer could report the exit first.
+  block([](std::size_t one, std::size_t other) { return one == 1 && other == 2; });
   crash(2);
   ASSERT_TRUE(within(1s, [&] { return status_at(0, 2) == MemberStatus::failed; }));
   EXPECT_FALSE(retains(0, 2));

@@ -68,6 +68,16 @@ TEST_F(WholeFleetTest, FailedMemberStaysFailedWhenItsCellLeavesOrMoves) {
   }
 }
 
+TEST_F(WholeFleetTest, ForcedLeaveOfACellCoversAllOfItsMembers) {
+  ASSERT_TRUE(form("Aaaabbbb"));
+  for (std::size_t machine = 4; machine < 8; ++machine) cut_power(machine);
+  run_for(1min);
+  host(1)->node.force_leave("cell:b", false, [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  run_for(20s);
+  for (std::size_t machine = 4; machine < 8; ++machine)
+    EXPECT_EQ(status_at(1, machine), MemberStatus::left) << machine;
+}
+
 TEST_F(WholeFleetTest, MembersThatOutliveTheirLastBridgesHaveNotLeft) {
   serf_cell = 'b';
   ASSERT_TRUE(form("Aaabb"));

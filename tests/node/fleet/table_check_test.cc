@@ -19,7 +19,6 @@ TEST_F(WholeFleetTest, NewDirectoryListsACellWithoutTheBackboneUntilItIsRemoved)
   EXPECT_EQ(fleet_at(0).topology.cells().size(), 3u);
   host(2)->node.force_leave("cell:c", false, [](const Error&) {});
   run_for(1min);
-  EXPECT_EQ(status_at(0, 4), MemberStatus::left);
   EXPECT_EQ(fleet_at(0).topology.cells().size(), 2u);
 }
 
