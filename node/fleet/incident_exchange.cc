@@ -19,7 +19,8 @@ constexpr Duration cut_off_roll_call_interval = std::chrono::milliseconds(100);
 constexpr Duration incident_refresh_interval = std::chrono::seconds(20);
 // A thousand cells with 16 failed hosts each take half of this, and are merged every 2 s.
 constexpr std::size_t cell_incidents_bytes_max = 4u << 20, reporting_cells_max = 4096;
-constexpr Duration merge_pause_per_byte = std::chrono::microseconds(1);
+constexpr Duration merge_pause_per_byte = std::chrono::microseconds(1),
+                   merge_pause_per_host = std::chrono::microseconds(100);
 
 bool is_cut_off(const Incident& incident) {
   return incidents::kind_named(incident.kind) == incidents::Kind::cut_off;
@@ -261,20 +262,31 @@ void IncidentExchange::merge_cells() {
     return now >= entry.second.at + 3 * incident_refresh_interval;
   });
   std::vector<Incident> all;
+  std::map<std::string, std::string_view> unreported;  // the evidence, by name
+  for (std::string& name : view_.forgotten_failures())
+    unreported[std::move(name)] = "it failed before its cell's bridges started or left";
   // A cell whose last bridge has left cannot report its failed hosts.
   for (const std::string& cell :
        locator_ ? locator_->left_cells() : std::set<std::string, std::less<>>()) {
     for (const std::string& name : view_.failed_in_silent_cell(cell)) {
       cells_.erase(cell);
-      all.push_back(
-          make_incident(incidents::Kind::host_down, name, "the rest of its cell has left"));
-      all.back().members = {name};
-      all.back().affected = 1;
-      merge_.after(2 * incident_timeout + merge_pause_);
+      unreported[name] = "the rest of its cell has left";
     }
   }
   for (const auto& [cell, received] : cells_)
     all.insert(all.end(), received.open.begin(), received.open.end());
+  if (!unreported.empty())
+    merge_.after(2 * incident_timeout + merge_pause_ +
+                 std::ssize(unreported) * merge_pause_per_host);
+  for (const Incident& incident : all) {
+    if (incidents::kind_named(incident.kind) == incidents::Kind::host_down)
+      unreported.erase(incident.subject);
+  }
+  for (const auto& [name, evidence] : unreported) {
+    all.push_back(make_incident(incidents::Kind::host_down, name, std::string(evidence)));
+    all.back().members = {name};
+    all.back().affected = 1;
+  }
   racks_->judge(all);  // before many hosts become one incident
   list_.set(Source::other_cells, std::move(all));
   list_.update();

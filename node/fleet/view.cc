@@ -374,11 +374,9 @@ std::vector<Endpoint> View::witnesses_in(std::string_view cell) const {
 // A bridge that has started since a member's leave has no row of it, but older members do.
 void View::seek_missed_leaves(const Feed& feed) {
   const std::vector<Endpoint> peers = witnesses_in(feed.cell);
-  for (const std::uint32_t index : feed.rows) {
-    if (sources_[index].attempt == feed.attempts) continue;
-    const member::MemberView row = row_at(index);
-    if (row.status != MemberStatus::failed) continue;
-    witnesses_.ask(row.name, peers, [this, name = std::string(row.name)](bool left) {
+  for (const std::uint32_t index : feed.missing) {
+    const std::string name(row_at(index).name);
+    witnesses_.ask(name, peers, [this, name](bool left) {
       if (left && remembers(name)) force_leave(name, false);
     });
   }
@@ -430,6 +428,21 @@ std::vector<std::string> View::failed_in_silent_cell(std::string_view cell) cons
     const member::MemberView row = row_at(index);
     if (row.status == MemberStatus::failed && !incidents::is_hosted(row.versions))
       names.emplace_back(row.name);
+  }
+  return names;
+}
+
+std::vector<std::string> View::forgotten_failures() const {
+  std::vector<std::string> names;
+  for (const auto& [cell, feed] : feeds_) {
+    if (feed.state != CellState::live && feed.state != CellState::left) continue;
+    for (const std::uint32_t index : feed.state == CellState::left ? feed.rows : feed.missing) {
+      const bool relisted = feed.current && sources_[index].attempt == feed.attempts;
+      if (sources_[index].feed != &feed || relisted) continue;
+      const member::MemberView row = row_at(index);
+      if (row.status == MemberStatus::failed && !incidents::is_hosted(row.versions))
+        names.emplace_back(row.name);
+    }
   }
   return names;
 }
@@ -1081,6 +1094,11 @@ void View::review_missing_rows(Feed& feed) {
       depart(index);
     }
   }
+  std::erase_if(missing, [&](std::uint32_t index) {
+    return sources_[index].feed != &feed || row_at(index).status != MemberStatus::failed;
+  });
+  feed.missing = std::move(missing);
+  if (!feed.missing.empty()) cell_expired.notify();
 }
 
 void View::on_notice(std::string_view name) {

@@ -57,6 +57,9 @@ class View {
   std::vector<std::string> unreachable_cells() const;
   // On a directory, returns the failed agents of a cell that has ignored its roll call.
   std::vector<std::string> failed_in_silent_cell(std::string_view cell) const;
+  // On a directory, returns the failed agents that no bridge lists, because their cell has left, or
+  // its bridge has started since.
+  std::vector<std::string> forgotten_failures() const;
   // On a directory, visits the members of any cell that would ack its roll calls.
   void visit_agents(std::string_view cell,
                     const std::function<void(const member::MemberView&)>& visit) const;
@@ -72,7 +75,7 @@ class View {
   // Reports a row of members() in this agent's cell whose failure the fleet has confirmed, however
   // little of the cell remains. On a subscriber, the row may fail only afterwards.
   member::CallbackList<std::uint32_t> confirmed_failures;
-  // Reports that failed_in_silent_cell() may have grown.
+  // Reports that failed_in_silent_cell() or forgotten_failures() may have grown.
   member::CallbackList<> cell_expired;
 
  private:
@@ -138,6 +141,7 @@ class View {
     std::set<std::string, std::less<>> moved;  // its failed members that have run in another cell
     bool refused = false;                      // a row of `channel` exceeded FleetOptions::rows_max
     std::vector<std::uint32_t> rows;           // those whose source it is
+    std::vector<std::uint32_t> missing;  // those that the last review_missing_rows() found failed
 
     std::vector<Endpoint> live_bridges() const;
     bool is_loss_confirmed() const;

@@ -62,9 +62,21 @@ TEST_F(WholeFleetTest, FailedMemberStaysFailedWhenItsCellLeavesOrMoves) {
     EXPECT_EQ(fleet_at(0).topology.cells().size(), moves ? 2u : 1u);
     for (const std::size_t observer : {0, 1})
       EXPECT_EQ(status_at(observer, crashed), MemberStatus::failed) << moves;
+    const auto is_reported = [&] {
+      return std::ranges::count(host(0)->node.incident_list.report().open,
+                                sim::name_of(sim::node_id(crashed)),
+                                &incidents::Incident::subject) == 1;
+    };
+    EXPECT_TRUE(is_reported()) << moves;
+    cells = "Aabbbbbb";
+    for (std::size_t machine = 2; machine < 8; ++machine) {
+      if (!moves && machine != crashed) boot(machine);
+    }
+    EXPECT_FALSE(within(2min, [&] { return !is_reported(); })) << moves;
     host(0)->node.force_leave(sim::name_of(sim::node_id(crashed)), false, [](const Error&) {});
     run_for(10s);
     EXPECT_EQ(status_at(1, crashed), MemberStatus::left) << moves;
+    EXPECT_FALSE(is_reported()) << moves;
   }
 }
 
