@@ -434,15 +434,19 @@ std::vector<std::string> View::failed_in_silent_cell(std::string_view cell) cons
 
 std::vector<std::string> View::forgotten_failures() const {
   std::vector<std::string> names;
-  for (const auto& [cell, feed] : feeds_) {
-    if (feed.state != CellState::live && feed.state != CellState::left) continue;
-    for (const std::uint32_t index : feed.state == CellState::left ? feed.rows : feed.missing) {
+  const auto add = [&](const Feed& feed, const std::vector<std::uint32_t>& rows) {
+    for (const std::uint32_t index : rows) {
       const bool relisted = feed.current && sources_[index].attempt == feed.attempts;
       if (sources_[index].feed != &feed || relisted) continue;
       const member::MemberView row = row_at(index);
       if (row.status == MemberStatus::failed && !incidents::is_hosted(row.versions))
         names.emplace_back(row.name);
     }
+  };
+  add(departed_, departed_.rows);
+  for (const auto& [cell, feed] : feeds_) {
+    if (feed.state == CellState::live) add(feed, feed.missing);
+    if (feed.state == CellState::left) add(feed, feed.rows);
   }
   return names;
 }
@@ -736,7 +740,12 @@ void View::copy_departed() {
     Feed& feed =
         cell != feeds_.end() && cell->second.state < CellState::left ? cell->second : departed_;
     apply({&feed, static_cast<std::uint16_t>(feed.attempts - 1)}, departed->row);
-    sources_[*rows_->row_of(departed->row.name)].departed_s -= departed->age_s;
+    const std::uint32_t index = *rows_->row_of(departed->row.name);
+    sources_[index].departed_s -= departed->age_s;
+    if (departed->row.status == MemberStatus::failed) {
+      if (&feed != &departed_) feed.missing.push_back(index);
+      cell_expired.notify();
+    }
     feed.review_at = std::min(feed.review_at, context_.host.now() + left_cell_time);
   };
   // Directories that start together refuse each other. One that has failed leaves the roster.

@@ -141,7 +141,8 @@ class View {
     std::set<std::string, std::less<>> moved;  // its failed members that have run in another cell
     bool refused = false;                      // a row of `channel` exceeded FleetOptions::rows_max
     std::vector<std::uint32_t> rows;           // those whose source it is
-    std::vector<std::uint32_t> missing;  // those that the last review_missing_rows() found failed
+    std::vector<std::uint32_t>
+        missing;  // failed ones that the last snapshot lacks; may be outdated
 
     std::vector<Endpoint> live_bridges() const;
     bool is_loss_confirmed() const;

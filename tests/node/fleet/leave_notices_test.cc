@@ -80,6 +80,30 @@ TEST_F(WholeFleetTest, FailedMemberStaysFailedWhenItsCellLeavesOrMoves) {
   }
 }
 
+TEST_F(WholeFleetTest, HostDownOutlastsRestartsOfItsBridgesAndOfADirectory) {
+  ASSERT_TRUE(form("AAbbbbbb"));
+  std::vector<std::size_t> bridges, others;
+  for (std::size_t machine = 2; machine < size; ++machine)
+    (fleet_at(machine).topology.bridge_rank() ? bridges : others).push_back(machine);
+  const auto is_reported = [&] {
+    return std::ranges::count(host(0)->node.incident_list.report().open,
+                              sim::name_of(sim::node_id(others.front())),
+                              &incidents::Incident::subject) == 1;
+  };
+  cut_power(others.front());
+  ASSERT_TRUE(within(1min, is_reported));
+  for (const std::size_t bridge : bridges) {
+    exit(bridge);
+    boot(bridge);
+    EXPECT_FALSE(within(40s, [&] { return !is_reported(); }));
+  }
+  EXPECT_FALSE(within(1min, [&] { return !is_reported(); }));
+  boot(0);
+  EXPECT_TRUE(within(15s, is_reported));
+  boot(others.front());
+  EXPECT_TRUE(within(30s, [&] { return !is_reported(); }));
+}
+
 TEST_F(WholeFleetTest, ForcedLeaveOfACellCoversAllOfItsMembers) {
   ASSERT_TRUE(form("Aaaabbbb"));
   for (std::size_t machine = 4; machine < 8; ++machine) cut_power(machine);
