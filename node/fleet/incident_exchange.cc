@@ -30,6 +30,16 @@ bool is_local(const Incident& incident) {
   return incidents::info_of(incidents::kind_named(incident.kind)).local;
 }
 
+// Returns true if a cell's incidents name this failed host, or count some without naming them.
+bool may_cover(const std::vector<Incident>& incidents, std::string_view host) {
+  return std::ranges::any_of(incidents, [host](const Incident& incident) {
+    const incidents::Kind kind = incidents::kind_named(incident.kind);
+    if (kind == incidents::Kind::host_down && incident.subject != incidents::many_subjects)
+      return incident.subject == host;
+    return kind == incidents::Kind::host_down || kind <= incidents::Kind::rack_down;
+  });
+}
+
 // The hosts for which each bridge of another cell stands in a roll call.
 class Weights {
  public:
@@ -138,6 +148,7 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
         walk, 1, [this](const member::MemberView& row) { cell_locator_.on_response(row.name); });
   });
   failures_ = view.remote_changes.add([this](const events::Member& row, MemberStatus before) {
+    if (racks_ && row.status == MemberStatus::failed) merge_.after(2 * incident_timeout);
     if (row.change == MemberEventKind::failed && member::is_live_status(before))
       list_.add_failure(row.name, "reported from another cell");
   });
@@ -262,9 +273,7 @@ void IncidentExchange::merge_cells() {
     return now >= entry.second.at + 3 * incident_refresh_interval;
   });
   std::vector<Incident> all;
-  std::map<std::string, std::string_view> unreported;  // the evidence, by name
-  for (std::string& name : view_.forgotten_failures())
-    unreported[std::move(name)] = "it failed before its cell's bridges started or left";
+  std::map<std::string, std::string_view, std::less<>> unreported;  // the evidence, by name
   // A cell whose last bridge has left cannot report its failed hosts.
   for (const std::string& cell :
        locator_ ? locator_->left_cells() : std::set<std::string, std::less<>>()) {
@@ -273,15 +282,18 @@ void IncidentExchange::merge_cells() {
       unreported[name] = "the rest of its cell has left";
     }
   }
+  // A bridge that has started since a failure cannot report it either.
+  const std::vector<View::FailedHost> hosts = view_.failed_hosts();
+  for (const View::FailedHost& host : hosts) {
+    if (host.retained || (!host.forgotten && host.age < incident_refresh_interval)) continue;
+    const auto report = cells_.find(std::string(host.cell));
+    if (report == cells_.end() || !may_cover(report->second.open, host.name))
+      unreported.try_emplace(std::string(host.name), "it is listed as failed");
+  }
+  if (!unreported.empty() || !hosts.empty())
+    merge_.after(2 * incident_timeout + merge_pause_ + std::ssize(hosts) * merge_pause_per_host);
   for (const auto& [cell, received] : cells_)
     all.insert(all.end(), received.open.begin(), received.open.end());
-  if (!unreported.empty())
-    merge_.after(2 * incident_timeout + merge_pause_ +
-                 std::ssize(unreported) * merge_pause_per_host);
-  for (const Incident& incident : all) {
-    if (incidents::kind_named(incident.kind) == incidents::Kind::host_down)
-      unreported.erase(incident.subject);
-  }
   for (const auto& [name, evidence] : unreported) {
     all.push_back(make_incident(incidents::Kind::host_down, name, std::string(evidence)));
     all.back().members = {name};

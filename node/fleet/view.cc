@@ -374,7 +374,8 @@ std::vector<Endpoint> View::witnesses_in(std::string_view cell) const {
 // A bridge that has started since a member's leave has no row of it, but older members do.
 void View::seek_missed_leaves(const Feed& feed) {
   const std::vector<Endpoint> peers = witnesses_in(feed.cell);
-  for (const std::uint32_t index : feed.missing) {
+  for (const std::uint32_t index : feed.failed) {
+    if (sources_[index].attempt == feed.attempts) continue;
     const std::string name(row_at(index).name);
     witnesses_.ask(name, peers, [this, name](bool left) {
       if (left && remembers(name)) force_leave(name, false);
@@ -432,23 +433,25 @@ std::vector<std::string> View::failed_in_silent_cell(std::string_view cell) cons
   return names;
 }
 
-std::vector<std::string> View::forgotten_failures() const {
-  std::vector<std::string> names;
-  const auto add = [&](const Feed& feed, const std::vector<std::uint32_t>& rows) {
-    for (const std::uint32_t index : rows) {
-      const bool relisted = feed.current && sources_[index].attempt == feed.attempts;
-      if (sources_[index].feed != &feed || relisted) continue;
+std::vector<View::FailedHost> View::failed_hosts() const {
+  std::vector<FailedHost> hosts;
+  const auto add = [&](const Feed& feed, bool has_left) {
+    for (const std::uint32_t index : feed.failed) {
       const member::MemberView row = row_at(index);
-      if (row.status == MemberStatus::failed && !incidents::is_hosted(row.versions))
-        names.emplace_back(row.name);
+      const Source& source = sources_[index];
+      if (incidents::is_hosted(row.versions)) continue;
+      hosts.push_back({row.name, feed.cell,
+                       std::chrono::seconds(seconds_of(context_.host.now()) - source.departed_s),
+                       source.retained,
+                       has_left || (feed.current && source.attempt != feed.attempts)});
     }
   };
-  add(departed_, departed_.rows);
+  add(departed_, true);
   for (const auto& [cell, feed] : feeds_) {
-    if (feed.state == CellState::live) add(feed, feed.missing);
-    if (feed.state == CellState::left) add(feed, feed.rows);
+    if (feed.state == CellState::live || feed.state == CellState::left)
+      add(feed, feed.state == CellState::left);
   }
-  return names;
+  return hosts;
 }
 
 void View::visit_agents(std::string_view cell,
@@ -740,12 +743,7 @@ void View::copy_departed() {
     Feed& feed =
         cell != feeds_.end() && cell->second.state < CellState::left ? cell->second : departed_;
     apply({&feed, static_cast<std::uint16_t>(feed.attempts - 1)}, departed->row);
-    const std::uint32_t index = *rows_->row_of(departed->row.name);
-    sources_[index].departed_s -= departed->age_s;
-    if (departed->row.status == MemberStatus::failed) {
-      if (&feed != &departed_) feed.missing.push_back(index);
-      cell_expired.notify();
-    }
+    sources_[*rows_->row_of(departed->row.name)].departed_s -= departed->age_s;
     feed.review_at = std::min(feed.review_at, context_.host.now() + left_cell_time);
   };
   // Directories that start together refuse each other. One that has failed leaves the roster.
@@ -755,6 +753,7 @@ void View::copy_departed() {
       context_.log.refused("departed rows")
           .warn("fleet: Failed to copy the departed members from a directory, retrying: {}", error);
     }
+    cell_expired.notify();
     departed_.copy = nullptr;
   };
   departed_.copy =
@@ -1103,11 +1102,6 @@ void View::review_missing_rows(Feed& feed) {
       depart(index);
     }
   }
-  std::erase_if(missing, [&](std::uint32_t index) {
-    return sources_[index].feed != &feed || row_at(index).status != MemberStatus::failed;
-  });
-  feed.missing = std::move(missing);
-  if (!feed.missing.empty()) cell_expired.notify();
 }
 
 void View::on_notice(std::string_view name) {
@@ -1357,13 +1351,13 @@ void View::store(Source source, member::MemberView row, std::optional<std::uint3
                     old.versions == row.versions && old.tags == row.tags;
   if (index) {
     const bool was_retained = retains(*index);
-    set_source(*index, source);
+    set_source(*index, source, row.status);
     if (same && was_retained == source.retained && !ends_withholding) return;
   }
   const auto change = same ? std::nullopt : change_between(old.status, row.status);
   if (change == MemberEventKind::reap) {
     row = old;
-    set_source(*index, {});
+    set_source(*index, {}, MemberStatus::none);
   }
   const std::string name(row.name);
   row.name = name;
@@ -1373,7 +1367,7 @@ void View::store(Source source, member::MemberView row, std::optional<std::uint3
   rows_->apply(event);
   if (!index) {
     sources_.resize(rows_->rows());
-    set_source(*rows_->row_of(name), source);
+    set_source(*rows_->row_of(name), source, row.status);
     if (source.retained) rows_->apply(event);  // retains() has changed
   }
   // The cell reports a member that moves here as a join, which is no news while it is listed as
@@ -1382,13 +1376,15 @@ void View::store(Source source, member::MemberView row, std::optional<std::uint3
     remote_changes.notify(event, old.status);
 }
 
-void View::set_source(std::uint32_t index, Source source) {
+void View::set_source(std::uint32_t index, Source source, MemberStatus status) {
   Source& current = sources_[index];
   current.attempt = source.attempt;
   current.unconfirmed = source.unconfirmed;
   current.cell_only = source.cell_only;
   current.asks_fleet = source.asks_fleet;
   current.listed = source.listed;
+  if (current.feed != nullptr) current.feed->failed.erase(index);
+  if (status == MemberStatus::failed && source.feed != nullptr) source.feed->failed.insert(index);
   current.departed_s = source.departed_s;
   Votes& before = current.feed != nullptr ? *current.feed : own_votes_;
   Votes& after = source.feed != nullptr ? *source.feed : own_votes_;

@@ -57,9 +57,14 @@ class View {
   std::vector<std::string> unreachable_cells() const;
   // On a directory, returns the failed agents of a cell that has ignored its roll call.
   std::vector<std::string> failed_in_silent_cell(std::string_view cell) const;
-  // On a directory, returns the failed agents that no bridge lists, because their cell has left, or
-  // its bridge has started since.
-  std::vector<std::string> forgotten_failures() const;
+  struct FailedHost {
+    std::string_view name, cell;  // valid until a row changes
+    Duration age;                 // since this agent has listed the failure, in whole seconds
+    bool retained;
+    bool forgotten;  // no feed lists it, because its cell has left or its server has started since
+  };
+  // On a directory, returns the failed hosts of other cells, unless their whole cell has failed.
+  std::vector<FailedHost> failed_hosts() const;
   // On a directory, visits the members of any cell that would ack its roll calls.
   void visit_agents(std::string_view cell,
                     const std::function<void(const member::MemberView&)>& visit) const;
@@ -75,7 +80,7 @@ class View {
   // Reports a row of members() in this agent's cell whose failure the fleet has confirmed, however
   // little of the cell remains. On a subscriber, the row may fail only afterwards.
   member::CallbackList<std::uint32_t> confirmed_failures;
-  // Reports that failed_in_silent_cell() or forgotten_failures() may have grown.
+  // Reports that failed_in_silent_cell() or failed_hosts() may have grown.
   member::CallbackList<> cell_expired;
 
  private:
@@ -141,8 +146,7 @@ class View {
     std::set<std::string, std::less<>> moved;  // its failed members that have run in another cell
     bool refused = false;                      // a row of `channel` exceeded FleetOptions::rows_max
     std::vector<std::uint32_t> rows;           // those whose source it is
-    std::vector<std::uint32_t>
-        missing;  // failed ones that the last snapshot lacks; may be outdated
+    std::set<std::uint32_t> failed;            // among them
 
     std::vector<Endpoint> live_bridges() const;
     bool is_loss_confirmed() const;
@@ -186,7 +190,7 @@ class View {
   // Returns true if `row` would overrule a member's departure with evidence that may precede it.
   bool is_outdated(const Feed& feed, const FeedRow& row) const;
   void request_outdated_rows(Feed& feed);
-  void set_source(std::uint32_t index, Source source);
+  void set_source(std::uint32_t index, Source source, MemberStatus status);
   void apply(Source source, member::MemberView row);
   void apply_competing(Source source, const member::MemberView& row, std::uint32_t index);
   void store(Source source, member::MemberView row, std::optional<std::uint32_t> index);

@@ -92,12 +92,14 @@ TEST_F(WholeFleetTest, HostDownOutlastsRestartsOfItsBridgesAndOfADirectory) {
   };
   cut_power(others.front());
   ASSERT_TRUE(within(1min, is_reported));
+  // The first bridge reports the incidents, while another one may serve the feed.
+  std::ranges::sort(bridges, {},
+                    [this](auto each) { return fleet_at(each).topology.bridge_rank(); });
   for (const std::size_t bridge : bridges) {
     exit(bridge);
     boot(bridge);
-    EXPECT_FALSE(within(40s, [&] { return !is_reported(); }));
+    EXPECT_FALSE(within(90s, [&] { return !is_reported(); }));
   }
-  EXPECT_FALSE(within(1min, [&] { return !is_reported(); }));
   boot(0);
   EXPECT_TRUE(within(15s, is_reported));
   boot(others.front());
