@@ -31,12 +31,15 @@ bool is_local(const Incident& incident) {
 }
 
 // Returns true if a cell's incidents name this failed host, or count some without naming them.
-bool may_cover(const std::vector<Incident>& incidents, std::string_view host) {
-  return std::ranges::any_of(incidents, [host](const Incident& incident) {
+bool may_cover(const std::vector<Incident>& incidents, const member::MemberView& host) {
+  return std::ranges::any_of(incidents, [&host](const Incident& incident) {
+    using enum incidents::Kind;
     const incidents::Kind kind = incidents::kind_named(incident.kind);
-    if (kind == incidents::Kind::host_down && incident.subject != incidents::many_subjects)
-      return incident.subject == host;
-    return kind == incidents::Kind::host_down || kind <= incidents::Kind::rack_down;
+    if (kind != host_down && kind > rack_down) return false;
+    if (incident.subject == incidents::many_subjects) return true;
+    if (kind == host_down) return incident.subject == host.name;
+    if (kind == rack_down) return incident.subject == incidents::rack_name(host.tags);
+    return kind != zone_down || incident.subject == find_tag(host.tags, zone_tag);
   });
 }
 
@@ -287,7 +290,7 @@ void IncidentExchange::merge_cells() {
   for (const View::FailedHost& host : hosts) {
     if (host.retained || (!host.forgotten && host.age < incident_refresh_interval)) continue;
     const auto report = cells_.find(std::string(host.cell));
-    if (report == cells_.end() || !may_cover(report->second.open, host.name))
+    if (report == cells_.end() || !may_cover(report->second.open, *view_.members().find(host.name)))
       unreported.try_emplace(std::string(host.name), "it is listed as failed");
   }
   if (!unreported.empty() || !hosts.empty())

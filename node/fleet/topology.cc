@@ -148,11 +148,13 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
     const bool departs =
         std::erase_if(contacts, [](const Contact& each) { return each.name.empty(); }) > 0;
     if (contacts.empty()) return;
+    const bool on_backbone = contacts.front().gossip == from.at;
+    const bool merged = backbone_ != nullptr && lists_alive(*backbone_, contacts.front().name);
     // A seed that is on a backbone stays lost until this agent lists it there.
-    if (!departs && (contacts.front().gossip != from.at ||
-                     (backbone_ != nullptr && lists_alive(*backbone_, contacts.front().name))))
-      seeds_.set_state(from.at, Seeds::State::present);
-    if (!departs && contacts.front().gossip == from.at && contacts.front().cell != options_.cell) {
+    if (!departs && (!on_backbone || merged)) seeds_.set_state(from.at, Seeds::State::present);
+    // The backbone would not show the leave of any other, so it serves only to merge.
+    if (!on_backbone && merged && has_listed_other_cells()) seeds_.forget(from.at);
+    if (!departs && on_backbone && contacts.front().cell != options_.cell) {
       outsider_ = {from.at, now()};
       seeker_.reset();
     }
@@ -364,7 +366,10 @@ void Topology::remove_if_left(std::string_view name) {
 void Topology::on_member(const events::Member& event) {
   track_seed(event.endpoint, event.status, Seeds::State::lost_in_cell);
   if (event.name == cell_.name()) update_role_.after({});
-  if (event.change == MemberEventKind::leave) remove_if_left(event.name);
+  if (event.change == MemberEventKind::leave) {
+    remove_if_left(event.name);
+    seeds_.forget(event.endpoint);
+  }
   // Its last events need current contacts if the bridges leave too.
   if (event.name == cell_.name() && event.status != MemberStatus::alive && backbone_ == nullptr) {
     for (const auto& [hash, bridge] : bridges_) request_contacts(bridge);
@@ -605,12 +610,14 @@ bool Topology::is_on_probation() const {
 
 void Topology::request_from_seed() {
   const std::span<const Seeds::Seed> seeds = seeds_.all();
-  // After a restart of the fleet, most seeds may still be down.
-  if (!has_listed_other_cells()) {
-    for (const Seeds::Seed& seed : seeds) request_contacts(seed.gossip);
-    return;
+  // After a restart of the fleet, most seeds may still be down. The response of an unconfigured one
+  // can end its use, which must precede its leave.
+  for (const Seeds::Seed& seed : seeds) {
+    if (!has_listed_other_cells() || seed.target.empty()) request_contacts(seed.gossip);
   }
-  if (!seeds.empty()) request_contacts(seeds[rng_.next() % seeds.size()].gossip);
+  if (!has_listed_other_cells() || seeds.empty()) return;
+  const Seeds::Seed& drawn = seeds[rng_.next() % seeds.size()];
+  if (!drawn.target.empty()) request_contacts(drawn.gossip);
 }
 
 void Topology::update_role() {
@@ -1012,8 +1019,13 @@ void Topology::on_contacts(std::vector<Contact> contacts) {
 
 void Topology::join_backbone(const Contact& peer) {
   // A join of an unreachable peer lasts until its timeout, and must not delay other joins.
-  const bool busy = !joining_.empty() && now() < join_started_ + topology_tick;
-  if (busy || is_leaving() || peer.name == cell_.name() || !joining_.insert(peer.name).second)
+  Duration pause = joining_.empty() ? Duration{} : topology_tick;
+  // TableCheck asks for one after each response, for as long as its peer has suspects.
+  if (lists_alive(*backbone_, peer.name) &&
+      (other_cells_ == OtherCells::joined || peer.cell == options_.cell))
+    pause = std::clamp((now() - backbone_started_) / 4, pause, topology_tick);
+  if (now() < join_started_ + pause || is_leaving() || peer.name == cell_.name() ||
+      !joining_.insert(peer.name).second)
     return;
   join_started_ = now();
   backbone_->commands().send(

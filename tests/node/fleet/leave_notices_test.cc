@@ -82,9 +82,7 @@ TEST_F(WholeFleetTest, FailedMemberStaysFailedWhenItsCellLeavesOrMoves) {
 
 TEST_F(WholeFleetTest, HostDownOutlastsRestartsOfItsBridgesAndOfADirectory) {
   ASSERT_TRUE(form("AAbbbbbb"));
-  std::vector<std::size_t> bridges, others;
-  for (std::size_t machine = 2; machine < size; ++machine)
-    (fleet_at(machine).topology.bridge_rank() ? bridges : others).push_back(machine);
+  std::vector<std::size_t> bridges = machines_of('b', true), others = machines_of('b', false);
   const auto is_reported = [&] {
     return std::ranges::count(host(0)->node.incident_list.report().open,
                               sim::name_of(sim::node_id(others.front())),
@@ -104,6 +102,48 @@ TEST_F(WholeFleetTest, HostDownOutlastsRestartsOfItsBridgesAndOfADirectory) {
   EXPECT_TRUE(within(15s, is_reported));
   boot(others.front());
   EXPECT_TRUE(within(30s, [&] { return !is_reported(); }));
+}
+
+TEST_F(WholeFleetTest, RackDownHidesNoHostOfAnotherRackThatItsCellHasForgotten) {
+  ASSERT_TRUE(form("Abbbbbbb"));
+  const std::vector<std::size_t> bridges = machines_of('b', true), others = machines_of('b', false);
+  adjust = [&](std::size_t machine, node::NodeSetup& setup) {
+    setup.options.tags["rack"] = machine == others[1] || machine == others[2] ? "y" : "x";
+  };
+  ASSERT_TRUE(form(cells));
+  const auto is_reported = [&](std::string_view subject) {
+    return std::ranges::count(host(0)->node.incident_list.report().open, subject,
+                              &incidents::Incident::subject) == 1;
+  };
+  cut_power(others[0]);
+  run_for(1min);
+  for (const std::size_t bridge : bridges) {
+    exit(bridge);
+    boot(bridge);
+    run_for(30s);
+  }
+  cut_power(others[1]);
+  cut_power(others[2]);
+  run_for(2min);
+  EXPECT_TRUE(is_reported("y"));
+  EXPECT_TRUE(is_reported(sim::name_of(sim::node_id(others[0]))));
+}
+
+TEST_F(WholeFleetTest, AgentThatHasLeftStaysOutAlthoughItWasAnUnconfiguredSeed) {
+  ASSERT_TRUE(form("Abbbbbbb"));
+  const std::vector<std::size_t> others = machines_of('b', false);
+  const std::size_t bridge = machines_of('b', true).front();
+  adjust = [](std::size_t, node::NodeSetup& setup) { setup.options.retry_join.clear(); };
+  // It leaves another cell than that of the agent that has joined it, and then the same one.
+  for (const auto& [joiner, seed] : {std::pair(0uz, others[0]), std::pair(bridge, others[1])}) {
+    fleet_at(joiner).topology.add_seeds({sim::endpoint_of(sim::node_id(seed))});
+    run_for(5s);
+    exit(seed);
+    run_for(1min);
+    boot(seed);
+    run_for(5min);
+    EXPECT_EQ(status_at(0, seed), MemberStatus::left) << joiner;
+  }
 }
 
 TEST_F(WholeFleetTest, ForcedLeaveOfACellCoversAllOfItsMembers) {

@@ -415,6 +415,23 @@ TEST_F(WholeFleetTest, HalfOfTheFleetThatFailsAtOnceDoesNotBlockTheUseOfAKey) {
   EXPECT_TRUE(within(1min, [&] { return responses == 3; }));
 }
 
+TEST_F(WholeFleetTest, BridgesThatRestartInANewMinorityWaitForTheVerdictsWithFewJoins) {
+  detect = "1s";
+  ASSERT_TRUE(form("AbbCccdd"));
+  cut_off(3);
+  run_for(4s);
+  boot(1);
+  boot(2);
+  const std::uint64_t streams = world.report()[sim::Count::streams_opened];
+  run_for(Topology::start_delay + 1s);
+  const member::MembersMirror& table = fleet_at(0).topology.backbone()->mirror();
+  ASSERT_GT(table.living(), 3u);
+  EXPECT_FALSE(fleet_at(1).topology.connected());
+  ASSERT_TRUE(within(1min, [&] { return table.living() == 3; }));
+  EXPECT_TRUE(within(2s, [this] { return fleet_at(1).topology.connected(); }));
+  EXPECT_LT(world.report()[sim::Count::streams_opened] - streams, 100u);
+}
+
 TEST_F(WholeFleetTest, BridgesThatHaveNeverReachedAnotherCellAreReplaced) {
   std::vector<std::size_t> ranked{1, 2, 3, 4, 5, 6, 7};
   std::ranges::sort(ranked, {}, [](std::size_t machine) {

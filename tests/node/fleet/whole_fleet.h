@@ -36,6 +36,7 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
       if (cells[seed] < 'a' || seed == ordinary_seed)
         setup.options.retry_join.push_back(sim::name_of(sim::node_id(seed)));
     }
+    adjust(machine, setup);
     world.start(sim::node_id(machine), std::move(setup));
   }
   // Drops the traffic between two ports, in both directions. Backbone ports begin at `size`.
@@ -65,6 +66,15 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
            0;
   }
   Node& fleet_at(std::size_t machine) { return host(machine)->cell->fleet; }
+  // Returns the machines of a cell that are bridges, or those that are none.
+  std::vector<std::size_t> machines_of(char cell, bool bridges) {
+    std::vector<std::size_t> all;
+    for (std::size_t machine = 0; machine < cells.size(); ++machine) {
+      if (cells[machine] == cell && fleet_at(machine).topology.bridge_rank().has_value() == bridges)
+        all.push_back(machine);
+    }
+    return all;
+  }
   MemberStatus status_at(std::size_t observer, std::size_t subject) {
     return host(observer)
         ->members()
@@ -97,6 +107,7 @@ struct WholeFleetTest : testing::Test, node::NodeCluster {
   std::optional<std::size_t> ordinary_seed;  // a seed that is no directory
   bool subscribes = true;
   bool has_disks = false;
+  std::function<void(std::size_t machine, node::NodeSetup&)> adjust = [](auto, auto&) {};
   char serf_cell = 0;  // the letter of the cell without a label
   Duration reconnect_timeout = 24h, tombstone_timeout = 24h;
   std::uint32_t rules = 0;
