@@ -49,6 +49,7 @@ std::optional<OwnedEvent> MemberList::apply(const events::Member& event) {
   const std::string meta(as_text(event.meta));
   const std::optional<std::uint32_t> row = listed_->row_of(event.name);
   const std::uint64_t hash = to_number(hash_name(event.name));
+  const bool is_new = row && !rows_.contains(hash);  // a departed member then has no event
   last_hash_ = 0;
   last_name_.clear();
   if (!row) rows_.erase(hash);
@@ -59,12 +60,13 @@ std::optional<OwnedEvent> MemberList::apply(const events::Member& event) {
     metas_.resize(raw_meta_ ? listed_->rows() : 0);
     if (raw_meta_) metas_[*row] = meta;
   }
+  const starling_state state = row ? state_of(event.status) : STARLING_STATE_NONE;
+  if (event.change || is_new) table_.set(event.number, state, address_of(event.endpoint));
   if (!event.change) return std::nullopt;
   const starling_event fields{.kind = kind_of(*event.change),
                               .address = address_of(event.endpoint),
                               .member_index = event.number,
-                              .state = row ? state_of(event.status) : STARLING_STATE_NONE};
-  table_.set(fields.member_index, fields.state, fields.address);
+                              .state = state};
   OwnedEvent owned{.fields = fields, .name = std::string(event.name), .payload = meta};
   owned.pairs = raw_meta_ ? Pairs{{"meta", meta}} : pairs_of(member::member_of(event).tags);
   return owned;

@@ -65,6 +65,8 @@ bool is_duplicate(const member::MemberView& listed, const member::MemberView& ri
 std::optional<MemberEventKind> change_between(MemberStatus before, MemberStatus after) {
   if (after == MemberStatus::none) return MemberEventKind::reap;
   if (after == before) return MemberEventKind::update;
+  // The departure may be a day old. A flat cluster reports none of a member that it has not listed.
+  if (before == MemberStatus::none && !member::is_live_status(after)) return std::nullopt;
   if (after == MemberStatus::failed) return MemberEventKind::failed;
   if (after == MemberStatus::left) return MemberEventKind::leave;
   if (!member::is_live_status(before)) return MemberEventKind::join;

@@ -10,7 +10,12 @@ void MemberClients::on_start(NodeId node, NodeHost& host) {
   Observer& observer = observers_[node];
   if (host.cell && site_.has(Feature::subscriptions)) {
     observer.remote_changes = host.cell->fleet.view.remote_changes.add(
-        [this, node](const events::Member& row, MemberStatus) { on_member(node, row); });
+        [this, node](events::Member row, MemberStatus before) {
+          // A member that is first listed as failed has no event, but the same rules apply.
+          if (before == MemberStatus::none && row.status == MemberStatus::failed)
+            row.change = MemberEventKind::failed;
+          on_member(node, row);
+        });
   }
   const member::Tags& tags = host.node.tags.get();
   if (saved_tags_.contains(node) && (!tags.contains("v") || tags.at("v") != saved_tags_[node]))

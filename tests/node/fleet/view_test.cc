@@ -32,6 +32,24 @@ TEST_F(FleetTest, NameInTwoCellsStaysAliveWhileEitherListsItAlive) {
   EXPECT_EQ(report(1, MemberStatus::failed), MemberStatus::failed);
 }
 
+TEST_F(WholeFleetTest, NewSubscriberListsEarlierDeparturesWithoutEvents) {
+  ASSERT_TRUE(form("Aabbbbb"));
+  cut_power(2);
+  exit(3);
+  run_for(1min);
+  boot(1);
+  std::set<MemberEventKind> changes;
+  const auto handle = fleet_at(1).view.members().changes().add([&](const auto& change) {
+    if (change.event.change) changes.insert(*change.event.change);
+  });
+  run_for(20s);
+  EXPECT_EQ(status_at(1, 2), MemberStatus::failed);
+  EXPECT_EQ(status_at(1, 3), MemberStatus::left);
+  EXPECT_TRUE(changes.contains(MemberEventKind::join));
+  EXPECT_FALSE(changes.contains(MemberEventKind::failed));
+  EXPECT_FALSE(changes.contains(MemberEventKind::leave));
+}
+
 TEST_F(WholeFleetTest, SubscriberReportsAMemberThatMovesToItsCell) {
   ASSERT_TRUE(form("Aaabbbb"));
   std::vector<MemberEventKind> changes;
