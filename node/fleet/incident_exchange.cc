@@ -15,8 +15,9 @@ constexpr Duration incident_step = std::chrono::milliseconds(250),
 constexpr Duration tolerated_pause = std::chrono::seconds(4);
 // The cell must learn of its isolation before the members of other cells fail.
 constexpr Duration cut_off_roll_call_interval = std::chrono::milliseconds(100);
-// A directory forgets a cell's incidents after three of these.
 constexpr Duration incident_refresh_interval = std::chrono::seconds(20);
+// A directory then forgets a cell's incidents.
+constexpr Duration report_lifetime = 3 * incident_refresh_interval;
 // A thousand cells with 16 failed hosts each take half of this, and are merged every 2 s.
 constexpr std::size_t cell_incidents_bytes_max = 4u << 20, reporting_cells_max = 4096;
 constexpr Duration merge_pause_per_byte = std::chrono::microseconds(1),
@@ -126,7 +127,7 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
             .seed = topology_.options().seed + 1,
             .hold_min = has_time ? Duration{} : tolerated_pause,
             .cell_size = [](const member::MemberView& row) { return summary_of(row).alive; }});
-    if (!list_.report().open.empty()) publish_.after(incident_timeout);
+    publish_.after(incident_timeout);
     share_.after(incident_timeout);
   });
   if (topology.options().directory) {
@@ -223,10 +224,15 @@ void IncidentExchange::on_cut_off(std::span<const Endpoint> reporters) {
 }
 
 void IncidentExchange::publish() {
-  CellIncidents own{topology_.options().cell, list_.open(Source::cluster)};
   if (!locator_) return;
-  if (!own.open.empty()) publish_.after(incident_timeout);
-  if (!topology_.is_first_bridge()) return;
+  publish_.after(incident_timeout);
+  if (!topology_.is_first_bridge()) return void(published_ = {});
+  CellIncidents own{topology_.options().cell, list_.open(Source::cluster)};
+  // An empty report ends that of an earlier first bridge, whose findings a new agent lacks at
+  // first.
+  if (own.open.empty() && published_.first.empty() &&
+      topology_.tenure() < incident_refresh_interval)
+    return;
   if (std::ranges::any_of(own.open, is_local))
     own.open = {make_incident(incidents::Kind::cell_split, own.cell, own.open.front().summary)};
   while (own.open.size() > Report::history_max ||
@@ -238,13 +244,14 @@ void IncidentExchange::publish() {
   const Instant now = context_.host.now();
   if (next == published_ && (own.open.empty() || now < published_at_ + incident_refresh_interval))
     return;
+  // No directory still has an older report.
+  if (next.first == published_.first && own.open.empty() && now >= published_at_ + report_lifetime)
+    return;
   published_ = next;
   published_at_ = now;
   publications_.clear();
   const auto retry = [this](std::string_view error) {
-    if (error.empty()) return;
-    published_ = {};
-    publish_.after(incident_timeout);
+    if (!error.empty()) published_ = {};
   };
   for (const Endpoint& directory : next.second) {
     publications_.emplace_back(channels_, Call::Options{.kind = ChannelKind::cell_incidents,
@@ -273,7 +280,7 @@ void IncidentExchange::receive(Bytes request, Reply& reply) {
 
 void IncidentExchange::merge_cells() {
   std::erase_if(cells_, [now = context_.host.now()](const auto& entry) {
-    return now >= entry.second.at + 3 * incident_refresh_interval;
+    return now >= entry.second.at + report_lifetime;
   });
   std::vector<Incident> all;
   std::map<std::string, std::string_view, std::less<>> unreported;  // the evidence, by name
@@ -295,8 +302,15 @@ void IncidentExchange::merge_cells() {
   }
   if (!unreported.empty() || !hosts.empty())
     merge_.after(2 * incident_timeout + merge_pause_ + std::ssize(hosts) * merge_pause_per_host);
+  // The bridge that has reported a host may no longer be able to report its return.
+  const auto has_ended = [this](const Incident& incident) {
+    return incidents::kind_named(incident.kind) == incidents::Kind::host_down &&
+           incident.subject != incidents::many_subjects &&
+           view_.members().find(incident.subject).value_or(member::MemberView{}).status !=
+               MemberStatus::failed;
+  };
   for (const auto& [cell, received] : cells_)
-    all.insert(all.end(), received.open.begin(), received.open.end());
+    std::ranges::remove_copy_if(received.open, std::back_inserter(all), has_ended);
   for (const auto& [name, evidence] : unreported) {
     all.push_back(make_incident(incidents::Kind::host_down, name, std::string(evidence)));
     all.back().members = {name};

@@ -104,6 +104,34 @@ TEST_F(WholeFleetTest, HostDownOutlastsRestartsOfItsBridgesAndOfADirectory) {
   EXPECT_TRUE(within(30s, [&] { return !is_reported(); }));
 }
 
+TEST_F(WholeFleetTest, IncidentsEndAlthoughTheBridgeThatReportedThemHasRestarted) {
+  ASSERT_TRUE(form("Abbbbbbb"));
+  const std::vector<std::size_t> bridges = machines_of('b', true), others = machines_of('b', false);
+  const auto is_reported = [this](std::string_view kind) {
+    return std::ranges::count(host(0)->node.incident_list.report().open, kind,
+                              &incidents::Incident::kind) > 0;
+  };
+  cut_power(others[0]);
+  ASSERT_TRUE(within(1min, [&] { return is_reported("host-down"); }));
+  for (const std::size_t bridge : bridges) boot(bridge);
+  run_for(8s);
+  EXPECT_TRUE(is_reported("host-down"));
+  boot(others[0]);
+  EXPECT_TRUE(within(5s, [&] { return !is_reported("host-down"); }));
+
+  run_for(1min);
+  const CellIncidents report{
+      "b", {incidents::make_incident(incidents::Kind::cell_lossy, "b", "many probes are lost")}};
+  for (const std::size_t bridge : bridges) boot(bridge);
+  const Call earlier_bridge(fleet_at(others[0]).channels,
+                            {.kind = ChannelKind::cell_incidents,
+                             .servers = {fleet_at(0).topology.options().advertise},
+                             .request = encode_fields(report),
+                             .on_end = [](std::string_view) {}});
+  ASSERT_TRUE(within(15s, [&] { return is_reported("cell-lossy"); }));
+  EXPECT_TRUE(within(30s, [&] { return !is_reported("cell-lossy"); }));
+}
+
 TEST_F(WholeFleetTest, RackDownHidesNoHostOfAnotherRackThatItsCellHasForgotten) {
   ASSERT_TRUE(form("Abbbbbbb"));
   const std::vector<std::size_t> bridges = machines_of('b', true), others = machines_of('b', false);
