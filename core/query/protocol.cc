@@ -510,7 +510,9 @@ void start_query(QueryState& queries, Instant now, std::uint64_t request_id,
   ShardState& shard = queries.shard;
   const Hosted* const self = first_member(shard);
   if (self == nullptr) return shard.report.done(now, request_id, CommandResult::not_alive);
-  const std::size_t limit = shard.options.serf.query_bytes_max;
+  const std::size_t slot_bytes = started_query_bytes_max(shard.options);
+  const std::size_t limit =
+      command.sender.empty() ? shard.options.serf.query_bytes_max : slot_bytes;
   const Duration timeout = command.timeout.count() > 0 ? std::min(command.timeout, timeout_max)
                                                        : default_query_timeout(shard);
   const std::string_view own_name = shard.hosted.name(*self);
@@ -549,7 +551,7 @@ void start_query(QueryState& queries, Instant now, std::uint64_t request_id,
                              shard.options.capacity.open_queries_max, "too many queries are open");
   }
   ++shard.counters.queries_asked;
-  Writer copy(queries.messages.subspan(open->index * limit, limit));
+  Writer copy(queries.messages.subspan(open->index * slot_bytes, slot_bytes));
   copy.put(out.written());
   open->message = copy.written();
   shard.wheel.arm(queries.timer(open->index), open->deadline);

@@ -45,14 +45,14 @@ QueryState::QueryState(const ComponentSetup& setup)
               table_hash_key(setup.given, shard.id)),
       answerable(setup.arena, answerable_limits(shard.options.capacity)),
       unacked(setup.arena, replies_bytes_max(shard.options)),
-      messages(setup.arena.bytes(started.capacity() * shard.options.serf.query_bytes_max)) {}
+      messages(setup.arena.bytes(started.capacity() * started_query_bytes_max(shard.options))) {}
 
 ComponentNeeds query_needs(const EngineOptions& options) {
   Footprint need;
   need.add(OpenQueries::footprint(open_query_limits(options.capacity)));
   need.add(AnswerableQueries::footprint(answerable_limits(options.capacity)));
   need.add(UnackedReplies::footprint(replies_bytes_max(options)));
-  need.bytes(options.capacity.open_queries_max * options.serf.query_bytes_max);
+  need.bytes(options.capacity.open_queries_max * started_query_bytes_max(options));
   return {.timers = options.capacity.open_queries_max + 1, .arena_bytes = need.total()};
 }
 

@@ -89,11 +89,11 @@ std::vector<std::string> members_to_remove(member::Member& cluster, const CellFo
 }  // namespace
 
 void request_keys(member::Member& member, const CellKeyRequest& request,
-                  member::KeyManager::Done done) {
-  if (request.change.empty()) return member.keys().list(std::move(done), request.argument);
+                  member::KeyManager::Origin origin, member::KeyManager::Done done) {
+  if (request.change.empty()) return member.keys().list(std::move(done), request.argument, origin);
   const auto change = member::key_change_from(request.change);
   if (!change) return done({}, "unknown key operation");
-  member.keys().change(*change, request.argument, std::move(done));
+  member.keys().change(*change, request.argument, std::move(done), origin);
 }
 
 template <class Request>
@@ -188,7 +188,7 @@ void RequestServer::serve(CellQuery query, const std::shared_ptr<Reply>& reply) 
 
 void RequestServer::serve(const CellKeyRequest& request, const std::shared_ptr<Reply>& reply) {
   ++key_requests_;
-  request_keys(topology_.cell(), request,
+  request_keys(topology_.cell(), request, member::KeyManager::Origin::other_cell,
                [this, weak = std::weak_ptr(reply)](const member::KeyOutcome& outcome,
                                                    const std::string& error) {
                  --key_requests_;

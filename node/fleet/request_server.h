@@ -107,7 +107,7 @@ constexpr bool collects_replies(ChannelKind kind) {
 
 // Executes `request` in the cell of `member`.
 void request_keys(member::Member& member, const CellKeyRequest& request,
-                  member::KeyManager::Done done);
+                  member::KeyManager::Origin origin, member::KeyManager::Done done);
 
 class RequestServer {
  public:

@@ -281,7 +281,7 @@ void Requests::request_keys(const CellKeyRequest& request, member::KeyManager::D
       if (local.num_err == local.num_resp) return done(local, error);
       request_remote_keys(request, all, local, error, done);
     };
-    fleet::request_keys(topology_.cell(), request, go_on);
+    fleet::request_keys(topology_.cell(), request, member::KeyManager::Origin::client, go_on);
   });
 }
 

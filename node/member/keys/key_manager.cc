@@ -243,12 +243,15 @@ void KeyManager::respond_with_keys(const SeenQuery& query, const QueryManager::R
   respond.for_all_members(answer);
 }
 
-void KeyManager::change(KeyChange change, const std::string& base64_key, Done done) {
-  if (!allows_queries()) return done({}, {ErrorCode::denied, std::string(refusal())});
+void KeyManager::change(KeyChange change, const std::string& base64_key, Done done, Origin origin) {
+  if (origin == Origin::client ? !allows_queries() : options_.plaintext)
+    return done({}, {ErrorCode::denied, std::string(refusal())});
   const auto raw = base64_decode(base64_key);
   if (!raw) return done({}, {ErrorCode::invalid, raw.error()});
-  const std::string denial = context_.gate.check({CommandKind::keys, to_text(change), {}, *raw});
-  if (!denial.empty()) return done({}, {ErrorCode::denied, denial});
+  if (origin == Origin::client) {
+    const std::string denial = context_.gate.check({CommandKind::keys, to_text(change), {}, *raw});
+    if (!denial.empty()) return done({}, {ErrorCode::denied, denial});
+  }
   std::vector<std::byte> buffer(64 + raw->size());
   Writer out{MutableBytes(buffer)};
   encode(KeyRequest{as_bytes(*raw)}, out);
@@ -258,11 +261,13 @@ void KeyManager::change(KeyChange change, const std::string& base64_key, Done do
                  .done = std::move(done)});
 }
 
-void KeyManager::list(Done done, const std::string& base64_proof) {
+void KeyManager::list(Done done, const std::string& base64_proof, Origin origin) {
   const auto proof = base64_decode(base64_proof);
   if (!proof) return done({}, {ErrorCode::invalid, proof.error()});
-  const std::string denial = context_.gate.check({CommandKind::keys, "list-keys", {}, *proof});
-  if (!denial.empty()) return done({}, {ErrorCode::denied, denial});
+  if (origin == Origin::client) {
+    const std::string denial = context_.gate.check({CommandKind::keys, "list-keys", {}, *proof});
+    if (!denial.empty()) return done({}, {ErrorCode::denied, denial});
+  }
   std::vector<std::byte> buffer(64 + proof->size());
   Writer out{MutableBytes(buffer)};
   encode(proof->empty() ? KeyRequest{} : KeyRequest{as_bytes(*proof)}, out);

@@ -52,11 +52,14 @@ class KeyManager {
   KeyManager(const KeyManager&) = delete;
   KeyManager& operator=(const KeyManager&) = delete;
 
+  // A member forwards the request of another cell even if it would refuse it itself.
+  enum class Origin : std::uint8_t { client, other_cell };
   // Client operations: change or list the keys of every member. `done` may be called during the
   // call.
-  void change(KeyChange change, const std::string& base64_key, Done done);
+  void change(KeyChange change, const std::string& base64_key, Done done,
+              Origin origin = Origin::client);
   // `base64_proof` is the signed empty payload, or "".
-  void list(Done done, const std::string& base64_proof = {});
+  void list(Done done, const std::string& base64_proof = {}, Origin origin = Origin::client);
   // Changes only the local keyring. `done` may be called during the call.
   void change_local(KeyChange change, const AesKey& key, Applied done);
   // Replaces the local keyring in one step, without reporting or saving it. Fails if the old or

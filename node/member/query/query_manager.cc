@@ -105,7 +105,7 @@ QueryTicket QueryManager::send_query(QueryParams params, QueryCallbacks callback
     return refuse({ErrorCode::too_large,
                    format_text("query exceeds limit of {} bytes", options_.query_bytes_max)});
   }
-  if (!params.name.starts_with(internal_query_prefix)) {
+  if (!params.name.starts_with(internal_query_prefix) && params.sender.empty()) {
     // The engine reports the filters to the receivers only if they include a tag filter.
     const std::string_view reported = params.tags.empty() ? std::string_view() : filters->first;
     const std::string denial =

@@ -293,6 +293,30 @@ struct EncryptedFleetTest : WholeFleetTest {
                                          .checked = false}) {}
 };
 
+TEST_F(EncryptedFleetTest, BridgesForwardRequestsThatTheyWouldNotSendThemselves) {
+  ASSERT_TRUE(form("Abbbbb"));
+  const std::vector<std::size_t> bridges = machines_of('b', true);
+  adjust = [&](std::size_t machine, node::NodeSetup& setup) {
+    if (machine == 0) setup.options.query_size_limit = 1300;
+    if (std::ranges::count(bridges, machine) > 0) setup.policy = "allow unsigned event *\n";
+  };
+  ASSERT_TRUE(form(cells));
+  int acks = 0;
+  fleet_at(0).requests.send_query(
+      {.name = "any", .payload = std::string(1100, 'x'), .want_acks = true},
+      {.on_ack = [&](std::string_view) { ++acks; },
+       .on_incomplete = [](std::string_view, std::string_view why) { ADD_FAILURE() << why; }},
+      [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  host(0)->node.request_keys(member::KeyChange::install, "MDEyMzQ1Njc4OWFiY2RlZg==",
+                             [](const member::KeyOutcome&, const Error&) {});
+  run_for(30s);
+  EXPECT_EQ(acks, 6);
+  for (std::size_t machine = 0; machine < cells.size(); ++machine) {
+    EXPECT_EQ(host(machine)->member().keys().keyring().keys().size(),
+              std::ranges::count(bridges, machine) > 0 ? 1u : 2u);
+  }
+}
+
 TEST_F(EncryptedFleetTest, RestartedDirectoriesStillKnowThatTheFleetHasShrunk) {
   ASSERT_TRUE(form("ABccddef"));
   for (const std::string_view lost : {"ef", "d", "c"}) {
