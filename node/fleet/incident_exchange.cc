@@ -152,7 +152,8 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
         walk, 1, [this](const member::MemberView& row) { cell_locator_.on_response(row.name); });
   });
   failures_ = view.remote_changes.add([this](const events::Member& row, MemberStatus before) {
-    if (racks_ && row.status == MemberStatus::failed) merge_.after(2 * incident_timeout);
+    if (racks_ && (row.status == MemberStatus::failed || before == MemberStatus::failed))
+      merge_.after(incident_timeout);
     if (row.change == MemberEventKind::failed && member::is_live_status(before))
       list_.add_failure(row.name, "reported from another cell");
   });
@@ -294,11 +295,13 @@ void IncidentExchange::merge_cells() {
   }
   // A bridge that has started since a failure cannot report it either.
   const std::vector<View::FailedHost> hosts = view_.failed_hosts();
+  int patience = 1;
   for (const View::FailedHost& host : hosts) {
-    if (host.retained || (!host.forgotten && host.age < incident_refresh_interval)) continue;
     const auto report = cells_.find(std::string(host.cell));
-    if (report == cells_.end() || !may_cover(report->second.open, *view_.members().find(host.name)))
-      unreported.try_emplace(std::string(host.name), "it is listed as failed");
+    if (host.retained || (report != cells_.end() && may_cover(report->second.open, host.row)))
+      continue;
+    unreported.try_emplace(std::string(host.row.name), "it is listed as failed");
+    patience = std::max(patience, cell_locator_.patience_for(host.row));
   }
   if (!unreported.empty() || !hosts.empty())
     merge_.after(2 * incident_timeout + merge_pause_ + std::ssize(hosts) * merge_pause_per_host);
@@ -317,7 +320,8 @@ void IncidentExchange::merge_cells() {
     all.back().affected = 1;
   }
   racks_->judge(all);  // before many hosts become one incident
-  list_.set(Source::other_cells, std::move(all));
+  // One more hold time lets the report of a cell, which names the cause, arrive first.
+  list_.set(Source::other_cells, std::move(all), patience + 1);
   list_.update();
   if (!cells_.empty()) merge_.after(incident_refresh_interval);
 }

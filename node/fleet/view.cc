@@ -437,21 +437,15 @@ std::vector<std::string> View::failed_in_silent_cell(std::string_view cell) cons
 
 std::vector<View::FailedHost> View::failed_hosts() const {
   std::vector<FailedHost> hosts;
-  const auto add = [&](const Feed& feed, bool has_left) {
+  const auto add = [&](const Feed& feed) {
     for (const std::uint32_t index : feed.failed) {
       const member::MemberView row = row_at(index);
-      const Source& source = sources_[index];
-      if (incidents::is_hosted(row.versions)) continue;
-      hosts.push_back({row.name, feed.cell,
-                       std::chrono::seconds(seconds_of(context_.host.now()) - source.departed_s),
-                       source.retained,
-                       has_left || (feed.current && source.attempt != feed.attempts)});
+      if (!incidents::is_hosted(row.versions)) hosts.push_back({row, feed.cell, retains(index)});
     }
   };
-  add(departed_, true);
+  add(departed_);
   for (const auto& [cell, feed] : feeds_) {
-    if (feed.state == CellState::live || feed.state == CellState::left)
-      add(feed, feed.state == CellState::left);
+    if (feed.state == CellState::live || feed.state == CellState::left) add(feed);
   }
   return hosts;
 }

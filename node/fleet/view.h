@@ -57,11 +57,10 @@ class View {
   std::vector<std::string> unreachable_cells() const;
   // On a directory, returns the failed agents of a cell that has ignored its roll call.
   std::vector<std::string> failed_in_silent_cell(std::string_view cell) const;
-  struct FailedHost {
-    std::string_view name, cell;  // valid until a row changes
-    Duration age;                 // since this agent has listed the failure, in whole seconds
+  struct FailedHost {  // valid until a row changes
+    member::MemberView row;
+    std::string_view cell;
     bool retained;
-    bool forgotten;  // no feed lists it, because its cell has left or its server has started since
   };
   // On a directory, returns the failed hosts of other cells, unless their whole cell has failed.
   std::vector<FailedHost> failed_hosts() const;

@@ -33,6 +33,17 @@ struct Groups {
   }
 };
 
+bool observes(const member::MemberView& row) {
+  return (row.versions.abilities & ability_heartbeats) != 0;
+}
+
+DetectTime detect_time_for(const member::MemberView& row, member::Member& observer) {
+  const SwimOptions& swim = observer.engine().options().swim;
+  const std::string_view tag = member::find_tag(row.tags, detect_tag).value_or("");
+  const DetectTime time = detect_time_from(tag).value_or(swim.detect_others);
+  return !time.is_enforced() && observes(row) && tag.empty() ? swim.detect_default : time;
+}
+
 }  // namespace
 
 struct Locator::Census {
@@ -41,7 +52,7 @@ struct Locator::Census {
   std::vector<std::uint32_t> rows, members;  // of each host: its own row, and the number of all
   std::map<Endpoint, std::size_t> failed;    // the members at one address are one host
   Groups zones, racks;
-  Duration slowest{};  // the longest detection time of a failed host that has a zone or rack
+  int patience = 1;            // the greatest patience_for() a failed host
   std::size_t responding = 0;  // the live hosts that are not in `silent_`
 
   void add(const member::MemberView& row, const Locator& locator) {
@@ -65,20 +76,15 @@ struct Locator::Census {
     const std::string_view zone = tag(zone_tag);
     const std::string rack = by_cell ? std::string(tag("cell")) : rack_name(row.tags);
     if (members[index] > 1) rows[index] = *locator.member_.mirror().row_of(row.name);
-    const SwimOptions& swim = locator.member_.engine().options().swim;
-    const bool observes = (row.versions.abilities & ability_heartbeats) != 0;
-    DetectTime time = detect_time_from(tag(detect_tag)).value_or(swim.detect_others);
-    if (!time.is_enforced() && observes && tag(detect_tag).empty()) time = swim.detect_default;
-    if (has_failed && !(zone.empty() && rack.empty()))
-      slowest = std::max(slowest, time.is_enforced() ? time.within : 30 * swim.probe_interval);
+    if (has_failed) patience = std::max(patience, locator.patience_for(row));
     hosts[index] = {
         .id = host_id(row.name),
         // A cell is only a part of its zone.
         .zone = by_cell || locator.context_.fleet == nullptr ? zones.number_of(zone) : 0,
         .rack = racks.number_of(rack),
         .failed = has_failed,
-        .observes = observes,
-        .observed = static_cast<bool>(time)};
+        .observes = observes(row),
+        .observed = static_cast<bool>(detect_time_for(row, locator.member_))};
   }
 };
 
@@ -283,8 +289,7 @@ void Locator::conclude(const Census& census) {
           row_of(census, static_cast<std::size_t>(host - census.hosts.begin())).endpoint);
   }
   on_cut_off(cut_off);  // first, because it may continue an isolation that ends here
-  list_.set(options_.source, std::move(incidents),
-            static_cast<int>(census.slowest / spread_per_hold) + 1, options_.hold_min);
+  list_.set(options_.source, std::move(incidents), census.patience, options_.hold_min);
 }
 
 member::MemberView Locator::row_of(const Census& census, std::size_t host) const {
@@ -292,6 +297,16 @@ member::MemberView Locator::row_of(const Census& census, std::size_t host) const
   member::MembersMirror::Walk walk(census.rows[host]);
   member_.mirror().visit_more(walk, 1, [&](const member::MemberView& row) { found = row; });
   return found;
+}
+
+int Locator::patience_for(const member::MemberView& row) const {
+  if (options_.source != Source::backbone && rack_name(row.tags).empty() &&
+      member::find_tag(row.tags, zone_tag).value_or("").empty())
+    return 1;
+  const DetectTime time = detect_time_for(row, member_);
+  const Duration spread =
+      time.is_enforced() ? time.within : 30 * member_.engine().options().swim.probe_interval;
+  return static_cast<int>(spread / spread_per_hold) + 1;
 }
 
 bool Locator::explains(std::string_view observer, std::string_view member) const {

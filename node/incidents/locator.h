@@ -28,6 +28,8 @@ class Locator final : member::Service {
   static TraceSet traces();
   // Returns true if a suspect other than the member explains its degraded path from `observer`.
   bool explains(std::string_view observer, std::string_view member) const;
+  // Returns the factor for the hold time of a failed host, whose neighbors may fail a little later.
+  int patience_for(const member::MemberView& row) const;
   // Returns true while this member is isolated, and has yet to declare its silent peers failed.
   bool lacks_majority() const { return isolated_ && context_.host.now() < no_majority_until_; }
   // On the backbone, returns the cells that are not `cell-down` although they may have no bridge.

@@ -132,6 +132,24 @@ TEST_F(WholeFleetTest, IncidentsEndAlthoughTheBridgeThatReportedThemHasRestarted
   EXPECT_TRUE(within(30s, [&] { return !is_reported("cell-lossy"); }));
 }
 
+TEST_F(WholeFleetTest, HostDownOpensSoonAlthoughTheFirstBridgeHasNotSeenTheFailure) {
+  detect = "1s";
+  ASSERT_TRUE(form("Abbbbbbb"));
+  const std::vector<std::size_t> bridges = machines_of('b', true);
+  const std::size_t first = std::ranges::min(
+      bridges, {}, [this](auto each) { return fleet_at(each).topology.bridge_rank(); });
+  const std::size_t victim = machines_of('b', false).front();
+  cut_power(victim);
+  ASSERT_TRUE(within(3s, [&] { return status_at(0, victim) == MemberStatus::failed; }));
+  run_for(500ms);
+  boot(first);
+  EXPECT_TRUE(within(4s, [&] {
+    return std::ranges::count(host(0)->node.incident_list.report().open,
+                              sim::name_of(sim::node_id(victim)),
+                              &incidents::Incident::subject) == 1;
+  }));
+}
+
 TEST_F(WholeFleetTest, RackDownHidesNoHostOfAnotherRackThatItsCellHasForgotten) {
   ASSERT_TRUE(form("Abbbbbbb"));
   const std::vector<std::size_t> bridges = machines_of('b', true), others = machines_of('b', false);
