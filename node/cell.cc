@@ -91,9 +91,15 @@ Cell::Cell(Node& node, const EngineOptions& engine, const fleet::FleetOptions& o
       node_.options().start_join.empty() && node_.options().retry_join.empty())
     fleet.topology.end_start_delay();
   save_contacts_.after({});
+  contact_leaves_ = fleet.topology.contact_leaves.add([this](const Endpoint& gossip) {
+    if (std::ranges::count(saved_contacts_, gossip) == 0) return;
+    cells_saved_ = 0;
+    save_contacts_.after({});
+  });
 }
 
-// The contacts are a random sample, so only a wider sample is saved before the interval ends.
+// The contacts are a random sample, so only a wider sample is saved before the interval ends. A
+// leave also replaces it, or the next run would draw that agent back in.
 void Cell::save_contacts() {
   save_contacts_.after(std::chrono::seconds(2));
   // As in a flat cluster, the next run does not wait for peers that have left or failed.
@@ -105,15 +111,18 @@ void Cell::save_contacts() {
     return;
   }
   std::set<std::string> cells;
+  std::vector<Endpoint> contacts;
   std::string addresses;
   for (const fleet::Contact& contact : fleet.topology.current_contacts()) {
     if (contact.cell == fleet.topology.options().cell || addresses.size() > 512) continue;
     cells.insert(contact.cell);
+    contacts.push_back(contact.gossip);
     addresses += member::format_endpoint(contact.gossip) + " ";
   }
   if (context_.host.now() >= contacts_saved_at_ + std::chrono::minutes(5)) cells_saved_ = 0;
   if (cells.size() <= cells_saved_) return;
   cells_saved_ = cells.size();
+  saved_contacts_ = std::move(contacts);
   contacts_saved_at_ = context_.host.now();
   node_.snapshot()->set_contacts(addresses);
 }

@@ -85,8 +85,9 @@ class Cell final : private Fleet {
   std::optional<fleet::LeaveAnnouncement> leave_;
   std::list<fleet::RollCall> seed_roll_calls_;
   std::vector<std::pair<member::JoinTarget, member::Lookup>> awaiting_cell_;
-  member::CallbackHandle roles_, bridge_tags_;
+  member::CallbackHandle roles_, bridge_tags_, contact_leaves_;
   member::Timer save_contacts_{context_, [this] { save_contacts(); }};
+  std::vector<Endpoint> saved_contacts_;
   std::size_t cells_saved_ = 0;
   Instant contacts_saved_at_{};
   bool expects_fleet_ = false, joined_fleet_ = false, new_cell_ = false;

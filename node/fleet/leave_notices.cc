@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/api/explanation.h"
+
 namespace starling::fleet {
 
 namespace {
@@ -96,10 +98,7 @@ LeaveWitnesses::LeaveWitnesses(Channels& channels, member::Member& cell)
     : channels_(channels),
       cell_(cell),
       server_(channels, {.kind = ChannelKind::leave_witness,
-                         .handler =
-                             [this](Bytes name, const auto& reply) {
-                               reply->finish(has_left(as_text(name)) ? "" : "no leave is known");
-                             }}),
+                         .handler = std::bind_front(&LeaveWitnesses::serve_leave, this)}),
       staying_server_(channels, {.kind = ChannelKind::staying,
                                  .available = [&cell] { return cell.stays(); },
                                  .handler = std::bind_front(&LeaveWitnesses::serve_staying, this)}),
@@ -158,9 +157,19 @@ void LeaveWitnesses::on_ping(const std::string& name, bool acked) {
   }
 }
 
-bool LeaveWitnesses::has_left(std::string_view name) const {
-  const auto row = cell_.mirror().find(name);
-  return row ? row->status == MemberStatus::left : std::ranges::count(reaped_, hash_name(name)) > 0;
+// A member that has started since the leave has no row, but its join has brought the leave intent.
+// That may be the only evidence, because Serf members take no calls.
+void LeaveWitnesses::serve_leave(Bytes name, const std::shared_ptr<Reply>& reply) {
+  constexpr std::string_view unknown = "no leave is known";
+  if (const auto row = cell_.mirror().find(as_text(name)))
+    return reply->finish(row->status == MemberStatus::left ? "" : unknown);
+  if (std::ranges::count(reaped_, hash_name(as_text(name))) > 0) return reply->finish();
+  const auto respond = [=, call = std::weak_ptr(reply)](const events::Done& done) {
+    const std::optional<Explanation> known = decode_explanation(done.payload);
+    const bool left = known && known->has_intent && known->intent == IntentKind::leave;
+    if (const auto open = call.lock()) open->finish(left ? "" : unknown);
+  };
+  cell_.commands().send(commands::Explain{.name = as_text(name)}, respond);
 }
 
 void LeaveWitnesses::on_reap(const events::Member& row) {

@@ -99,11 +99,11 @@ class LeaveWitnesses {
     std::vector<std::function<void(bool)>> waiting;
   };
 
+  void serve_leave(Bytes name, const std::shared_ptr<Reply>& reply);
   void serve_staying(Bytes name, const std::shared_ptr<Reply>& reply);
   void send_pings();
   void ping(const std::string& name, const Endpoint& at, bool datagram);
   void on_ping(const std::string& name, bool acked);
-  bool has_left(std::string_view name) const;
   void on_reap(const events::Member& row);
 
   Channels& channels_;

@@ -426,6 +426,7 @@ void Topology::on_backbone_member(std::string_view name) {
     if (outsider_.first == contact->gossip) outsider_.second = Instant::min();
     seeds_.forget(contact->gossip);
     std::erase(contacts_, *contact);
+    contact_leaves.notify(contact->gossip);
   }
   if (contact) unsucceeded_.erase(contact->cell);
   if (contact && row->status == MemberStatus::failed && contact->cell != options_.cell)

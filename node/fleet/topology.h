@@ -172,6 +172,8 @@ class Topology final : member::Service {
   member::CallbackList<> role_changes;
   // Reports a possible change of bridges() or remote_agents(), also on an ordinary agent.
   member::CallbackList<> bridge_changes;
+  // Reports the gossip address of a member that has left the backbone.
+  member::CallbackList<const Endpoint&> contact_leaves;
 
  private:
   // The agent's membership in the backbone. It keeps its last state once the member has ended.

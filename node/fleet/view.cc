@@ -1098,6 +1098,8 @@ void View::review_missing_rows(Feed& feed) {
       depart(index);
     }
   }
+  // A bridge without a data directory may have met the rest of its cell only after its snapshot.
+  if (review == 1 && !feed.cell.empty()) seek_missed_leaves(feed);
 }
 
 void View::on_notice(std::string_view name) {

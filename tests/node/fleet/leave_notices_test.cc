@@ -192,6 +192,49 @@ TEST_F(WholeFleetTest, AgentThatHasLeftStaysOutAlthoughItWasAnUnconfiguredSeed) 
   }
 }
 
+TEST_F(WholeFleetTest, BridgeThatHasLeftStaysOutWhenItsPeersRestart) {
+  has_disks = true;
+  ASSERT_TRUE(form("Abbb"));
+  exit(1);
+  run_for(5s);
+  adjust = [](std::size_t machine, node::NodeSetup& setup) {
+    if (machine != 1) return;
+    setup.options.retry_join.clear();
+    setup.disk = nullptr;
+  };
+  boot(1);
+  run_for(10s);
+  boot(0);
+  run_for(2min);
+  EXPECT_EQ(status_at(0, 1), MemberStatus::left);
+  EXPECT_EQ(status_at(0, 2), MemberStatus::alive);
+}
+
+TEST_F(WholeFleetTest, MemberWithoutCellsLeavesWhileAllBridgesAreDown) {
+  serf_cell = 'b';
+  adjust = [](std::size_t machine, node::NodeSetup& setup) {
+    if (machine < 3) return;
+    setup.cell.reset();
+    setup.options.retry_join = {sim::name_of(sim::node_id(1))};
+  };
+  ASSERT_TRUE(form("Abbbbbbb"));
+  for (const std::size_t leaver : {7uz, 6uz}) {
+    cut_power(1);
+    cut_power(2);
+    run_for(1s);
+    exit(leaver);
+    run_for(1min);
+    ASSERT_EQ(status_at(0, leaver), MemberStatus::failed);
+    has_disks = true;  // the first restart has no former peers
+    boot(1);
+    boot(2);
+    EXPECT_TRUE(within(leaver == 7 ? 90s : 20s, [&] {
+      return status_at(0, leaver) == MemberStatus::left;
+    })) << leaver;
+    run_for(1min);
+  }
+}
+
 TEST_F(WholeFleetTest, ForcedLeaveOfACellCoversAllOfItsMembers) {
   ASSERT_TRUE(form("Aaaabbbb"));
   for (std::size_t machine = 4; machine < 8; ++machine) cut_power(machine);
