@@ -499,7 +499,13 @@ void KvReplica::compare(Time time) {
   answered_ = differs_ = learnt_ = false;
   // The first response starts the pull, which counts for a holder only with its token.
   if (loading_) continue_loading(time.clock);
-  if (members_ > 1) send({}, {MapProbe{summary(turn_token_)}});
+  if (members_ <= 1) return;
+  // The bridges may refuse entries that this replica accepts. A cell's other members therefore
+  // together compare with other cells as often as one member compares.
+  std::optional<ReplyTo> to;
+  const std::optional<Endpoint> contact = loading_ ? std::nullopt : delegate_->contact();
+  if (contact && rng_.below(members_) == 0) to = ReplyTo{.at = *contact, .fleet = true};
+  send(to, {MapProbe{summary(turn_token_)}});
 }
 
 // The pause depends on the outcome of the last comparison.

@@ -65,6 +65,8 @@ class KvReplica {
     // Returns nullopt while the member list may be incomplete. Called only until the replica is
     // loaded. Returns at most `local_max` local ones.
     virtual std::optional<Holders> holders(std::size_t local_max) = 0;
+    // Returns a random agent of another cell, unless the random peers include such agents.
+    virtual std::optional<Endpoint> contact() { return std::nullopt; }
     // Called at most once, and not if the replica is ready after construction.
     virtual void on_ready() {}
     // The next snapshot() lacks entries of the stale file.

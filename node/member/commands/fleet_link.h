@@ -42,7 +42,8 @@ class FleetLink {
   // true if one of these may stay.
   virtual bool bypass_bridges() = 0;
   // Returns a random agent of another cell, for a member that lists none on the backbone. It may
-  // have failed. Such an agent can take custody while all bridges of the member's cell are down.
+  // have failed. Such an agent can take custody while all bridges of the member's cell are down,
+  // and has the KV entries that they refuse.
   virtual std::optional<Endpoint> random_contact() = 0;
   // Returns a random member of the backbone, or nullopt if the caller should use its own cell.
   virtual std::optional<Endpoint> random_remote_peer() = 0;

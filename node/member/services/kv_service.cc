@@ -167,8 +167,7 @@ Handover KvService::handover() const {
 }
 
 Handover KvService::offer() {
-  const auto contact = context_.fleet != nullptr ? context_.fleet->random_contact() : std::nullopt;
-  if (replica_.offer(context_.host.now(), contact)) return Handover::acked;
+  if (replica_.offer(context_.host.now(), contact())) return Handover::acked;
   if (context_.fleet != nullptr && context_.fleet->without_remote_ack() == Handover::unacked)
     return Handover::unacked;
   return member_.without_ack(ability_lacks_kv);
@@ -230,6 +229,10 @@ std::optional<kv::KvReplica::Holders> KvService::holders(std::size_t local_max) 
         return holders.local.size() == local_max;
       });
   return holders;
+}
+
+std::optional<Endpoint> KvService::contact() {
+  return context_.fleet != nullptr ? context_.fleet->random_contact() : std::nullopt;
 }
 
 void KvService::on_ready() {

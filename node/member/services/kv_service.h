@@ -52,6 +52,7 @@ class KvService final : private Service, private kv::KvReplica::Delegate {
   void broadcast(const commands::UserEvent& event) override;
   void on_change(const kv::MapEntry& entry) override;
   std::optional<kv::KvReplica::Holders> holders(std::size_t local_max) override;
+  std::optional<Endpoint> contact() override;
   void on_ready() override;
   void on_file_discarded() override;
   void on_writes_discarded(std::size_t count, std::string_view key) override;

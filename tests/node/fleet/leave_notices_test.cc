@@ -235,6 +235,27 @@ TEST_F(WholeFleetTest, MemberWithoutCellsLeavesWhileAllBridgesAreDown) {
   }
 }
 
+TEST_F(WholeFleetTest, CellRepairsTheKvEntriesThatItsBridgesRefuse) {
+  ASSERT_TRUE(form("Abbbbbb"));
+  const std::vector<std::size_t> bridges = machines_of('b', true), others = machines_of('b', false);
+  adjust = [&](std::size_t machine, node::NodeSetup& setup) {
+    setup.kv = true;
+    if (std::ranges::count(bridges, machine) > 0) setup.policy = "allow unsigned kv ok*\n";
+  };
+  ASSERT_TRUE(form(cells));
+  for (std::size_t machine = 1; machine < cells.size(); ++machine) cut_power(machine);
+  for (const char* key : {"ok", "other"}) ASSERT_TRUE(host(0)->store->write({.key = key}));
+  run_for(1min);
+  for (std::size_t machine = 1; machine < cells.size(); ++machine) boot(machine);
+  const auto keys_at = [this](auto machine) {
+    return host(machine)->store->replica().map().keys();
+  };
+  EXPECT_TRUE(within(2min, [&] {
+    return std::ranges::all_of(others, [&](auto machine) { return keys_at(machine) == 2; });
+  }));
+  EXPECT_EQ(keys_at(bridges[0]), 1u);
+}
+
 TEST_F(WholeFleetTest, ForcedLeaveOfACellCoversAllOfItsMembers) {
   ASSERT_TRUE(form("Aaaabbbb"));
   for (std::size_t machine = 4; machine < 8; ++machine) cut_power(machine);
