@@ -367,7 +367,11 @@ std::vector<Endpoint> View::witnesses_in(std::string_view cell) const {
     topology_.cell().mirror().any_of({.statuses = {MemberStatus::alive}}, completes_peers);
   } else if (const auto feed = feeds_.find(cell); feed != feeds_.end() && feed->second.current) {
     for (const std::uint32_t index : feed->second.rows) {
-      if (completes_peers(row_at(index))) break;
+      if (!sources_[index].cell_only && completes_peers(row_at(index))) break;
+    }
+    // Their rows may be held.
+    for (const Endpoint& bridge : feed->second.live_bridges()) {
+      if (std::ranges::count(peers, bridge) == 0) peers.push_back(bridge);
     }
   }
   return peers;
@@ -1019,6 +1023,11 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
     return context_.log.refused("limit:directory_rows")
         .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());
   }
+  // The bridge may have met the rest of its cell only after its snapshot, which this row extends.
+  if (!feed.cell.empty() && row.status == MemberStatus::alive && remembers(row.name)) {
+    feed.loaded_at = context_.host.now();
+    feed.review_at = std::min(feed.review_at, feed.loaded_at + feed_retry_delay);
+  }
   if (is_outdated(feed, row) || yields_to_notice(feed, row) ||
       awaits_member(feed, row, std::move(earlier))) {
     sources_[*rows_->row_of(row.name)].attempt = feed.attempts;
@@ -1098,8 +1107,7 @@ void View::review_missing_rows(Feed& feed) {
       depart(index);
     }
   }
-  // A bridge without a data directory may have met the rest of its cell only after its snapshot.
-  if (review == 1 && !feed.cell.empty()) seek_missed_leaves(feed);
+  if (review == 0 && feed.current && !feed.cell.empty()) seek_missed_leaves(feed);
 }
 
 void View::on_notice(std::string_view name) {

@@ -218,19 +218,17 @@ TEST_F(WholeFleetTest, MemberWithoutCellsLeavesWhileAllBridgesAreDown) {
     setup.options.retry_join = {sim::name_of(sim::node_id(1))};
   };
   ASSERT_TRUE(form("Abbbbbbb"));
-  for (const std::size_t leaver : {7uz, 6uz}) {
-    cut_power(1);
-    cut_power(2);
+  for (const std::size_t leaver : {7uz, 6uz, 5uz}) {
+    for (const std::size_t bridge : {1uz, 2uz})
+      leaver == 5 ? void(exit(bridge)) : cut_power(bridge);
     run_for(1s);
     exit(leaver);
-    run_for(1min);
-    ASSERT_EQ(status_at(0, leaver), MemberStatus::failed);
+    run_for(leaver == 5 ? 1s : 1min);
+    ASSERT_NE(status_at(0, leaver), MemberStatus::left);
     has_disks = true;  // the first restart has no former peers
     boot(1);
     boot(2);
-    EXPECT_TRUE(within(leaver == 7 ? 90s : 20s, [&] {
-      return status_at(0, leaver) == MemberStatus::left;
-    })) << leaver;
+    EXPECT_TRUE(within(20s, [&] { return status_at(0, leaver) == MemberStatus::left; })) << leaver;
     run_for(1min);
   }
 }
