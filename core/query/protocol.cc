@@ -512,7 +512,8 @@ void start_query(QueryState& queries, Instant now, std::uint64_t request_id,
   if (self == nullptr) return shard.report.done(now, request_id, CommandResult::not_alive);
   const std::size_t slot_bytes = started_query_bytes_max(shard.options);
   const std::size_t limit =
-      command.sender.empty() ? shard.options.serf.query_bytes_max : slot_bytes;
+      std::clamp<std::size_t>(command.sender.empty() ? 0 : shard.query_queue.message_bytes_max(),
+                              shard.options.serf.query_bytes_max, slot_bytes);
   const Duration timeout = command.timeout.count() > 0 ? std::min(command.timeout, timeout_max)
                                                        : default_query_timeout(shard);
   const std::string_view own_name = shard.hosted.name(*self);

@@ -248,11 +248,11 @@ void IncidentExchange::publish() {
   // No directory still has an older report.
   if (next.first == published_.first && own.open.empty() && now >= published_at_ + report_lifetime)
     return;
+  if (next.first != published_.first || !own.open.empty()) published_at_ = now;
   published_ = next;
-  published_at_ = now;
   publications_.clear();
   const auto retry = [this](std::string_view error) {
-    if (!error.empty()) published_ = {};
+    if (!error.empty()) published_.second.clear();
   };
   for (const Endpoint& directory : next.second) {
     publications_.emplace_back(channels_, Call::Options{.kind = ChannelKind::cell_incidents,
@@ -301,16 +301,16 @@ void IncidentExchange::merge_cells() {
     if (host.retained || (report != cells_.end() && may_cover(report->second.open, host.row)))
       continue;
     unreported.try_emplace(std::string(host.row.name), "it is listed as failed");
-    patience = std::max(patience, cell_locator_.patience_for(host.row));
+    if (host.age < report_lifetime)
+      patience = std::max(patience, cell_locator_.patience_for(host.row));
   }
   if (!unreported.empty() || !hosts.empty())
     merge_.after(2 * incident_timeout + merge_pause_ + std::ssize(hosts) * merge_pause_per_host);
   // The bridge that has reported a host may no longer be able to report its return.
   const auto has_ended = [this](const Incident& incident) {
-    return incidents::kind_named(incident.kind) == incidents::Kind::host_down &&
-           incident.subject != incidents::many_subjects &&
-           view_.members().find(incident.subject).value_or(member::MemberView{}).status !=
-               MemberStatus::failed;
+    const auto row = view_.members().find(incident.subject);
+    return incidents::kind_named(incident.kind) == incidents::Kind::host_down && row &&
+           row->status != MemberStatus::failed;
   };
   for (const auto& [cell, received] : cells_)
     std::ranges::remove_copy_if(received.open, std::back_inserter(all), has_ended);

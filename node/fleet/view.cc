@@ -444,7 +444,9 @@ std::vector<View::FailedHost> View::failed_hosts() const {
   const auto add = [&](const Feed& feed) {
     for (const std::uint32_t index : feed.failed) {
       const member::MemberView row = row_at(index);
-      if (!incidents::is_hosted(row.versions)) hosts.push_back({row, feed.cell, retains(index)});
+      const std::chrono::seconds age(seconds_of(context_.host.now()) - sources_[index].departed_s);
+      if (!incidents::is_hosted(row.versions))
+        hosts.push_back({row, feed.cell, age, retains(index)});
     }
   };
   add(departed_);
@@ -1023,10 +1025,12 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
     return context_.log.refused("limit:directory_rows")
         .warn("fleet: Refused members of other cells: rows={}; raise rows_max", rows_->size());
   }
-  // The bridge may have met the rest of its cell only after its snapshot, which this row extends.
+  // The bridge may have met the rest of its cell only after its snapshot. The delay doubles,
+  // because the members may return one by one.
   if (!feed.cell.empty() && row.status == MemberStatus::alive && remembers(row.name)) {
-    feed.loaded_at = context_.host.now();
-    feed.review_at = std::min(feed.review_at, feed.loaded_at + feed_retry_delay);
+    const Instant now = context_.host.now();
+    feed.extended = true;
+    feed.review_at = std::min(feed.review_at, now + feed_retry_delay + (now - feed.loaded_at));
   }
   if (is_outdated(feed, row) || yields_to_notice(feed, row) ||
       awaits_member(feed, row, std::move(earlier))) {
@@ -1107,7 +1111,7 @@ void View::review_missing_rows(Feed& feed) {
       depart(index);
     }
   }
-  if (review == 0 && feed.current && !feed.cell.empty()) seek_missed_leaves(feed);
+  if (std::exchange(feed.extended, false) && feed.current) seek_missed_leaves(feed);
 }
 
 void View::on_notice(std::string_view name) {

@@ -60,6 +60,7 @@ class View {
   struct FailedHost {  // valid until a row changes
     member::MemberView row;
     std::string_view cell;
+    Duration age;  // since this agent has listed the failure, in whole seconds
     bool retained;
   };
   // On a directory, returns the failed hosts of other cells, unless their whole cell has failed.
@@ -141,6 +142,7 @@ class View {
     bool tied = false;              // exactly half of the fleet responded when it failed
     bool loaded = false;            // a snapshot has ended at some time
     bool current = false;           // the snapshot of `channel` has ended
+    bool extended = false;          // by a member that the snapshot lacked, since the last review
     std::map<std::string, HeldRow, std::less<>> held;  // by name
     std::set<std::string, std::less<>> moved;  // its failed members that have run in another cell
     bool refused = false;                      // a row of `channel` exceeded FleetOptions::rows_max

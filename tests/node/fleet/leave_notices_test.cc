@@ -104,6 +104,20 @@ TEST_F(WholeFleetTest, HostDownOutlastsRestartsOfItsBridgesAndOfADirectory) {
   EXPECT_TRUE(within(30s, [&] { return !is_reported(); }));
 }
 
+TEST_F(WholeFleetTest, DirectoryReportsAHostDownOfWhichItHasNoRow) {
+  ASSERT_TRUE(form("Abbbbbbb"));
+  const CellIncidents report{
+      "b", {incidents::make_incident(incidents::Kind::host_down, "forgotten", "it is silent")}};
+  const Call bridge(fleet_at(1).channels, {.kind = ChannelKind::cell_incidents,
+                                           .servers = {fleet_at(0).topology.options().advertise},
+                                           .request = encode_fields(report),
+                                           .on_end = [](std::string_view) {}});
+  EXPECT_TRUE(within(15s, [this] {
+    return std::ranges::count(host(0)->node.incident_list.report().open, "forgotten",
+                              &incidents::Incident::subject) == 1;
+  }));
+}
+
 TEST_F(WholeFleetTest, IncidentsEndAlthoughTheBridgeThatReportedThemHasRestarted) {
   ASSERT_TRUE(form("Abbbbbbb"));
   const std::vector<std::size_t> bridges = machines_of('b', true), others = machines_of('b', false);
