@@ -393,7 +393,8 @@ def cells_apply_the_policy_to_remote_commands(stage):
     sender.do("event", "-coalesce=false", "deploy", "unsigned")
     sender.do("event", "-coalesce=false", *sign, "deploy", "signed")
     fleet.expect("only the signed event arrives", lambda: payloads(received), ["signed"])
-    expect_error(sender.cli("query", "whoami"), "denied by policy")
+    # As in a flat cluster, the member acks the query but runs no handler.
+    expect_responses(sender, ["whoami"], ["guarded", "sender"], ["sender"], "an unsigned query")
     expect_error(sender.cli("keys", f"-install={new_key()}"), "denied by policy")
     expect_responses(sender, [*sign, "-node=guarded", "whoami"], ["guarded"], ["guarded"], "a signed query")
 
