@@ -439,7 +439,7 @@ TEST_F(WholeFleetTest, BridgesThatHaveNeverReachedAnotherCellAreReplaced) {
   });
   ordinary_seed = ranked.back();
   ranked.resize(Topology::bridges_per_cell);
-  block([=, this](std::size_t one, std::size_t other) {
+  block([=](std::size_t one, std::size_t other) {
     return one % size == 0 && std::ranges::count(ranked, other % size) > 0;
   });
   form("Abbbbbbb");
