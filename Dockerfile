@@ -2,8 +2,9 @@
 # scripts/image selects the files. It also builds this image from an existing program, without a container engine.
 FROM docker.io/library/debian:12-slim AS build
 WORKDIR /src
+COPY --from=docker.io/mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
 COPY scripts scripts
-RUN scripts/setup demo && apt-get install -y --no-install-recommends ca-certificates
+RUN scripts/setup demo && apt-get install -y --no-install-recommends ca-certificates && scripts/install-gcc
 COPY . .
 RUN scripts/build --together -Ddebug=false -Dtests=false -Ddpdk=disabled -Dhttp=enabled agent/starling
 RUN scripts/image --root build/agent/starling /image

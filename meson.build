@@ -1,29 +1,31 @@
 project('starling', ['c', 'cpp'], version: '2.0.0-dev', license: 'Apache-2.0', meson_version: '>=1.0',
   default_options: ['warning_level=3', 'buildtype=debugoptimized', 'b_ndebug=if-release'])
 
-# Meson 1.0 (Debian 12) does not support cpp_std=c++23.
+cpp = meson.get_compiler('cpp')
+libstdcxx = cpp.get_define('_GLIBCXX_RELEASE', prefix: '#include <version>')
+if cpp.version().version_compare(cpp.get_id() == 'clang' ? '<22' : '<16')
+  error('starling needs GCC 16 or clang 22, but the compiler is', cpp.get_id(), cpp.version() + ';',
+    'select another with CC and CXX, or run scripts/install-gcc')
+elif libstdcxx != '' and libstdcxx.to_int() < 16
+  error('starling needs libstdc++ 16, but clang uses version @0@; pass --gcc-install-dir in CXX'.format(libstdcxx))
+endif
+
+# Meson 1.0 (Debian 12) supports neither c_std=gnu23 nor cpp_std=c++23.
+add_project_arguments('-std=gnu23', language: 'c')
 add_project_arguments('-std=c++23', '-Wconversion', '-Wshadow',
-  # Designated initializers omit fields with defaults, which GCC 12 warns about.
+  # Designated initializers omit fields with defaults, which GCC warns about.
   '-Wno-missing-field-initializers', '-ffp-contract=off',
   language: 'cpp')
 
 # In clang, -Wconversion implies -Wsign-conversion. clang also warns about deprecated names inside libstdc++.
-if meson.get_compiler('cpp').get_id() == 'clang'
+if cpp.get_id() == 'clang'
   add_project_arguments('-Wno-sign-conversion', '-Wno-deprecated-declarations', language: 'cpp')
 endif
 
 # In a unity build (scripts/build --together), file-local names shadow each other, and file-local types are defined in
 # included files.
 if get_option('unity') == 'on'
-  add_project_arguments(
-    meson.get_compiler('cpp').get_supported_arguments('-Wno-shadow', '-Wno-subobject-linkage'),
-    language: 'cpp')
-endif
-
-# At -O3, GCC 12 falsely reports overlapping copies when short strings are concatenated (GCC bug 105651).
-if get_option('optimization') == '3'
-  add_project_arguments(meson.get_compiler('cpp').get_supported_arguments('-Wno-restrict'),
-    language: 'cpp')
+  add_project_arguments(cpp.get_supported_arguments('-Wno-shadow', '-Wno-subobject-linkage'), language: 'cpp')
 endif
 
 # Coverage-guided fuzzing needs all code instrumented; see tests/fuzz.
@@ -38,6 +40,13 @@ simulated_options = get_option('b_sanitize') in ['none', 'thread'] or get_option
 # For all code in libstarling. Its functions are never interposed at load time; without the first flag, GCC does not
 # inline them in a shared library. Separate sections let the linker omit unused code, even from a unity build.
 engine_arguments = ['-fno-semantic-interposition', '-ffunction-sections', '-fdata-sections']
+
+# For the installed programs and shared libraries. Distributions have an older libstdc++, so these contain their own, with
+# hidden symbols. Sanitizers must replace its operator new.
+own_runtime = []
+if libstdcxx != '' and get_option('b_sanitize') == 'none' and not get_option('fuzzers')
+  own_runtime = ['-static-libstdc++', '-Wl,--exclude-libs,libstdc++.a']
+endif
 
 root = include_directories('.')
 public_include = include_directories('lib/include')

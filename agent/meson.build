@@ -1,10 +1,10 @@
 # Optional: without it, the agent reports an error when it is configured to listen for HTTP.
 microhttpd = dependency('libmicrohttpd', version: '>=0.9.71', required: get_option('http'))
 # Optional: without it, `starling render` reports an error.
-have_mustache = meson.get_compiler('cpp').has_header('kainjow/mustache.hpp')
+have_mustache = cpp.has_header('kainjow/mustache.hpp')
 # Loaded when a capture is read; see inspect/decode/capture.cc.
 pcap = dependency('libpcap').partial_dependency(compile_args: true, includes: true)
-resolv = meson.get_compiler('cpp').find_library('resolv')  # part of the C library
+resolv = cpp.find_library('resolv')  # part of the C library
 
 agent_sources = files(
   'agent.cc',
@@ -233,7 +233,8 @@ cli = declare_dependency(dependencies: [agent, pcap],
 dpdk_module = []
 if libdpdk.found()
   dpdk_module = [shared_module('starling_dpdk', link_whole: io_libraries, link_with: [io_lib],
-    dependencies: [core, threads, libdpdk_to_link],
+    dependencies: [core, threads, libdpdk_to_link], link_args: own_runtime,
     install: true, install_dir: get_option('libdir') / 'starling')]
 endif
-starling_program = executable('starling', 'cli/main.cc', dependencies: [cli], link_depends: dpdk_module, install: true)
+starling_program = executable('starling', 'cli/main.cc', dependencies: [cli], link_depends: dpdk_module,
+  link_args: own_runtime, install: true)

@@ -1,6 +1,6 @@
 # Built only with -Dbench=true. scripts/bench runs starling_bench; see README.md.
 benchmark_library = dependency('benchmark')
-benchmark_main = meson.get_compiler('cpp').find_library('benchmark_main')
+benchmark_main = cpp.find_library('benchmark_main')
 bench_support = static_library('starling_bench_support',
   files('../tests/support/lone_node.cc', '../tests/support/sharded_node.cc', '../tests/support/vectors.cc'),
   dependencies: [core, json], cpp_args: '-DSTARLING_SOURCE_DIR="@0@"'.format(meson.project_source_root()))
@@ -19,7 +19,7 @@ benchmark('answers', answer_bench, timeout: 120)
 
 if libdpdk.found()
   dpdk_bench = executable('dpdk_bench', files('bench_node.cc', 'dpdk_bench.cc', 'samples.cc'),
-    dependencies: [core, io_with_dpdk, libdpdk, meson.get_compiler('cpp').find_library('rte_net_ring')],
+    dependencies: [core, io_with_dpdk, libdpdk, cpp.find_library('rte_net_ring')],
     build_by_default: false)
   benchmark('dpdk', dpdk_bench, timeout: 120)
 endif

@@ -25,7 +25,7 @@ capi_sources = files(
 )
 # In a unity build, guessed targets of virtual calls and GCC's shared pool of vector constants would make every static
 # link include the optional parts.
-separable = get_option('unity') != 'on' ? [] : meson.get_compiler('cpp').get_supported_arguments(
+separable = get_option('unity') != 'on' ? [] : cpp.get_supported_arguments(
   '-fno-devirtualize-speculatively', '-fno-tree-slp-vectorize')
 capi_lib = static_library('starling_capi', capi_sources, include_directories: [root, public_include],
   dependencies: [openssl, xxhash], cpp_args: [engine_arguments, version_argument, separable], gnu_symbol_visibility: 'hidden')
@@ -45,7 +45,7 @@ libstarling = shared_library('starling', with_re2 ? 'c/tag_filters_re2.cc' : [],
   dependencies: [openssl, threads, ipsec_mb, isal] + (with_re2 ? [regex] : []),
   version: meson.project_version().split('-')[0],
   # The thread of a name lookup can outlive its node, so dlclose() must not unload the code.
-  link_args: ['-Wl,--gc-sections', '-Wl,-z,nodelete',
+  link_args: [own_runtime, '-Wl,--gc-sections', '-Wl,-z,nodelete',
     '-Wl,--version-script=' + meson.current_source_dir() / 'c/starling.map'],
   link_depends: 'c/starling.map', install: true)
 # Meson 1.0 fails to merge static libraries if the sources of one exactly fill its last unity unit. The parts are thin

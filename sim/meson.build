@@ -92,5 +92,5 @@ lab_sources = files(
 lab = declare_dependency(dependencies: [cli, sim_world],
   link_with: static_library('starling_lab', lab_sources, dependencies: [cli, sim_world]))
 # The program behind `starling lab`. starling looks for it in its own directory.
-lab_program = executable('starling-lab', 'lab/cli/main.cc', dependencies: lab, install: true)
+lab_program = executable('starling-lab', 'lab/cli/main.cc', dependencies: lab, link_args: own_runtime, install: true)
 run_command('ln', '-sf', '../sim/starling-lab', meson.project_build_root() / 'agent', check: true)

@@ -44,7 +44,7 @@ portable_backends_lib = static_library('starling_portable_backends', backend_sou
 only_portable = not get_option('agent') and not get_option('accelerated_library')
 backend_arguments = []
 # Debian's libipsec-mb-dev has no pkg-config file.
-ipsec_mb = meson.get_compiler('cpp').find_library('IPSec_MB', has_headers: 'intel-ipsec-mb.h',
+ipsec_mb = cpp.find_library('IPSec_MB', has_headers: 'intel-ipsec-mb.h',
   required: get_option('ipsec_mb').disable_auto_if(only_portable))
 if ipsec_mb.found()
   backend_sources += files('aead_ipsec_mb.cc')

@@ -22,9 +22,11 @@ jobs:
       # The tests create network namespaces, use io_uring, and need orphaned processes to be reaped.
       options: --privileged --init
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+      - run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates git
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$PWD"
+      - uses: mamba-org/setup-micromamba@v2
+      - run: scripts/install-gcc
       - run: scripts/test ${{ github.event_name == 'schedule' && '--all' || '' }}
       - if: failure()
         uses: actions/upload-artifact@v4
@@ -39,9 +41,11 @@ jobs:
     timeout-minutes: 60
     container: debian:12
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git python3
+      - run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates git python3
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$PWD"
+      - uses: mamba-org/setup-micromamba@v2
+      - run: scripts/install-gcc
       - name: Check that the tag matches the version
         run: head -n 1 debian/changelog | tr '~' - | grep -F "(${GITHUB_REF_NAME#v})"
       - run: scripts/release

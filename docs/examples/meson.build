@@ -5,13 +5,13 @@ executable('managed_member', files('managed/member.cc'), dependencies: capi, bui
 executable('appliance', files('appliance.c'), dependencies: capi)
 if libdpdk.found()
   dpdk_loop = executable('dpdk_loop', files('dpdk_loop.cc'), dependencies: [capi_static, libdpdk,
-    meson.get_compiler('cpp').find_library('rte_net_ring')])
+    cpp.find_library('rte_net_ring')])
   if get_option('tests')
     test('example_dpdk_loop', dpdk_loop, suite: 'examples',
       args: ['--no-huge', '--no-shconf', '--no-pci', '--no-telemetry', '-m', '64', '-l', '0', '--', '1'])
   endif
   dpdk_balancer = executable('dpdk_balancer', files('dpdk_balancer.cc'), dependencies: [capi_static, libdpdk,
-    meson.get_compiler('cpp').find_library('rte_net_ring')])
+    cpp.find_library('rte_net_ring')])
   if get_option('tests')
     test('example_dpdk_balancer_alone', dpdk_balancer, suite: 'examples', timeout: 120,
       args: ['--no-huge', '--no-shconf', '--no-pci', '--no-telemetry', '-m', '64', '-l', '0', '--', '5'])

@@ -33,7 +33,7 @@ def build_initrd(stage, names, programs, plugins):
     programs = [BINARIES["starling"], shutil.which("busybox"), shutil.which("ip"), *programs]
     files = {f"/bin/{os.path.basename(program)}": program for program in programs}
     dependencies = re.findall(r"(/\S+) \(0x", stage.run(["ldd", *programs, *plugins]).stdout)
-    files |= {str(path): path for path in [*plugins, *dependencies]}
+    files |= {str(path): path for path in [*plugins, *dependencies, "/etc/ld.so.cache"]}
     modules = {path.name.split(".")[0]: path for path in KERNEL.rglob("*.ko*")}
     files |= {
         f"/modules/{at:02}{modules[name].name}": modules[name] for at, name in enumerate(names) if name in modules

@@ -87,7 +87,7 @@ dpdk_tests = files(
   'dpdk/shared_device_test.cc',
   'dpdk/transport_test.cc',
 )
-net_ring = meson.get_compiler('cpp').find_library('rte_net_ring')
+net_ring = cpp.find_library('rte_net_ring')
 test_programs += {
   'program': executable('dpdk_test', dpdk_tests, dependencies: [io_with_dpdk, libdpdk, net_ring, conformance, gtest]),
   # EAL starts only once per process.

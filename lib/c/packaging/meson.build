@@ -3,7 +3,7 @@ meson.override_dependency('starling', capi)
 meson.override_dependency('starling-static', capi_static)
 
 # A C compiler does not link the C++ runtime by itself.
-uses_libcxx = meson.get_compiler('cpp').get_define('_LIBCPP_VERSION', prefix: '#include <version>') != ''
+uses_libcxx = cpp.get_define('_LIBCPP_VERSION', prefix: '#include <version>') != ''
 static_link_flags = [uses_libcxx ? '-lc++' : '-lstdc++', '-lm', '-pthread', '-Wl,--gc-sections']
 if get_option('accelerated_library')
   static_link_flags += ipsec_mb.found() ? ['-lIPSec_MB'] : []

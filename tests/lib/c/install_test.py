@@ -20,7 +20,7 @@ APPLICATION = ROOT / "tests/portability"
 RUNTIME = {"c", "m", "gcc_s", "stdc++"}
 WARNINGS = ("-Wpedantic", "-Wall", "-Wextra", "-Werror")
 CMAKE_PROJECT = f"""
-cmake_minimum_required(VERSION 3.18)
+cmake_minimum_required(VERSION 4.4)
 project(application C)
 find_package(starling 99 QUIET)
 if(starling_FOUND)
@@ -52,6 +52,10 @@ def loaded_by(binary):
     return set(re.findall(r"NEEDED.*\[lib(.+?)\.so", run("readelf", "-d", binary)))
 
 
+def cmake_version():
+    return tuple(map(int, re.findall(r"\d+", run("cmake", "--version"))[:2])) if shutil.which("cmake") else ()
+
+
 class Installation(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -70,6 +74,7 @@ class Installation(unittest.TestCase):
 
     def build(self, source, package, *flags):
         program = self.directory / f"{source.stem}-{package}"
+        # The C headers also serve applications in C11.
         compiler = (
             ("cc", "-std=c11") if source.suffix == ".c" else ("c++", "-std=c++23", "-Wno-missing-field-initializers")
         )
@@ -103,7 +108,7 @@ class Installation(unittest.TestCase):
         loop = self.build(ROOT / "docs/examples/dpdk_loop.cc", "starling-static", *flags, "-lrte_net_ring")
         run(loop, *"--no-huge --no-shconf --no-pci --no-telemetry -m 64 -l 0 -- 1".split())
 
-    @unittest.skipUnless(shutil.which("cmake"), "cmake is not installed")
+    @unittest.skipUnless(cmake_version() >= (4, 4), "CMake 4.4 is not installed")
     def test_cmake_links_the_shared_and_the_static_library(self):
         (self.directory / "CMakeLists.txt").write_text(CMAKE_PROJECT)
         build = self.directory / "cmake"
@@ -140,6 +145,10 @@ class Installation(unittest.TestCase):
     def test_shared_library_loads_only_the_backends_of_the_agent_re2_and_the_runtime(self):
         backends = loaded_by(f"{BUILD}/agent/starling") & {"crypto", "IPSec_MB", "isal"}
         self.assertEqual(loaded_by(self.shared) - RUNTIME - {"re2"}, backends)
+
+    def test_installed_files_do_not_need_the_compilers_runtime(self):
+        for binary in (self.shared, f"{BUILD}/agent/starling", f"{BUILD}/sim/starling-lab"):
+            self.assertNotIn("stdc++", loaded_by(binary), binary)
 
     def test_static_link_loads_only_libcrypto_and_the_runtime(self):
         options = {
