@@ -45,7 +45,7 @@ TEST(PingPayload, DefaultCoordinateMatchesRecordedOrigin) {
   std::array<std::byte, 256> buffer;
   Writer out(buffer);
   encode_ping_payload(Coordinate{}, out);
-  const auto& vectors = load_vectors("serf.json")["message_bodies"];
+  const auto vectors = load_vectors("serf.json")["message_bodies"];
   const auto origin = std::ranges::find_if(
       vectors, [](const auto& vector) { return vector["name"] == "ping_payload_origin"; });
   ASSERT_NE(origin, vectors.end());

@@ -68,7 +68,7 @@ std::vector<Recorded> plain_vectors() {
 }
 
 TEST(Vectors, FileHasExpectedCount) {
-  const json& file = test::load_vectors("memberlist.json");
+  const json file = test::load_vectors("memberlist.json");
   EXPECT_EQ(file.at("vectors").size(), 153u);
   EXPECT_EQ(plain_vectors().size(), 107u);
 }

@@ -51,7 +51,7 @@ const std::multimap<std::size_t, std::string> echoes = {{9, R"(member-update:["c
 
 TEST(MemberCoalescer, MatchesSerfRecording) {
   Members coalescer(periods, {});
-  const auto& rounds = test::load_vectors("serf.json")["coalesce_member_rounds"];
+  const auto rounds = test::load_vectors("serf.json")["coalesce_member_rounds"];
   ASSERT_EQ(rounds.size(), 13u);
   for (std::size_t round = 0; round < rounds.size(); ++round) {
     SCOPED_TRACE("round " + std::to_string(round) + " " + rounds[round].dump());

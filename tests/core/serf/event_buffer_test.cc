@@ -63,7 +63,7 @@ void replay(SeenEvents& buffer, const nlohmann::json& steps) {
 }
 
 TEST(EventBuffer, MatchesSerfRecording) {
-  const auto& vectors = test::load_vectors("serf.json");
+  const auto vectors = test::load_vectors("serf.json");
   SeenEvents buffer({.slots = 8});
   replay(buffer, vectors["user_event_dedup_buffer8"]);
   SeenEvents with_minimum({.slots = 8});

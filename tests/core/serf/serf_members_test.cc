@@ -117,7 +117,7 @@ void expect_state(const Node& node, const nlohmann::json& op) {
 }
 
 TEST(SerfMembers, MatchesSerfRecording) {
-  const auto& sequences = test::load_vectors("serf.json")["state_machine"];
+  const auto sequences = test::load_vectors("serf.json")["state_machine"];
   ASSERT_EQ(sequences.size(), 11u);
   for (const auto& sequence : sequences) {
     Node node;

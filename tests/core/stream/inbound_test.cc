@@ -174,7 +174,7 @@ TEST(InboundStream, HandlesRequestsLikeRecordedMemberlistNodes) {
           settings.keyring.add(*AesKey::from(from_hex("000102030405060708090a0b0c0d0e0f"))));
     }
     Stream stream(settings);
-    const json& live = test::load_vectors("memberlist.json").at("live_scenarios").at("head");
+    const json live = test::load_vectors("memberlist.json").at("live_scenarios").at("head");
     for (const json& scenario : live.at(mode).at("tcp")) {
       const std::string name = scenario.at("case");
       SCOPED_TRACE(name);

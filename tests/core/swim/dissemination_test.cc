@@ -101,7 +101,7 @@ TEST(Dissemination, ReportsAgeOfOldestUpdate) {
 }
 
 TEST(Dissemination, MatchesRecordedMemberlistScenarios) {
-  const nlohmann::json& scenarios =
+  const nlohmann::json scenarios =
       test::load_vectors("memberlist.json").at("formulas_head").at("queue_scenarios");
   EXPECT_EQ(scenarios.size(), 4u);
   for (const nlohmann::json& scenario : scenarios) {

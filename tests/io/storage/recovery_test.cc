@@ -15,7 +15,7 @@ using Nodes = std::map<std::string, std::string>;
 
 // The vectors record Serf's own recovery of these files.
 TEST(Recovery, MatchesSerf) {
-  const nlohmann::json& vectors = test::load_vectors("serf.json")["snapshot_recovery"];
+  const nlohmann::json vectors = test::load_vectors("serf.json")["snapshot_recovery"];
   EXPECT_GE(vectors.size(), 10U);
   for (const nlohmann::json& each : vectors) {
     const auto content = each["content"].get<std::string>();

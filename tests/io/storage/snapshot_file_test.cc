@@ -59,7 +59,7 @@ TEST(SnapshotFile, AppendsCleanlyAfterTruncationAtAnyByte) {
       "alive: a 10.0.0.1:7946\nclock: 12\nalive: b 10.0.0.2:7946\nclock: 3456\n";
   for (std::size_t cut = 0; cut <= text.size(); ++cut) {
     directory.write("s", text.substr(0, cut));
-    opened(directory.path("s")).append("clock: 99\n");
+    ASSERT_TRUE(opened(directory.path("s")).append("clock: 99\n"));
     const node::Recovered before = recover_text(text.substr(0, cut));
     const node::Recovered after = recover_text(directory.read("s"));
     EXPECT_EQ(nodes_of(after), nodes_of(before)) << cut;
@@ -73,7 +73,7 @@ TEST(SnapshotFile, LeavesALongLineAlone) {
   const test::TemporaryDirectory directory;
   const std::string line(10'000, 'x');
   directory.write("s", line);
-  opened(directory.path("s")).append("clock: 5\n");
+  ASSERT_TRUE(opened(directory.path("s")).append("clock: 5\n"));
   EXPECT_EQ(directory.read("s"), line + "\nclock: 5\n");
 }
 

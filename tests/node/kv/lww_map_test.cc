@@ -253,11 +253,12 @@ TEST(LwwMap, ChecksumsDependOnlyOnEntries) {
   for (int i = 0; i < 5'000; ++i) {
     const std::string key = "key " + std::to_string(rng.below(200));
     const std::string value = std::to_string(i);
-    map.write({.key = key,
-               .value = value,
-               .writer = rng.chance(0.5) ? "a" : "b",
-               .deletes = rng.chance(0.3)},
-              later(static_cast<std::uint64_t>(i) * 60'000'000));
+    const auto written = map.write({.key = key,
+                                    .value = value,
+                                    .writer = rng.chance(0.5) ? "a" : "b",
+                                    .deletes = rng.chance(0.3)},
+                                   later(static_cast<std::uint64_t>(i) * 60'000'000));
+    ASSERT_TRUE(written || written.error().code == ErrorCode::not_found);
     advance_to(map, std::chrono::minutes(10 * i));
   }
   LwwMap other({});
