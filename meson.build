@@ -41,6 +41,13 @@ simulated_options = get_option('b_sanitize') in ['none', 'thread'] or get_option
 # inline them in a shared library. Separate sections let the linker omit unused code, even from a unity build.
 engine_arguments = ['-fno-semantic-interposition', '-ffunction-sections', '-fdata-sections']
 
+# For the parts of libstarling with optional components. In a unity build, GCC's guessed targets of indirect calls and its
+# shared pool of vector constants would make every static link include those components.
+separable = []
+if get_option('unity') == 'on' and cpp.get_id() == 'gcc'
+  separable = ['-fno-devirtualize-speculatively', '-fno-speculatively-call-stored-functions', '-fno-tree-slp-vectorize']
+endif
+
 # For the installed programs and shared libraries. Distributions have an older libstdc++, so these contain their own, with
 # hidden symbols. Sanitizers must replace its operator new.
 own_runtime = []

@@ -23,10 +23,6 @@ capi_sources = files(
   'c/saved_state.cc',
   'c/unread_events.cc',
 )
-# In a unity build, guessed targets of virtual calls and GCC's shared pool of vector constants would make every static
-# link include the optional parts.
-separable = get_option('unity') != 'on' ? [] : cpp.get_supported_arguments(
-  '-fno-devirtualize-speculatively', '-fno-tree-slp-vectorize')
 capi_lib = static_library('starling_capi', capi_sources, include_directories: [root, public_include],
   dependencies: [openssl, xxhash], cpp_args: [engine_arguments, version_argument, separable], gnu_symbol_visibility: 'hidden')
 

@@ -86,7 +86,7 @@ node_sources = files(
 )
 json = dependency('nlohmann_json')
 node_lib = static_library('starling_node', node_sources, include_directories: root,
-  dependencies: [openssl, xxhash, json], cpp_args: engine_arguments, override_options: simulated_options)
+  dependencies: [openssl, xxhash, json], cpp_args: [engine_arguments, separable], override_options: simulated_options)
 node = declare_dependency(link_with: node_lib, dependencies: core)
 
 # The agent and the shared library evaluate tag filters with RE2.
