@@ -23,7 +23,8 @@ constexpr Duration repair_tail_delay = milliseconds(100),
                    busy_repair_tail_delay = milliseconds(1'000);
 constexpr Duration vote_check_interval = milliseconds(20);
 constexpr Duration repair_patience = std::chrono::seconds(5);
-// The patience if no later event waits, and the packets may still exist beyond a partition.
+// The patience if the packets may still exist beyond a partition, and either no later event waits
+// or the sender is in another cell.
 constexpr Duration repair_tail_patience = std::chrono::seconds(60);
 constexpr std::uint32_t repair_round_attempts = 4, repair_gone_responses = 3;
 // Limit on the packet numbers that one request, or one search for a stored packet, examines. The
@@ -150,7 +151,10 @@ std::optional<std::uint64_t> give_up_until(LogState& state, Instant now, const S
        state.sender_endpoint(log))) {
     return std::nullopt;
   }
-  bool blocks = log.complete < log.received_end;
+  // A member sees no failure in another cell, so such a sender may only be cut off.
+  const bool may_be_cut_off = log.id.is_fleet() && repair.gone_responses < repair_gone_responses &&
+                              !state.shard.members.find(NameHash{log.id.sender});
+  bool blocks = log.complete < log.received_end && !may_be_cut_off;
   state.logs.for_each_run(log.id, [&](const SenderLog& run) { blocks |= run.epoch > log.epoch; });
   if (!blocks && !repair.sender_lacks && now - repair.stuck_since < repair_tail_patience)
     return std::nullopt;

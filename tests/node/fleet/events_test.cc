@@ -143,6 +143,33 @@ TEST_F(FleetEventsTest, EventsOfALongPartitionArriveAfterItHeals) {
   EXPECT_EQ(delivered[15], sent);
 }
 
+// A later packet waits behind the hole, and nothing shows that the sender has failed.
+TEST_F(FleetEventsTest, EventLostOnALinkThatThenFailsArrivesAfterItHeals) {
+  record(15);
+  const auto send = [&](std::string_view payload, Duration wait) {
+    sim::send_fleet_event(cluster.host(5).member(), "e", payload);
+    run_for(wait);
+  };
+  const auto is_inside = [&](sim::NodeId node) {
+    return layout.zone_of(index_of(node) % layout.agents()) == 1;
+  };
+  send("a", 1s);
+  bool inbound = false;
+  cluster.world().links().add_rule(
+      1, {.action = [&](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
+        const bool passes = is_inside(from) == is_inside(to) || (inbound && is_inside(to));
+        return passes ? sim::LinkAction::pass : sim::LinkAction::drop;
+      }});
+  send("b", 300ms);
+  inbound = true;
+  send("c", 10ms);
+  inbound = false;
+  run_for(8s);
+  cluster.world().links().heal_all();
+  run_for(20s);
+  EXPECT_EQ(delivered[15], "abc");
+}
+
 TEST_F(FleetEventsTest, RestartedBridgeDeliversOnlyLaterEvents) {
   const std::size_t bridge = in_last_cell(sim::FleetRole::bridge).front();
   sim::send_fleet_event(cluster.host(15).member(), "e", "before");
