@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/base/backoff.h"
+#include "core/swim/versions.h"
 #include "node/fleet/request_server.h"
 #include "node/fleet/table_check.h"
 #include "node/incidents/path_gossip.h"
