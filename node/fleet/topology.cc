@@ -20,6 +20,8 @@ namespace {
 constexpr Duration topology_tick = std::chrono::seconds(1);
 // A bridge without an ack first warns, and then resigns. A pause of its own process adds no ticks.
 constexpr unsigned warning_ticks = 3, resignation_ticks = 10;
+// By then, its successors have joined the backbone.
+constexpr unsigned succession_ticks = 3 * resignation_ticks;
 // The interval of a bridge's pings in its cell, and the ticks without an ack that make it try TCP.
 constexpr unsigned cell_ping_ticks = 10, cell_silence_ticks = cell_ping_ticks + 5;
 constexpr std::array bridge_ping{static_cast<std::byte>(DirectMessageKind::backbone_ping)},
@@ -153,7 +155,7 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
     // A seed that is on a backbone stays lost until this agent lists it there.
     if (!departs && (!on_backbone || merged)) seeds_.set_state(from.at, Seeds::State::present);
     // The backbone would not show the leave of any other, so it serves only to merge.
-    if (!on_backbone && merged && has_listed_other_cells()) seeds_.forget(from.at);
+    if (!on_backbone && merged && has_listed_other_cells()) forget_agent(from.at);
     if (!departs && on_backbone && contacts.front().cell != options_.cell) {
       outsider_ = {from.at, now()};
       seeker_.reset();
@@ -355,6 +357,13 @@ void Topology::track_seed(const Endpoint& gossip, MemberStatus status, Seeds::St
   seeds_.set_state(gossip, member::is_live_status(status) ? Seeds::State::present : if_lost);
 }
 
+// An agent that has left, or was reaped, must not be drawn back in when it next runs.
+void Topology::forget_agent(const Endpoint& gossip) {
+  if (outsider_.first == gossip) outsider_.second = Instant::min();
+  seeds_.forget(gossip);
+  std::erase_if(contacts_, [&](const Contact& contact) { return contact.gossip == gossip; });
+}
+
 // A former bridge that has left its cell can still have a failed row, which peers would dial.
 void Topology::remove_if_left(std::string_view name) {
   const auto former = connected() ? backbone_->mirror().find(name) : std::nullopt;
@@ -368,7 +377,7 @@ void Topology::on_member(const events::Member& event) {
   if (event.name == cell_.name()) update_role_.after({});
   if (event.change == MemberEventKind::leave) {
     remove_if_left(event.name);
-    seeds_.forget(event.endpoint);
+    forget_agent(event.endpoint);
   }
   // Its last events need current contacts if the bridges leave too.
   if (event.name == cell_.name() && event.status != MemberStatus::alive && backbone_ == nullptr) {
@@ -416,16 +425,13 @@ void Topology::on_backbone_member(std::string_view name) {
   for (member::Service* service : cell_.services()) service->on_remote_peers();
   const auto row = backbone_->mirror().find(name);
   failed_at_.erase(hash_name(name));
-  if (!row) return;
+  if (!row) return void(std::erase_if(contacts_, [&](const auto& at) { return at.name == name; }));
   if (row->status == MemberStatus::failed) failed_at_[hash_name(name)] = now();
   remove_if_left(name);
   const auto contact = contact_of(*row);
   if (contact) track_seed(contact->gossip, row->status, Seeds::State::lost_on_backbone);
-  // An agent that has left must not be drawn back in when it next runs.
   if (contact && row->status == MemberStatus::left) {
-    if (outsider_.first == contact->gossip) outsider_.second = Instant::min();
-    seeds_.forget(contact->gossip);
-    std::erase(contacts_, *contact);
+    forget_agent(contact->gossip);
     contact_leaves.notify(contact->gossip);
   }
   if (contact) unsucceeded_.erase(contact->cell);
@@ -544,6 +550,9 @@ void Topology::ping_backbone() {
         .log.refused("backbone")
         .warn("fleet: No member of the backbone responds; allow UDP and TCP on the backbone port");
   }
+  // The successors have not reached another cell either, so the seeker has failed.
+  if (silent_ticks_ >= succession_ticks && backbone_->mirror().living() <= siblings_.size())
+    seeker_.reset();
   if (seeker_) request_contacts(*seeker_);
   // The members of the own cell usually suffice, and their traffic stays in the zone.
   const bool overdue = silent_ticks_ > 0;
@@ -914,7 +923,8 @@ void Topology::seek_successor() {
 // cell has reached a successor, their own acks no longer count, so that they resign.
 void Topology::on_sought(const ReplyTo& from, Bytes message) {
   const auto sought = read_message<BridgeSought>(message);
-  if (!sought) return;
+  // A new member cannot tell yet whether its seed is in its own cell.
+  if (!sought || sought->seeker == options_.advertise) return;
   if (!bridge_rank()) return from.fleet ? report_seeker(sought->seeker) : void();
   if (backbone_ == nullptr || from.fleet || now() < outsider_.second + isolation_time) return;
   if (!std::exchange(seeker_, sought->seeker)) request_contacts(*seeker_);

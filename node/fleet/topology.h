@@ -218,6 +218,7 @@ class Topology final : member::Service {
   void on_keyring(const Keyring& keyring) override;
   std::optional<Rank> rank_of(const member::MemberView& row) const;  // nullopt: no candidate
   void rank_bridges();
+  void forget_agent(const Endpoint& gossip);
   void remove_if_left(std::string_view name);
   void on_backbone_member(std::string_view name);
   void track_seed(const Endpoint& gossip, MemberStatus status, Seeds::State if_lost);

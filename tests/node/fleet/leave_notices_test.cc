@@ -224,6 +224,19 @@ TEST_F(WholeFleetTest, BridgeThatHasLeftStaysOutWhenItsPeersRestart) {
   EXPECT_EQ(status_at(0, 2), MemberStatus::alive);
 }
 
+TEST_F(WholeFleetTest, BridgeThatWasReapedIsNotDrawnBackIn) {
+  reconnect_timeout = 30s;
+  ASSERT_TRUE(form("Abbb"));
+  boot(1);
+  run_for(20s);
+  cut_power(3);
+  run_for(3min);
+  adjust = [](std::size_t, node::NodeSetup& setup) { setup.options.retry_join.clear(); };
+  boot(3);
+  run_for(30s);
+  EXPECT_EQ(status_at(0, 3), MemberStatus::none);
+}
+
 TEST_F(WholeFleetTest, MemberWithoutCellsLeavesWhileAllBridgesAreDown) {
   serf_cell = 'b';
   adjust = [](std::size_t machine, node::NodeSetup& setup) {

@@ -69,6 +69,32 @@ TEST_F(FleetTest, BridgesThatReachOnlyTheirCellAreReplacedUntilOthersRespond) {
   EXPECT_TRUE(within(2min, [&] { return std::ranges::all_of(bridges, serves); }));
 }
 
+TEST_F(FleetTest, ReplacedBridgesReturnOnceAllOtherCellsHaveFailed) {
+  const auto bridges = in_last_cell(sim::FleetRole::bridge);
+  const auto serves = [&](std::size_t agent) {
+    return cluster.bridge_rank(agent) && cluster.fleet_node(agent).topology.connected();
+  };
+  cut([&](std::size_t one, std::size_t other) {
+    return std::ranges::count(bridges, one) > 0 && other < 30;
+  });
+  run_for(25s);
+  ASSERT_TRUE(std::ranges::none_of(bridges, serves));
+  for (std::size_t agent = 0; agent < 30; ++agent) cluster.power_off(agent);
+  EXPECT_TRUE(within(3min, [&] { return std::ranges::all_of(bridges, serves); }));
+}
+
+// A new member cannot tell yet that its seed is in its own cell.
+TEST_F(FleetTest, BridgeThatIsReportedAsItsOwnSeekerStaysConnected) {
+  const std::size_t bridge = in_last_cell(sim::FleetRole::bridge).front();
+  for (std::size_t agent = 0; agent < 30; ++agent) cluster.power_off(agent);
+  run_for(2min);
+  cluster.host(in_last_cell(sim::FleetRole::ordinary).front())
+      .member()
+      .direct()
+      .reply({.at = address_of(bridge)}, as_bytes(encode_fields(BridgeSought{address_of(bridge)})));
+  EXPECT_FALSE(within(20s, [&] { return !cluster.fleet_node(bridge).topology.connected(); }));
+}
+
 TEST_F(FleetTest, BridgesOfAPartitionedCellKeepTheirRoles) {
   const auto bridges = in_last_cell(sim::FleetRole::bridge);
   const auto has_changed = [&] { return in_last_cell(sim::FleetRole::bridge) != bridges; };
