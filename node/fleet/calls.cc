@@ -31,7 +31,7 @@ void Call::attempt() {
   if (options_.servers.empty()) return end("none is alive");
   if (channels_.context().host.now() >= deadline_) {
     server_ = failed_server_;
-    return end(std::string(server_ ? failure_ : refused_ ? refusal : "no response"));
+    return end(std::string(server_ ? failure_ : refused_ ? refusal : silence));
   }
   attempt_.after(options_.attempt_interval);
   const std::size_t server = attempts_++ % options_.servers.size();

@@ -18,6 +18,8 @@ class Call {
   static constexpr std::size_t message_bytes_max = Channel::message_bytes_max - 1;
   // The error of a call that a server has refused and none has accepted. It has had no effect.
   static constexpr std::string_view refusal = "not ready, or busy";
+  // The error of a call to which no server has responded. It has had no effect.
+  static constexpr std::string_view silence = "no response";
   // The error of a call whose server has closed the channel early.
   static constexpr std::string_view lost = "the connection was lost";
 

@@ -65,13 +65,13 @@ void Requests::call(Id id, const CellInfo& cell, std::string request) {
   FanOut& fan_out = open_.at(id);
   if (cell.bridges.empty()) return call_without_bridges(id, cell, std::move(request));
   ++fan_out.pending;
-  const auto end = [this, id, &fan_out, name = cell.name, request](std::string_view error) {
-    // The bridges may all have departed since they were listed.
-    if (error == Call::refusal && collects_replies(fan_out.kind) &&
-        fan_out.refused.insert(name).second) {
-      call_again(id, name, request, std::string(error));
+  const auto end = [this, id, &fan_out, cell, request](std::string_view error) {
+    // The bridges, or the whole cell, may have departed since they were listed.
+    const bool departed = error == Call::refusal || error == Call::silence || error == Call::lost;
+    if (departed && collects_replies(fan_out.kind) && fan_out.reviewed.insert(cell.name).second) {
+      review_cell(id, cell, request, std::string(error));
     } else if (!error.empty()) {
-      fan_out.on_failure(name, error);
+      fan_out.on_failure(cell.name, error);
     }
     finish_step(id);
   };
@@ -90,17 +90,22 @@ void Requests::call(Id id, const CellInfo& cell, std::string request) {
 
 // Any agent serves its cell until new bridges have joined the backbone.
 void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string request) {
-  FanOut& fan_out = open_.at(id);
-  if (fan_out.kind == ChannelKind::force_leave) {
-    return fan_out.on_failure(
+  if (open_.at(id).kind == ChannelKind::force_leave) {
+    return open_.at(id).on_failure(
         cell.name, member::format_text("it has no bridge; if it will not return, remove {}{}",
                                        cell_name_prefix, cell.name));
   }
+  find_survivors(id, cell, [=, this, request = std::move(request)](const auto& present) {
+    call(id, {.name = cell.name, .bridges = present}, request);
+  });
+}
+
+void Requests::find_survivors(Id id, const CellInfo& cell, Survivors found) {
+  FanOut& fan_out = open_.at(id);
   ++fan_out.pending;
-  const auto done = [this, id, cell,
-                     request = std::move(request)](const std::vector<Endpoint>& present) {
+  const auto done = [this, id, cell, found](const std::vector<Endpoint>& present) {
     if (!present.empty()) {
-      call(id, {.name = cell.name, .bridges = present}, request);
+      found(present);
     } else if (collects_replies(open_.at(id).kind)) {
       omit_if_failed(id, cell);
     }
@@ -290,13 +295,9 @@ void Requests::request_remote_keys(const CellKeyRequest& request,
                                    const std::string& local_error, member::KeyManager::Done done) {
   const auto total = std::make_shared<member::KeyOutcome>(std::move(local));
   const auto failed_cells = std::make_shared<std::size_t>();
-  // In a large fleet, some bridge fails during most requests. A key request can be repeated safely.
-  const auto may_retry = std::make_shared<std::set<std::string>>();
-  for (const CellInfo& cell : cells) {
-    if (!cell.bridges.empty()) may_retry->insert(cell.name);
-  }
-  const auto add = [this, total, may_retry](std::string_view cell, Bytes response) {
-    may_retry->erase(std::string(cell));
+  const auto counted = std::make_shared<std::set<std::string>>();  // a cell can be called twice
+  const auto add = [this, total, counted](std::string_view cell, Bytes response) {
+    if (!counted->emplace(cell).second) return;
     if (const auto result = read_message<CellKeyResult>(response))
       add_key_result(*result, topology_.cell().keys().keyring(), *total);
   };
@@ -311,26 +312,31 @@ void Requests::request_remote_keys(const CellKeyRequest& request,
   };
   if (!local_error.empty()) fail(topology_.options().cell, local_error);
   const Id id = ++last_id_;
-  const auto on_failure = [=, this](std::string_view cell, std::string_view error) {
-    if (may_retry->erase(std::string(cell)) == 0) return fail(cell, error);
-    call_again(id, std::string(cell), encode_fields(request), std::string(error));
-  };
-  open_[id] = {ChannelKind::keys, add, on_failure, finish};
+  open_[id] = {ChannelKind::keys, add, fail, finish};
   call_other_cells(id, cells, encode_fields(request));
   finish_step(id);
 }
 
-// Calls the cell's present bridges. A cell that has left the fleet meanwhile does not count.
-void Requests::call_again(Id id, const std::string& cell, const std::string& request,
-                          const std::string& error) {
+// In a large fleet, some bridge fails during most requests. A cell that has meanwhile left or
+// failed does not count. Otherwise its present bridges are called, unless the members may have run
+// a query.
+void Requests::review_cell(Id id, const CellInfo& called, const std::string& request,
+                           const std::string& error) {
   ++open_.at(id).pending;
   cells_.fetch([=, this](const CellList::Result& cells) {
     if (!open_.contains(id)) return;
+    const auto fail = [=, this](const auto&...) { open_.at(id).on_failure(called.name, error); };
+    const bool is_query = open_.at(id).kind == ChannelKind::query;
     if (!cells) {
-      open_.at(id).on_failure(cell, error);
-    } else if (const auto found = std::ranges::find(*cells, cell, &CellInfo::name);
-               found != cells->end()) {
-      call(id, *found, request);
+      fail();
+    } else if (const auto cell = std::ranges::find(*cells, called.name, &CellInfo::name);
+               cell == cells->end()) {
+      // It has left the fleet.
+    } else if (is_query && error == Call::lost) {
+      cell->bridges.empty() ? find_survivors(id, *cell, fail) : fail();
+    } else {
+      const bool unchanged = is_query && error == Call::silence && cell->bridges == called.bridges;
+      unchanged ? fail() : call(id, *cell, request);
     }
     finish_step(id);
   });

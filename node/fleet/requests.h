@@ -53,17 +53,20 @@ class Requests {
     std::function<void()> on_done;
     std::list<Call> calls = {};
     std::list<RollCall> roll_calls = {};
-    std::set<std::string> refused = {};  // the cells that have had their second call
-    std::size_t pending = 1;             // the calls, and the caller's own steps
+    std::set<std::string> reviewed = {};  // see review_cell()
+    std::size_t pending = 1;              // the calls, and the caller's own steps
     member::QueryTicket local_query = 0;
     Duration timeout = std::chrono::minutes(1);  // see Call::Options::response_timeout
   };
   using Id = std::uint64_t;
 
   void call(Id id, const CellInfo& cell, std::string request);
-  void call_again(Id id, const std::string& cell, const std::string& request,
-                  const std::string& error);
+  void review_cell(Id id, const CellInfo& called, const std::string& request,
+                   const std::string& error);
   void call_without_bridges(Id id, const CellInfo& cell, std::string request);
+  // Reports the agents that ack a roll call. Without any, the cell may be omitted.
+  using Survivors = std::function<void(const std::vector<Endpoint>& present)>;
+  void find_survivors(Id id, const CellInfo& cell, Survivors found);
   void omit_if_failed(Id id, const CellInfo& info);
   void call_other_cells(Id id, const std::vector<CellInfo>& cells, const std::string& request);
   // Calls each of the bridges of `cell`, or without it, of the directories.

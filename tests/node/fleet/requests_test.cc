@@ -76,11 +76,45 @@ TEST_F(RequestsTest, OtherCellsUseTheEndDelayOfTheSender) {
 }
 
 TEST_F(RequestsTest, QueryNamesTheCellThatDoesNotRespond) {
-  power_off_last_cell();
+  for (const std::size_t bridge : in_last_cell(sim::FleetRole::bridge))
+    cluster.host(bridge).member().direct().read(
+        {DirectMessageKind::channel_frame, DirectMessageKind::relayed_frame}, {});
   ping();
   EXPECT_TRUE(within(10s, [&] { return done; }));
   EXPECT_EQ(acks, 30);
   EXPECT_EQ(incomplete, "cell-3");
+}
+
+TEST_F(RequestsTest, CellThatFailsAsTheQueryBeginsDoesNotCount) {
+  power_off_last_cell();
+  ping();
+  EXPECT_TRUE(within(10s, [&] { return done; }));
+  EXPECT_EQ(acks, 30);
+  EXPECT_EQ(incomplete, "");
+}
+
+TEST_F(RequestsTest, CellThatFailsDuringTheQueryDoesNotCount) {
+  ping({.timeout = 5s, .end_delay = 5s});
+  run_for(20ms);
+  power_off_last_cell();
+  EXPECT_TRUE(within(10s, [&] { return done; }));
+  EXPECT_EQ(incomplete, "");
+}
+
+TEST_F(RequestsTest, CellWhoseBridgesFailDuringTheQueryIsIncomplete) {
+  ping({.timeout = 5s, .end_delay = 5s});
+  run_for(20ms);
+  for (const std::size_t bridge : in_last_cell(sim::FleetRole::bridge)) cluster.power_off(bridge);
+  EXPECT_TRUE(within(10s, [&] { return done; }));
+  EXPECT_EQ(incomplete, "cell-3");
+}
+
+TEST_F(RequestsTest, QueryReachesTheSuccessorsOfBridgesThatFailAsItBegins) {
+  for (const std::size_t bridge : in_last_cell(sim::FleetRole::bridge)) cluster.power_off(bridge);
+  ping();
+  EXPECT_TRUE(within(10s, [&] { return done; }));
+  EXPECT_EQ(acks, 37);
+  EXPECT_EQ(incomplete, "");
 }
 
 TEST_F(RequestsTest, FailedCellDoesNotCount) {
