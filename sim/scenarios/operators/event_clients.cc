@@ -67,7 +67,10 @@ void EventClients::send_as_job(NodeId node, bool fleet) {
   const LogId log{*jobs_.insert(to_number(hash_name(name))).first,
                   fleet && site_.has(Feature::cells) ? LogId::fleet_bit : 0};
   EngineOptions options = world_.engine_options(node);
-  options.label = world_.host(node)->engine().options().label;
+  // The engine's options do not show the label of an assigned cell.
+  NodeHost& host = *world_.host(node);
+  options.label = host.cell ? fleet::labels_of(host.cell->fleet.topology.options()).cell
+                            : host.engine().options().label;
   world_.network().send_immediately(world_.now(), node_id(Site::machines_max - 1), node,
                                     Forger(options).first_event(log, name));
 }
