@@ -61,6 +61,12 @@ std::unique_ptr<fleet::Call> Directories::call(fleet::Call::Options options) {
   return std::make_unique<fleet::Call>(node_.channels, std::move(options));
 }
 
+std::string_view Directories::remedy(std::string_view error) {
+  return error == fleet::Call::silence
+             ? "check that a directory runs, and allow UDP between its gossip port and this agent's"
+             : "run an agent with -view all";
+}
+
 RemoteBody::RemoteBody(Directories& directories, fleet::ChannelKind kind, std::string request,
                        std::vector<Endpoint> servers)
     : directories_(directories),
@@ -94,9 +100,8 @@ void RemoteBody::call(std::vector<Endpoint> servers, bool insists) {
 
 ChunkSource::Then RemoteBody::read(std::string& out) {
   if (outcome_ && !outcome_->empty()) {
-    out = fmt::format(
-        "no directory is available ({}); run an agent with -view all, or use the scope 'cell'",
-        *outcome_);
+    out = fmt::format("no directory is available ({}); {}, or use the scope 'cell'", *outcome_,
+                      Directories::remedy(*outcome_));
     return Then::failed;
   }
   std::swap(out, received_);

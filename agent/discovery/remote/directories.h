@@ -34,6 +34,8 @@ class Directories {
   }
   // Calls the nearest directory that is ready. Sets `accept_timeout`, and `servers` unless given.
   std::unique_ptr<fleet::Call> call(fleet::Call::Options options);
+  // Returns the operator's remedy for the error of such a call.
+  static std::string_view remedy(std::string_view error);
 
  private:
   fleet::Node& node_;

@@ -159,9 +159,8 @@ void DnsForwarder::forward(const std::string& key, const DnsLookup& lookup, Mess
     auto& log = directories_.channels().context().log;
     if (!error.empty())
       log.refused("limit:dns_lookup_time")
-          .warn(
-              "agent.dns: No directory has answered: reason={}; add directories, or use -subscribe",
-              error);
+          .warn("agent.dns: No directory has answered: reason={}; {}, or use -subscribe", error,
+                Directories::remedy(error));
     lookups_.erase(entry);
     (*waiting)(fallback);
   };

@@ -36,6 +36,12 @@ TEST_F(LookupTest, DirectoryThatWasCutOffIsTheLastChoice) {
   EXPECT_EQ(only.head(), "0");
 }
 
+TEST_F(LookupTest, SilenceOfAllDirectoriesNamesUdp) {
+  cut([](std::size_t, std::size_t) { return true; });
+  RemoteBody body(client(), fleet::ChannelKind{99}, "");
+  EXPECT_TRUE(read_all(body).contains("allow UDP"));
+}
+
 TEST_F(LookupTest, BodyFailsIfTheDirectoryStopsInTheMiddle) {
   std::list<std::string> chunks{"part"};
   serve({.kind = fleet::ChannelKind{99}, .handler = [&](Bytes, const auto& reply) {
