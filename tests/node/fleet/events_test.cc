@@ -170,6 +170,29 @@ TEST_F(FleetEventsTest, EventLostOnALinkThatThenFailsArrivesAfterItHeals) {
   EXPECT_EQ(delivered[15], "abc");
 }
 
+// The sender's cell sees the failure, and gives the packet up.
+TEST_F(FleetEventsTest, LastEventOfAFailedSenderFollowsItsGapInEveryCell) {
+  const std::size_t sender = in_last_cell(sim::FleetRole::ordinary).front();
+  for (std::size_t agent = 0; agent < 40; ++agent) record(agent);
+  const auto send = [&](std::string_view payload, Duration wait) {
+    sim::send_fleet_event(cluster.host(sender).member(), "e", payload);
+    run_for(wait);
+  };
+  send("a", 1s);
+  bool passes = false;
+  cluster.world().links().add_rule(
+      1, {.action = [&](sim::NodeId from, sim::NodeId, sim::LinkProtocol) {
+        return passes || index_of(from) != sender ? sim::LinkAction::pass : sim::LinkAction::drop;
+      }});
+  send("b", 2ms);
+  passes = true;
+  send("c", 2ms);
+  cluster.power_off(sender);
+  delivered.erase(sender);
+  run_for(20s);
+  for (const auto& [agent, events] : delivered) EXPECT_EQ(events, "agap1c") << agent;
+}
+
 TEST_F(FleetEventsTest, RestartedBridgeDeliversOnlyLaterEvents) {
   const std::size_t bridge = in_last_cell(sim::FleetRole::bridge).front();
   sim::send_fleet_event(cluster.host(15).member(), "e", "before");
