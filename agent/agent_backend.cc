@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "agent/api/http/metrics_page.h"
 #include "agent/base/dns/addresses.h"
 #include "agent/base/version.h"
 #include "agent/config/changes.h"

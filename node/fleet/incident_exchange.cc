@@ -2,6 +2,8 @@
 
 #include <ranges>
 
+#include "core/swim/tree_position.h"
+
 namespace starling::fleet {
 namespace {
 

@@ -7,6 +7,7 @@
 #include "core/swim/detect_time.h"
 #include "core/swim/tree_position.h"
 #include "core/swim/versions.h"
+#include "node/fleet/table_check.h"
 #include "node/incidents/locator.h"
 #include "node/member/base/address_text.h"
 #include "node/member/base/go_text.h"

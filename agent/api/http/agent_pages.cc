@@ -9,6 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "agent/api/http/member_json.h"
+#include "agent/base/event_loop.h"
 #include "agent/base/random_seed.h"
 #include "agent/base/version.h"
 #include "agent/status/cell_report.h"

@@ -4,6 +4,7 @@
 
 #include "agent/api/member_filter.h"
 #include "agent/api/rpc/messages.h"
+#include "agent/base/event_loop.h"
 #include "agent/config/service_tag.h"
 
 namespace starling::agent {
