@@ -2,7 +2,7 @@
 //
 // A View that finds such a pair calls both. Each asks the other how long ago it joined, and logs
 // the conflict. The younger one yields. The network's delay counts in favor of the caller, so the
-// two never both yield. Control thread only.
+// two never both yield. A hosted member has the age of its host. Control thread only.
 #pragma once
 
 #include "node/fleet/calls.h"
@@ -35,12 +35,12 @@ class NameConflicts {
  private:
   Duration age() const { return topology_.tenure(); }
   CallServer::Options options_for(ChannelKind kind);
+  void quit(const std::string& name);
   void ask_rival(const NameConflict& conflict, Reply& reply);
 
   Topology& topology_;
   Channels& channels_;
-  bool quits_ = false;
-  member::Timer quit_;
+  std::map<std::string, member::Timer> quitting_;  // by name
   CallServer conflicts_, ages_;
 };
 

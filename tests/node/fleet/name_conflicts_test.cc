@@ -98,5 +98,25 @@ TEST_F(NameConflictsTest, RestartedOnlyMemberOfACellKeepsItsName) {
   EXPECT_TRUE(host(1)->lost.empty());
 }
 
+TEST(NameConflicts, NewGatewayGivesUpAHostedMemberThatAnotherCellHas) {
+  constexpr std::size_t size = node::NodeCluster::size;
+  node::NodeCluster cluster({.nodes = size,
+                             .backbones = true,
+                             .hosted_members = 1,
+                             .stats_interval = {},
+                             .checked = false});
+  const std::string device = sim::name_of(cluster.world.hosted_members().member(0));
+  cluster.world.hosted_members().move(cluster.world.hosted_members().member(0), sim::node_id(2));
+  for (const auto& [machine, cell] : {std::pair(0, "hub"), {1, "east"}, {2, "west"}}) {
+    cluster.start(machine,
+                  {.options = {.node_name = machine == 1 ? device : "", .retry_join = {"n000"}},
+                   .cell = FleetOptions{.cell = cell, .directory = machine == 0},
+                   .kv = false});
+    cluster.run_for(15s);
+  }
+  EXPECT_TRUE(cluster.host(1)->lost.empty());
+  EXPECT_EQ(std::set(std::from_range, cluster.host(2)->lost), std::set{device});
+}
+
 }  // namespace
 }  // namespace starling::fleet
