@@ -113,7 +113,9 @@ void store_serf_copy(LogState& state, Instant now, const log_shard_messages::Ser
                              : copy.hops == 0                       ? EventSource::repaired
                                                                     : EventSource::tree;
   if (!only_gossips && !store_log_event(state.event_gossip, now, event, source, copy.hops)) return;
-  const bool gossips = shard.peers_without_logs() > 0 || !shard.has_live_peers();
+  // The only member of a cell would otherwise queue all events of the fleet.
+  const bool gossips =
+      shard.peers_without_logs() > 0 || (!shard.has_live_peers() && !copy.head.log.is_fleet());
   if (!gossips && !copy.head.log.is_fleet()) return;  // another cell may have Serf members
   Instant& spent_until = state.budget.gossip_spent_until;
   spent_until = std::clamp(spent_until, now, now + 2 * serf_copy_burst * serf_copy_interval) +

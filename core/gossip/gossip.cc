@@ -237,7 +237,9 @@ bool may_send_more(ShardState& shard, Instant now) {
 
 void gossip_tick(GossipState& gossip, Instant now) {
   gossip.shard.dead_gossip_targets = count_dead_targets(gossip.shard, now);
-  gossip_round(gossip, now);
+  // A query that waited for the next peer would run there after its deadline, and out of order.
+  if (!gossip_round(gossip, now) && !gossip.shard.has_live_peers())
+    gossip.shard.query_queue.prune(0);
   if (!defer_surplus(gossip)) gossip_surplus_tick(gossip, now);
 }
 

@@ -10,7 +10,9 @@ namespace starling {
 
 namespace {
 
-std::uint32_t age_ms(const Dissemination& queue) {
+// Messages that wait for a first peer are no backlog.
+std::uint32_t age_ms(const ShardState& shard, const Dissemination& queue) {
+  if (!shard.has_live_peers()) return 0;
   return static_cast<std::uint32_t>(queue.oldest_age() / std::chrono::milliseconds(1));
 }
 
@@ -101,10 +103,10 @@ Stats stats_of(const StatsState& collector) {
   stats.intent_queue = shard.intent_queue.size();
   stats.event_queue = shard.event_queue.size();
   stats.query_queue = shard.query_queue.size();
-  stats.membership_age_ms = age_ms(shard.broadcasts);
-  stats.intent_age_ms = age_ms(shard.intent_queue);
-  stats.event_age_ms = age_ms(shard.event_queue);
-  stats.query_age_ms = age_ms(shard.query_queue);
+  stats.membership_age_ms = age_ms(shard, shard.broadcasts);
+  stats.intent_age_ms = age_ms(shard, shard.intent_queue);
+  stats.event_age_ms = age_ms(shard, shard.event_queue);
+  stats.query_age_ms = age_ms(shard, shard.query_queue);
   stats.broadcasts_dropped = shard.broadcasts.dropped() + shard.intent_queue.dropped() +
                              shard.event_queue.dropped() + shard.query_queue.dropped();
   stats.suspicions = shard.suspicions.size();

@@ -445,6 +445,28 @@ TEST_F(WholeFleetTest, SurvivorOfAPairServesQueriesWithoutADirectory) {
   EXPECT_EQ(incomplete, "");
 }
 
+TEST_F(WholeFleetTest, OnlyLiveMemberOfACellKeepsNoBacklogForItsPeers) {
+  detect = "1s";
+  ASSERT_TRUE(form("Aaabbb"));
+  block([](std::size_t one, std::size_t other) {
+    const auto is_cut_off = [](std::size_t port) { return port % size == 1 || port % size == 2; };
+    return is_cut_off(one) && !is_cut_off(other);
+  });
+  run_for(2min);
+  fleet_at(3).requests.send_query({.name = "reboot", .timeout = 1s}, {}, [](const Error&) {});
+  sim::send_fleet_event(host(3)->member(), "deploy", "");
+  run_for(20s);
+  ASSERT_EQ(host(0)->seen.size(), 1u);
+  std::optional<Stats> stats;
+  host(0)->member().commands().request_stats([&](const Stats* result) { stats = *result; });
+  ASSERT_TRUE(within(1s, [&] { return stats.has_value(); }));
+  EXPECT_EQ(stats->event_queue + stats->query_queue, 0u);
+  EXPECT_EQ(stats->membership_age_ms + stats->intent_age_ms, 0u);
+  world.links().heal_all();
+  run_for(2min);
+  EXPECT_TRUE(host(1)->seen.empty() && host(2)->seen.empty());
+}
+
 TEST_F(RequestsTest, DefaultTimeoutIsThatOfAFlatClusterOfTheFleet) {
   for (const std::size_t agent : {38, 39, 8, 9}) cluster.power_off(agent);
   run_for(30s);
