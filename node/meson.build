@@ -109,6 +109,7 @@ fleet_sources = files(
   'fleet/fleet_majority.cc',
   'fleet/fleet_vote.cc',
   'fleet/incident_exchange.cc',
+  'fleet/late_failures.cc',
   'fleet/leave_notices.cc',
   'fleet/mailbox.cc',
   'fleet/messages.cc',

@@ -130,7 +130,8 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
       [this](const auto& change) { apply_own_row(change.event.name); });
   connect_.after({});
   if (!options.directory) {
-    feeds_.try_emplace("");
+    late_.emplace(context_, roll_calls,
+                  [this, &feed = feeds_[""]](const FeedRow& row) { accept_row(feed, row); });
     return;
   }
   directory_server_ = std::make_unique<FeedServer>(
@@ -504,7 +505,7 @@ void View::on_backbone_member(const events::Member& event) {
                        : forced                     ? BridgeEnd::forced
                                                     : BridgeEnd::departed;
   }
-  connect_.after({});
+  connect_soon();
   const auto row = topology_.backbone()->mirror().find(name);
   if (!row || row->status == MemberStatus::left) return;
   const auto contact = contact_of(*row);
@@ -519,6 +520,11 @@ void View::on_backbone_member(const events::Member& event) {
   stale_ |= feed.attempts == 0;
   feed.bridges[name] = {contact->gossip, member::is_live_status(row->status),
                         summary_of(*row).hosts};
+}
+
+// Each pass visits all cells, so the changes of many cells share one.
+void View::connect_soon() {
+  connect_.after(std::ssize(feeds_) / 100 * std::chrono::milliseconds(2));
 }
 
 void View::connect_feeds() {
@@ -929,7 +935,7 @@ void View::connect(Feed& feed, const Endpoint& server) {
   feed.channel = channels_.open(
       server, options.directory ? ChannelKind::cell_feed : ChannelKind::subscription, feed.cell);
   feed.channel->on_message = [this, &feed](Bytes message) { on_message(feed, message); };
-  feed.channel->on_frame = [this, &feed] { feed.heard_at = context_.host.now(); };
+  feed.channel->on_frame = [this, &feed] { hear(feed); };
   feed.channel->on_closed = [this, &feed] {
     if (++feed.failures >= subscription_attempts && feed.cell.empty()) {
       context_.log.refused("limit:subscription")
@@ -966,7 +972,14 @@ void View::disconnect(Feed& feed, Duration retry_delay) {
   feed.retry_at = context_.host.now() + retry_delay;
 }
 
+void View::hear(Feed& feed) {
+  const Instant now = context_.host.now();
+  if (std::exchange(feed.heard_at, now) < now - Channels::keepalive_interval - feed_retry_delay)
+    feed.resumed_at = now;
+}
+
 void View::on_message(Feed& feed, Bytes message) {
+  if (late_) hear(feed);  // on_frame follows the messages
   apply_.after({});
   if (++applied_rows_ >= applied_rows_max) {
     feed.channel->pause();
@@ -992,7 +1005,7 @@ void View::apply_message(Feed& feed, Bytes message) {
     feed.failures = 0;
     feed.loaded = feed.current = true;
     if (!feed.cell.empty()) seek_missed_leaves(feed);
-    return connect_.after({});
+    return connect_soon();
   }
   if (kind == RowKind::unknown || kind == RowKind::cut_off || kind == RowKind::left) {
     const std::string_view name = as_text(message.subspan(1));
@@ -1013,6 +1026,10 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
   std::optional<HeldRow> earlier;
   if (const auto held = feed.held.find(row.name); held != feed.held.end())
     earlier = std::move(feed.held.extract(held).mapped());
+  if (is_late_failure(feed, row) && late_->hold(row)) {
+    sources_[*rows_->row_of(row.name)].attempt = feed.attempts;
+    return;
+  }
   // The agent prefers its own row of a member of its cell. One that has just moved here may have
   // none.
   const bool arrives =
@@ -1040,6 +1057,10 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
     if (feed.cell.empty() && row.status != MemberStatus::failed) outdated_.emplace(row.name);
     return;
   }
+  accept_row(feed, row);
+}
+
+void View::accept_row(Feed& feed, const FeedRow& row) {
   apply({.feed = &feed,
          .attempt = feed.attempts,
          .retained = row.retained,
@@ -1064,6 +1085,16 @@ bool View::is_outdated(const Feed& feed, const FeedRow& row) const {
   if (!index || sources_[*index].feed != &feed) return false;
   if (row.status == MemberStatus::failed) return !sources_[*index].listed;
   return member::is_live_status(row.status) && !member::is_live_status(row_at(*index).status);
+}
+
+bool View::is_late_failure(const Feed& feed, const FeedRow& row) const {
+  if (!late_ || row.status != MemberStatus::failed || !is_remote(row.name)) return false;
+  const member::MemberView listed = *rows_->find(row.name);
+  const bool has_waited =
+      !feed.current || context_.host.now() < feed.resumed_at + Channels::keepalive_interval;
+  return listed.status == MemberStatus::alive && listed.endpoint == row.endpoint &&
+         !incidents::is_hosted(row.versions) && !is_serf_member(row) &&
+         (has_waited || late_->holds(row.name));
 }
 
 void View::request_outdated_rows(Feed& feed) {
@@ -1343,6 +1374,7 @@ void View::list_rival(const NameConflict& conflict, const Endpoint& loser) {
 void View::store(Source source, member::MemberView row, std::optional<std::uint32_t> index) {
   const member::MemberView old = index ? *rows_->find(row.name) : member::MemberView{};
   const bool was_remote = index && sources_[*index].feed != nullptr;
+  if (late_) late_->drop(row.name);
   if (source.feed != nullptr && !source.feed->moved.empty())
     source.feed->moved.erase(std::string(row.name));
   bool ends_withholding = false;  // see exported()

@@ -11,6 +11,7 @@
 #include "node/fleet/bridge_exits.h"
 #include "node/fleet/feed_server.h"
 #include "node/fleet/fleet_majority.h"
+#include "node/fleet/late_failures.h"
 #include "node/fleet/leave_notices.h"
 #include "node/fleet/name_conflicts.h"
 #include "node/fleet/roster.h"
@@ -126,6 +127,7 @@ class View {
     std::string_view cell;       // its key in feeds_
     Instant retry_at{};
     Instant heard_at = Instant::min();                // the last frame
+    Instant resumed_at = Instant::min();              // the last frame that ended a silence
     Instant loaded_at{}, review_at = Instant::max();  // see review_missing_rows(), expire_cell()
     Instant row_at{}, earlier_row_at{};  // the last row, and the last one of an earlier attempt
     Instant joined_at{};  // of its latest bridge; earlier rows may precede a return of the cell
@@ -173,14 +175,17 @@ class View {
   };
 
   void on_backbone_member(const events::Member& event);
+  void connect_soon();
   void connect_feeds();
   void connect(Feed& feed, const Endpoint& server);
   void drain(Feed& feed);
   void disconnect(Feed& feed, Duration retry_delay);
+  void hear(Feed& feed);
   void on_message(Feed& feed, Bytes message);
   void resume_feeds();
   void apply_message(Feed& feed, Bytes message);
   void apply_row(Feed& feed, const FeedRow& row);
+  void accept_row(Feed& feed, const FeedRow& row);
   void apply_own_row(std::string_view name);
   FleetMajority::Voters sample_voters();
   void on_verdict(const std::string& name, FleetMajority::Verdict verdict);
@@ -190,6 +195,8 @@ class View {
   void export_verdict(std::string_view name);
   // Returns true if `row` would overrule a member's departure with evidence that may precede it.
   bool is_outdated(const Feed& feed, const FeedRow& row) const;
+  // On a subscriber, returns true if `row` fails a live member, and may have waited for the feed.
+  bool is_late_failure(const Feed& feed, const FeedRow& row) const;
   void request_outdated_rows(Feed& feed);
   void set_source(std::uint32_t index, Source source, MemberStatus status);
   void apply(Source source, member::MemberView row);
@@ -281,6 +288,7 @@ class View {
   std::list<Call> duplicate_checks_;         // since check_duplicates()
   std::optional<BridgeExits> exits_;         // on a directory
   std::optional<LeaveNotices> notices_;      // on a directory
+  std::optional<LateFailures> late_;         // on a subscriber
   std::unique_ptr<FleetMajority> failures_;  // unless `rows_` is null
   FeedServer cell_server_;
   std::unique_ptr<FeedServer> directory_server_;

@@ -11,6 +11,7 @@ node_tests = files(
   'fleet/fleet_majority_test.cc',
   'fleet/fleet_vote_test.cc',
   'fleet/incident_exchange_test.cc',
+  'fleet/late_failures_test.cc',
   'fleet/leave_notices_test.cc',
   'fleet/mailbox_test.cc',
   'fleet/messages_test.cc',
