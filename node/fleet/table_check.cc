@@ -27,6 +27,10 @@ bool is_in_roster(const member::MemberView& row) {
   return find_tag(row.tags, directory_tag) || find_tag(row.tags, order::sequencer_tag);
 }
 
+bool has_begun_leave(const member::MemberView& row) {
+  return row.status == MemberStatus::leaving || row.status == MemberStatus::left;
+}
+
 std::set<std::string, std::less<>> cells_with_bridges(const member::MembersMirror& table,
                                                       std::string_view except = {}) {
   std::set<std::string, std::less<>> cells;
@@ -100,6 +104,8 @@ void TableCheck::serve(Bytes request, Reply& reply) {
   state.required = required_of(table(), {MemberStatus::alive}, caller->name);
   state.required.resize(std::min(state.required.size(), required_max));
   reply.send(encode_fields(state));
+  if (const auto row = table().find(caller->name); row && has_begun_leave(*row))
+    reply.send(encode_row(*row));
   std::set<std::string, std::less<>> served;
   table().any_of({.statuses = {MemberStatus::failed}}, [&](const member::MemberView& row) {
     if (served.empty()) served = cells_with_bridges(table(), caller->name);
@@ -150,7 +156,11 @@ bool TableCheck::confirm() {
   state_.reset();
   const std::vector<std::string> responses = std::exchange(responses_, {});
   for (const std::string& response : std::span(responses).subspan(1)) {
-    if (const auto row = read_message<FeedRow>(as_bytes(response))) inherit(*row);
+    const auto row = read_message<FeedRow>(as_bytes(response));
+    if (!row) continue;
+    inherit(*row);
+    // Only a join intent ends the leave of an earlier run at a peer that has missed its end.
+    if (has_begun_leave(*row)) topology_.backbone()->commands().send(commands::Announce{}, {});
   }
   review_.after(inherited_review_interval);
   topology_.confirm_table();

@@ -1040,8 +1040,7 @@ void Topology::join_backbone(const Contact& peer) {
       !joining_.insert(peer.name).second)
     return;
   join_started_ = now();
-  // Join intents would be most of a new backbone's gossip. The engine still sends one if the peer
-  // lists an earlier leave of this member.
+  // Join intents would be most of a new backbone's gossip. TableCheck sends one if it is needed.
   backbone_->commands().send(
       commands::Join{.at = peer.backbone, .ignore_old = true},
       [this, peer, outside = peer.cell != options_.cell](const events::Done& done) {

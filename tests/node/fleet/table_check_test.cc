@@ -432,6 +432,17 @@ TEST_F(WholeFleetTest, BridgesThatRestartInANewMinorityWaitForTheVerdictsWithFew
   EXPECT_LT(world.report()[sim::Count::streams_opened] - streams, 100u);
 }
 
+TEST_F(WholeFleetTest, MemberThatRestartsDuringItsLeaveIsAliveOnTheBackbone) {
+  ASSERT_TRUE(form("ABC"));
+  const auto status = [this] {
+    return fleet_at(0).topology.backbone()->mirror().find("n001")->status;
+  };
+  begin_exit(1, sim::Exit::leave, [](const Error&) {});
+  ASSERT_TRUE(world.run_until(world.now() + 5s, [&] { return status() == MemberStatus::leaving; }));
+  boot(1);
+  EXPECT_TRUE(within(5s, [&] { return status() == MemberStatus::alive; }));
+}
+
 TEST_F(WholeFleetTest, BridgesThatHaveNeverReachedAnotherCellAreReplaced) {
   std::vector<std::size_t> ranked{1, 2, 3, 4, 5, 6, 7};
   std::ranges::sort(ranked, {}, [](std::size_t machine) {
