@@ -68,7 +68,8 @@ void Requests::call(Id id, const CellInfo& cell, std::string request) {
   const auto end = [this, id, &fan_out, cell, request](std::string_view error) {
     // The bridges, or the whole cell, may have departed since they were listed.
     const bool departed = error == Call::refusal || error == Call::silence || error == Call::lost;
-    if (departed && collects_replies(fan_out.kind) && fan_out.reviewed.insert(cell.name).second) {
+    if (departed && collects_replies(fan_out.kind) &&
+        fan_out.reviewed.insert(member::format_text("{}: {}", cell.name, error)).second) {
       review_cell(id, cell, request, std::string(error));
     } else if (!error.empty()) {
       fan_out.on_failure(cell.name, error);
@@ -295,17 +296,19 @@ void Requests::request_remote_keys(const CellKeyRequest& request,
                                    const std::string& local_error, member::KeyManager::Done done) {
   const auto total = std::make_shared<member::KeyOutcome>(std::move(local));
   const auto failed_cells = std::make_shared<std::size_t>();
-  const auto counted = std::make_shared<std::set<std::string>>();  // a cell can be called twice
-  const auto add = [this, total, counted](std::string_view cell, Bytes response) {
-    if (!counted->emplace(cell).second) return;
-    if (const auto result = read_message<CellKeyResult>(response))
-      add_key_result(*result, topology_.cell().keys().keyring(), *total);
+  // A cell can be called again, and its last result counts.
+  const auto results = std::make_shared<std::map<std::string, CellKeyResult>>();
+  const auto add = [results](std::string_view cell, Bytes response) {
+    if (auto result = read_message<CellKeyResult>(response))
+      (*results)[std::string(cell)] = std::move(*result);
   };
   const auto fail = [total, failed_cells](std::string_view cell, std::string_view error) {
     total->messages[std::string(cell_name_prefix).append(cell)] = error;
     ++*failed_cells;
   };
-  const auto finish = [total, failed_cells, done, count = cells.size()] {
+  const auto finish = [=, this, count = cells.size()] {
+    for (const auto& [cell, result] : *results)
+      add_key_result(result, topology_.cell().keys().keyring(), *total);
     done(*total, *failed_cells == 0
                      ? ""
                      : member::format_text("{}/{} cells reported failure", *failed_cells, count));
@@ -318,8 +321,8 @@ void Requests::request_remote_keys(const CellKeyRequest& request,
 }
 
 // In a large fleet, some bridge fails during most requests. A cell that has meanwhile left or
-// failed does not count. Otherwise its present bridges are called, unless the members may have run
-// a query.
+// failed does not count. Otherwise its present bridges are called, once for each error, unless the
+// members may have run a query.
 void Requests::review_cell(Id id, const CellInfo& called, const std::string& request,
                            const std::string& error) {
   ++open_.at(id).pending;
