@@ -130,8 +130,12 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
       [this](const auto& change) { apply_own_row(change.event.name); });
   connect_.after({});
   if (!options.directory) {
-    late_.emplace(context_, roll_calls,
-                  [this, &feed = feeds_[""]](const FeedRow& row) { accept_row(feed, row); });
+    late_.emplace(context_, roll_calls, [this, &feed = feeds_[""]](const FeedRow& row) {
+      Source& source = sources_[*rows_->row_of(row.name)];
+      const std::uint16_t attempt = source.attempt;  // a later snapshot may lack the row
+      accept_row(feed, row);
+      if (source.feed == &feed) source.attempt = attempt;
+    });
     return;
   }
   directory_server_ = std::make_unique<FeedServer>(
