@@ -6,6 +6,7 @@
 #include <set>
 
 #include "tests/support/hand_node.h"
+#include "tests/support/peer_messages.h"
 
 namespace starling::test {
 namespace {
@@ -41,9 +42,12 @@ TEST_P(GatherStats, AllConcurrentRequestsComplete) {
 TEST(ShardStats, QueueAgeStartsAtEngineCreation) {
   HandNode node(LoneNode::options_named("me"));
   ASSERT_GT(node.now(), Instant(std::chrono::minutes(1)));
+  node.pass(std::chrono::seconds(1));
+  EXPECT_EQ(node.stats().membership_age_ms, 0u);  // it has no peer
+  node.receive(0, datagram_of(Peer{.name = "peer"}.alive(1)));
   const Stats stats = node.stats();
-  EXPECT_GT(stats.membership_queue, 0u);
-  EXPECT_LT(stats.membership_age_ms, 1'000u);
+  EXPECT_GE(stats.membership_age_ms, 1'000u);
+  EXPECT_LT(stats.membership_age_ms, 2'000u);
 }
 
 INSTANTIATE_TEST_SUITE_P(Counts, GatherStats, testing::Values(1u, 2u, 5u));
