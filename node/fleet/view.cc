@@ -131,10 +131,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   connect_.after({});
   if (!options.directory) {
     late_.emplace(context_, roll_calls, [this, &feed = feeds_[""]](const FeedRow& row) {
-      Source& source = sources_[*rows_->row_of(row.name)];
-      const std::uint16_t attempt = source.attempt;  // a later snapshot may lack the row
-      accept_row(feed, row);
-      if (source.feed == &feed) source.attempt = attempt;
+      accept_row(feed, sources_[*rows_->row_of(row.name)].attempt, row);
     });
     return;
   }
@@ -493,6 +490,8 @@ bool View::force_leave(std::string_view name, bool prune) {
   const Source source = sources_[index];
   const bool missing = source.feed->current ? remembers(name) : !source.listed;
   if (source.feed->state < CellState::retained && !missing) return false;
+  if (source.feed->state == CellState::retained || source.feed->state == CellState::failed)
+    source.feed->forced[std::string(name)] = prune;
   member::MemberView row = row_at(index);
   row.status = prune ? MemberStatus::none : MemberStatus::left;
   apply({source.feed, source.attempt}, row);
@@ -595,6 +594,7 @@ void View::connect_feeds() {
       return connect_.after({});
     }
     if (feed.current) request_outdated_rows(feed);
+    if (feed.current && !feed.forced.empty() && !feed.forcing) repeat_forced_leave(feed);
     remove_left_bridges(feed);
     const bool has_space_again = feed.refused && !is_full();
     if (feed.channel && (has_space_again || std::ranges::count(servers, feed.server) == 0)) {
@@ -610,6 +610,21 @@ void View::connect_feeds() {
       connect(feed, servers[feed.failures % servers.size()]);
     }
   }
+}
+
+void View::repeat_forced_leave(Feed& feed) {
+  const CellForceLeave request{feed.forced.begin()->first, feed.forced.begin()->second};
+  const auto end = [this, &feed, name = request.name](std::string_view error) {
+    feed.forcing = nullptr;
+    if (!error.empty()) return;
+    feed.forced.erase(name);
+    connect_.after({});
+  };
+  feed.forcing = std::make_unique<Call>(channels_, Call::Options{.kind = ChannelKind::force_leave,
+                                                                 .servers = {feed.server},
+                                                                 .cell = std::string(feed.cell),
+                                                                 .request = encode_fields(request),
+                                                                 .on_end = end});
 }
 
 // A bridge that exits before its successor has joined fails on the backbone; see Topology.
@@ -1030,6 +1045,12 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
   std::optional<HeldRow> earlier;
   if (const auto held = feed.held.find(row.name); held != feed.held.end())
     earlier = std::move(feed.held.extract(held).mapped());
+  if (const auto forced = feed.forced.find(row.name); forced != feed.forced.end()) {
+    if (row.status == MemberStatus::failed) return;
+    // A cell that lists the leave has yet to prune the member.
+    if (row.status == MemberStatus::left && forced->second) return;
+    feed.forced.erase(forced);
+  }
   if (is_late_failure(feed, row) && late_->hold(row)) {
     sources_[*rows_->row_of(row.name)].attempt = feed.attempts;
     return;
@@ -1061,12 +1082,12 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
     if (feed.cell.empty() && row.status != MemberStatus::failed) outdated_.emplace(row.name);
     return;
   }
-  accept_row(feed, row);
+  accept_row(feed, feed.attempts, row);
 }
 
-void View::accept_row(Feed& feed, const FeedRow& row) {
+void View::accept_row(Feed& feed, std::uint16_t attempt, const FeedRow& row) {
   apply({.feed = &feed,
-         .attempt = feed.attempts,
+         .attempt = attempt,
          .retained = row.retained,
          .unconfirmed = row.age_ms == FeedRow::age_unknown,
          .asks_fleet = !feed.cell.empty() && !row.retained},

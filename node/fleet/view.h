@@ -72,7 +72,8 @@ class View {
   // On a directory, calls FleetMajority::poll().
   void poll_majority(FleetMajority::Polled done) { failures_->poll(std::move(done)); }
   // Marks or removes a member that the feeds no longer list. Otherwise returns false. A directory
-  // passes an unknown name to its subscribers, and prunes a lost cell named with cell_name_prefix.
+  // repeats this in a lost cell once it returns. It passes an unknown name to its subscribers, and
+  // prunes a lost cell named with cell_name_prefix.
   bool force_leave(std::string_view name, bool prune);
 
   // Reports each change to a member of another cell, including its move to this one, with its
@@ -146,6 +147,9 @@ class View {
     bool current = false;           // the snapshot of `channel` has ended
     bool extended = false;          // by a member that the snapshot lacked, since the last review
     std::map<std::string, HeldRow, std::less<>> held;  // by name
+    // The forced leaves that the cell has missed: by name, whether they prune.
+    std::map<std::string, bool, std::less<>> forced;
+    std::unique_ptr<Call> forcing;
     std::set<std::string, std::less<>> moved;  // its failed members that have run in another cell
     bool refused = false;                      // a row of `channel` exceeded FleetOptions::rows_max
     std::vector<std::uint32_t> rows;           // those whose source it is
@@ -185,7 +189,7 @@ class View {
   void resume_feeds();
   void apply_message(Feed& feed, Bytes message);
   void apply_row(Feed& feed, const FeedRow& row);
-  void accept_row(Feed& feed, const FeedRow& row);
+  void accept_row(Feed& feed, std::uint16_t attempt, const FeedRow& row);
   void apply_own_row(std::string_view name);
   FleetMajority::Voters sample_voters();
   void on_verdict(const std::string& name, FleetMajority::Verdict verdict);
@@ -205,6 +209,7 @@ class View {
   void update_status();
   FeedRow exported(const member::MemberView& row, bool merged) const;
   member::MemberView row_at(std::uint32_t index) const;
+  void repeat_forced_leave(Feed& feed);
   void remove_left_bridges(const Feed& feed);
   // Calls all members if there are at most `called_max`, and otherwise a sample.
   void call_roll(Feed& feed, std::size_t called_max);

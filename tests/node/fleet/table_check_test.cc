@@ -432,6 +432,28 @@ TEST_F(WholeFleetTest, BridgesThatRestartInANewMinorityWaitForTheVerdictsWithFew
   EXPECT_LT(world.report()[sim::Count::streams_opened] - streams, 100u);
 }
 
+TEST_F(WholeFleetTest, ForcedLeaveReachesTheCellOfItsMemberAfterAPartition) {
+  detect = "1s";
+  ASSERT_TRUE(form("aaaaaBbb"));
+  for (const std::size_t victim : {4uz, 3uz}) {
+    const bool prune = victim == 3;
+    cut_power(victim);
+    run_for(10s);
+    cut_off(5);
+    run_for(1min);
+    std::optional<Error> result;
+    host(6)->node.force_leave(sim::name_of(sim::node_id(victim)), prune,
+                              [&](const Error& error) { result = error; });
+    run_for(2min);
+    ASSERT_TRUE(result && result->empty());
+    world.links().heal_all();
+    run_for(1min);
+    for (const std::size_t observer : {0, 1, 5, 6})
+      EXPECT_EQ(status_at(observer, victim), prune ? MemberStatus::none : MemberStatus::left)
+          << observer;
+  }
+}
+
 TEST_F(WholeFleetTest, MemberThatRestartsDuringItsLeaveIsAliveOnTheBackbone) {
   ASSERT_TRUE(form("ABC"));
   const auto status = [this] {
