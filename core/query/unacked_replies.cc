@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "core/base/backoff.h"
+#include "wire/base/bytes.h"
 
 namespace starling {
 

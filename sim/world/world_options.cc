@@ -6,6 +6,7 @@
 #include "node/member/mirror/tag_text.h"
 #include "node/options.h"
 #include "sim/world/frozen_labels.h"
+#include "wire/tags.h"
 
 namespace starling::sim {
 
