@@ -5,6 +5,7 @@
 #include "core/events/messages.h"
 #include "core/events/receive.h"
 #include "core/events/runs.h"
+#include "core/state/route.h"
 
 namespace starling {
 
