@@ -128,11 +128,9 @@ void MemberSet::apply(const SyncRecord& record, NameHash hash) {
       break;
   }
   if (record.status_time == LamportTime{}) return;
-  if (record.state != MemberState::left) {
-    apply_join_intent(sync_.membership, now_, {.time = record.status_time, .node = record.name});
-    return;
-  }
-  apply_listed_leave(sync_, now_, {record.name, hash, record.status_time});
+  const ListedStatus status{record.name, hash, record.status_time};
+  if (record.state == MemberState::left) return apply_listed_leave(sync_, now_, status);
+  apply_listed_join(sync_, now_, status);
 }
 
 void MemberSet::apply_live(const SyncRecord& record, NameHash hash) {

@@ -250,6 +250,11 @@ void apply_listed_status(SyncState& sync, Instant now, std::uint32_t epoch,
   const bool left = slot ? sync.merging.left[index_of(*slot)] == epoch
                          : sync.merging.left_unknown.contains(epoch, status.hash);
   if (left) return apply_listed_leave(sync, now, status);
+  apply_listed_join(sync, now, status);
+}
+
+void apply_listed_join(SyncState& sync, Instant now, const ListedStatus& status) {
+  const std::optional<Slot> slot = sync.shard.members.find(status.hash, status.name);
   Hosted* const own = slot ? sync.shard.hosted.of(*slot) : nullptr;
   const bool has_announced = own != nullptr && own->leave == LeaveStage::none &&
                              sync.shard.serf.status_time(*slot) != LamportTime{};

@@ -57,6 +57,8 @@ struct ListedStatus {
 };
 void apply_listed_status(SyncState& sync, Instant now, std::uint32_t epoch,
                          const ListedStatus& status);
+// Applies the status time of a member that a peer does not list as left.
+void apply_listed_join(SyncState& sync, Instant now, const ListedStatus& status);
 // Applies the status time of a member that a peer lists as left.
 void apply_listed_leave(SyncState& sync, Instant now, const ListedStatus& status);
 

@@ -5,6 +5,7 @@
 
 #include "core/event_gossip/state.h"
 #include "core/membership/hosting.h"
+#include "core/sync/member_set.h"
 #include "tests/support/bare_shard.h"
 #include "tests/support/lone_node.h"
 #include "tests/support/peer_messages.h"
@@ -206,6 +207,26 @@ TEST_F(Merging, RefutesAStatusTimeThatTheLocalMemberHasNotAnnounced) {
   sink.on_status("me", LamportTime{6});
   EXPECT_EQ(node_.intent_queue.size(), 1u);
   EXPECT_GT(node_.serf.status_time(node_.hosted.at(0).slot), LamportTime{7});
+}
+
+// A starling peer may have copied the time from the Serf peer.
+TEST_F(Merging, RefutesAStatusTimeFromAPulledPage) {
+  MergeSink sink(shard_.sync(), Instant{}, session_);
+  sink.on_push_pull_header({.nodes = 1});
+  sink.on_node(state_of({.name = "serf", .host = 2}, 0));
+  sink.on_status("me", LamportTime{5});
+  const Slot slot = node_.hosted.at(0).slot;
+  std::array<std::byte, 256> page;
+  Writer out(page);
+  SyncRecordWriter(out).add({.name = "me",
+                             .incarnation = node_.members.incarnation(slot),
+                             .endpoint = options_.advertise,
+                             .versions = node_.members.versions(slot),
+                             .meta = node_.members.meta(slot),
+                             .status_time = LamportTime{6}});
+  ASSERT_TRUE(MemberSet(shard_.sync(), Instant{}).merge(out.written()));
+  EXPECT_EQ(node_.intent_queue.size(), 1u);
+  EXPECT_GT(node_.serf.status_time(slot), LamportTime{7});
 }
 
 }  // namespace
