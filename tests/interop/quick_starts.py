@@ -235,6 +235,14 @@ def autoscaling_example_replaces_failed_instance(stage):
     keeper.do("event", "instances")
     provider.expect_backend(file, ["web-1"], 20)
 
+    # An instance fails while the script waits for another one to start.
+    keeper.do("kv", "set", "web/instances", "2")
+    keeper.do("event", "instances")
+    stage.wait("a fifth start", lambda: ((seen := text_of(provider.requests)).count("start") == 5, seen), 10)
+    provider.instances["web-1"].kill()
+    provider.expect_backend(file, [], 5, works=False)
+    provider.expect_backend(file, ["web-5", "web-6"], 20)
+
     # Members choose their own names. A name must not be interpreted as an address, an option, a command or another
     # member.
     for name in ('db-1 " alive', "--all", "$(id)", "plain"):
