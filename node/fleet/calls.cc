@@ -25,67 +25,92 @@ Call::Call(Channels& channels, Options options)
 
 void Call::attempt() {
   if (!options_.on_end) return;
-  if (server_)
-    return channels_.context().host.now() < deadline_ ? attempt_.at(deadline_) : end("timed out");
+  const Instant now = channels_.context().host.now();
   if (options_.request.size() > 64u << 10) return end("the request exceeds 64 KiB");
   if (options_.servers.empty()) return end("none is alive");
-  if (channels_.context().host.now() >= deadline_) {
+  if (now >= deadline_) {
+    if (server_) return end("timed out");
     server_ = failed_server_;
     return end(std::string(server_ ? failure_ : refused_ ? refusal : silence));
   }
+  if (server_ && now < hedge_at_) return attempt_.at(std::min(deadline_, hedge_at_));
   attempt_.after(options_.attempt_interval);
-  const std::size_t server = attempts_++ % options_.servers.size();
-  std::shared_ptr<Channel>& channel = open_[server];
+  const Endpoint server = options_.servers[attempts_++ % options_.servers.size()];
+  std::shared_ptr<Channel>& channel = open_[server].channel;
   if (channel) return;
-  channel = channels_.open(options_.servers[server], options_.kind, options_.cell);
+  channel = channels_.open(server, options_.kind, options_.cell);
   channel->on_open = [this, server] { on_open(server); };
-  channel->on_message = [this](Bytes message) { on_message(message); };
+  channel->on_message = [this, server](Bytes message) { on_message(server, message); };
   channel->on_closed = [this, server] {
-    if (server_) return options_.failover ? fail_over(std::string(lost)) : end(lost);
+    if (open_.at(server).requested)
+      return options_.failover ? fail_over(server, std::string(lost)) : end(lost);
     refused_ = true;
     open_.erase(server);
     if (attempts_ < options_.servers.size()) attempt_.after({});
   };
 }
 
-void Call::on_open(std::size_t server) {
-  deadline_ = channels_.context().host.now() + options_.response_timeout;
-  server_ = options_.servers[server];
-  std::erase_if(open_, [&](const auto& entry) { return entry.first != server; });
-  send_part(*open_[server], CallPart::request, options_.request);
+void Call::on_open(const Endpoint& server) {
+  const Instant now = channels_.context().host.now();
+  deadline_ = now + options_.response_timeout;
+  server_ = server;
+  Attempt& opened = open_.at(server);
+  opened.requested = true;
+  std::erase_if(open_, [](const auto& entry) { return !entry.second.requested; });
+  hedge_at_ = options_.hedge_bytes == 0
+                  ? Instant::max()
+                  : now + hedge_delay * (1 << std::min<std::size_t>(open_.size() - 1, 8));
+  send_part(*opened.channel, CallPart::request, options_.request);
 }
 
-void Call::on_message(Bytes message) {
+void Call::on_message(Endpoint server, Bytes message) {
   const auto part = static_cast<CallPart>(message.front());
   const Bytes body = message.subspan(1);
   deadline_ = channels_.context().host.now() + options_.response_timeout;
-  if (part == CallPart::end) {
-    const std::string error(as_text(body).substr(0, 1024));
-    return options_.failover && !error.empty() ? fail_over(error) : end(error);
+  const std::string error(part == CallPart::end ? as_text(body).substr(0, 1024) : "");
+  if (options_.failover) {
+    if (!error.empty()) return fail_over(server, error);
+    Attempt& sender = open_.at(server);
+    if (part == CallPart::response && sender.bytes + message.size() < options_.hedge_bytes) {
+      sender.bytes += message.size();
+      return void(sender.responses.emplace_back(as_text(body)));
+    }
+    options_.failover = false;
+    server_ = server;
+    hedge_at_ = Instant::max();
+    unconsumed_ = sender.bytes;
+    std::erase_if(open_, [&](const auto& entry) { return entry.first != server; });
+    for (const std::string& response : std::exchange(sender.responses, {}))
+      options_.on_response(as_bytes(response));
   }
-  options_.failover = false;
+  if (part == CallPart::end) return end(error);
   unconsumed_ += message.size();
   if (unconsumed_ > options_.response_bytes_max) {
     if (!options_.streams) return end("the response is too large");
-    open_.begin()->second->pause();
+    open_.at(server).channel->pause();
   }
   if (part == CallPart::response) options_.on_response(body);
 }
 
 void Call::resume() {
   unconsumed_ = 0;
-  if (!open_.empty()) open_.begin()->second->resume();
+  if (!open_.empty()) open_.begin()->second.channel->resume();
 }
 
-void Call::fail_over(std::string error) {
-  std::erase(options_.servers, *server_);
+void Call::fail_over(Endpoint server, std::string error) {
+  std::erase(options_.servers, server);
+  server_ = failed_server_ = server;
   if (options_.servers.empty()) return end(error);
   failure_ = std::move(error);
-  failed_server_ = std::exchange(server_, std::nullopt);
-  open_.clear();
+  open_.erase(server);
   attempts_ = 0;
-  deadline_ = channels_.context().host.now() + options_.accept_timeout;
   attempt_.after({});
+  hedge_at_ = channels_.context().host.now();
+  const auto other =
+      std::ranges::find_if(open_, [](const auto& entry) { return entry.second.requested; });
+  if (other != open_.end()) return void(server_ = other->first);
+  server_.reset();
+  deadline_ = hedge_at_ + options_.accept_timeout;
 }
 
 void Call::end(std::string_view error) {

@@ -1,7 +1,8 @@
 // Calls: one request and a stream of responses over a channel.
 //
 // A client opens channels to its servers in turn, and sends the request only to the first that
-// accepts. The channel's handshake keeps a replay from executing it twice.
+// accepts. The channel's handshake keeps a replay from executing it twice. A hedged call (Dean and
+// Barroso, The Tail at Scale, 2013) also asks further servers while the first is slow.
 // Control thread only.
 #pragma once
 
@@ -15,6 +16,8 @@ namespace starling::fleet {
 class Call {
  public:
   static constexpr Duration attempt_interval = std::chrono::milliseconds(200);
+  // Until a hedged call asks a second server. It doubles with each server, which limits the load.
+  static constexpr Duration hedge_delay = std::chrono::milliseconds(500);
   static constexpr std::size_t message_bytes_max = Channel::message_bytes_max - 1;
   // The error of a call that a server has refused and none has accepted. It has had no effect.
   static constexpr std::string_view refusal = "not ready, or busy";
@@ -30,6 +33,9 @@ class Call {
     std::string request = {};
     // If a server returns an error or is lost before its first response, the call tries the others.
     bool failover = false;
+    // Unless 0, a call with `failover` is hedged. It passes on the responses of the first server
+    // that finishes or sends this many bytes. At most response_bytes_max.
+    std::size_t hedge_bytes = 0;
     Duration attempt_interval = Call::attempt_interval;  // until it also tries the next server
     Duration accept_timeout = std::chrono::seconds(6);
     Duration response_timeout = std::chrono::minutes(1);  // between two responses
@@ -49,16 +55,23 @@ class Call {
   const std::optional<Endpoint>& server() const { return server_; }
 
  private:
+  struct Attempt {
+    std::shared_ptr<Channel> channel;
+    bool requested = false;
+    std::vector<std::string> responses;  // withheld from a hedged call
+    std::size_t bytes = 0;
+  };
+
   void attempt();
-  void on_open(std::size_t server);
-  void on_message(Bytes message);
-  void fail_over(std::string error);
+  void on_open(const Endpoint& server);
+  void on_message(Endpoint server, Bytes message);
+  void fail_over(Endpoint server, std::string error);
   void end(std::string_view error);
 
   Channels& channels_;
   Options options_;
-  Instant deadline_;
-  std::map<std::size_t, std::shared_ptr<Channel>> open_;  // by server
+  Instant deadline_, hedge_at_ = Instant::max();
+  std::map<Endpoint, Attempt> open_;
   std::optional<Endpoint> server_, failed_server_;
   std::string failure_;  // the error of failed_server_
   std::size_t attempts_ = 0;

@@ -10,6 +10,7 @@ namespace starling::agent {
 namespace {
 
 constexpr std::string_view cut_off_error = "cut off";
+constexpr std::size_t window_bytes = 128u << 10;
 
 class BodySender {
  public:
@@ -68,10 +69,11 @@ std::string_view Directories::remedy(std::string_view error) {
 }
 
 RemoteBody::RemoteBody(Directories& directories, fleet::ChannelKind kind, std::string request,
-                       std::vector<Endpoint> servers)
+                       std::vector<Endpoint> servers, Length length)
     : directories_(directories),
       kind_(kind),
       request_(std::move(request)),
+      length_(length),
       notify_(directories.channels().context(), [this] { std::function<void()>{wake_}(); }) {
   call(std::move(servers), false);
 }
@@ -92,7 +94,8 @@ void RemoteBody::call(std::vector<Endpoint> servers, bool insists) {
                              .servers = std::move(servers),
                              .request = encode_fields(insists) + request_,
                              .failover = true,
-                             .response_bytes_max = 128u << 10,
+                             .hedge_bytes = length_ == Length::finite ? window_bytes : 1,
+                             .response_bytes_max = window_bytes,
                              .streams = true,
                              .on_response = add,
                              .on_end = end});

@@ -45,8 +45,10 @@ class Directories {
 // window of the call.
 class RemoteBody final : public ChunkSource {
  public:
+  enum class Length : bool { finite, endless };
+  // The lookup is hedged until its head has arrived, and of a finite body also the first window.
   RemoteBody(Directories& directories, fleet::ChannelKind kind, std::string request,
-             std::vector<Endpoint> servers = {});
+             std::vector<Endpoint> servers = {}, Length length = Length::finite);
 
   // The first response, which is not part of the body. `wake` reports its arrival.
   const std::optional<std::string>& head() const { return head_; }
@@ -62,6 +64,7 @@ class RemoteBody final : public ChunkSource {
   Directories& directories_;
   const fleet::ChannelKind kind_;
   const std::string request_;
+  const Length length_;
   std::optional<std::string> head_;
   std::string received_;
   std::optional<std::string> outcome_;  // the error at the end of the call

@@ -167,6 +167,7 @@ void DnsForwarder::forward(const std::string& key, const DnsLookup& lookup, Mess
   *entry = directories_.call({.kind = fleet::ChannelKind::dns_lookup,
                               .request = encode_fields(lookup),
                               .failover = true,
+                              .hedge_bytes = 1,
                               .response_timeout = Directories::accept_timeout,
                               .on_response = add,
                               .on_end = end});

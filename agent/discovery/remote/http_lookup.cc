@@ -88,7 +88,8 @@ class RemoteEventStream final : public ChunkSource {
     if (!reloads_ && !directories_.lists(*body_->server())) reopen();
   }
   void reopen() {
-    body_ = std::make_unique<RemoteBody>(directories_, fleet::ChannelKind::http_lookup, request_);
+    body_ = std::make_unique<RemoteBody>(directories_, fleet::ChannelKind::http_lookup, request_,
+                                         std::vector<Endpoint>(), RemoteBody::Length::endless);
     body_->on_wake(wake_);
     partial_.clear();
     reloads_ = true;
@@ -194,9 +195,11 @@ void HttpForwarder::forward(const HttpRequest& request, HttpDone done) {
   std::vector<Endpoint> servers;
   if (continues && last_directory_) servers.push_back(*last_directory_);
   const std::string lookup = encode_fields(HttpLookup{request});
+  const auto length =
+      request.path == stream_route ? RemoteBody::Length::endless : RemoteBody::Length::finite;
   const auto entry = pending_.insert(
-      pending_.end(),
-      std::make_unique<RemoteBody>(directories_, fleet::ChannelKind::http_lookup, lookup, servers));
+      pending_.end(), std::make_unique<RemoteBody>(directories_, fleet::ChannelKind::http_lookup,
+                                                   lookup, servers, length));
   (*entry)->on_wake([this, entry, lookup, done = std::move(done)] {
     std::unique_ptr<RemoteBody> body = std::move(*entry);
     pending_.erase(entry);

@@ -106,5 +106,39 @@ TEST_F(FleetTest, CallToACellSkipsAnAgentOfAnotherCell) {
   EXPECT_EQ(call.server(), address_of(10));
 }
 
+TEST_F(FleetTest, HedgedCallAsksEverMoreSlowlyAndOutlivesTheErrorsOfOtherServers) {
+  std::vector<std::shared_ptr<Reply>> replies;
+  std::list<CallServer> servers;
+  for (const std::size_t agent : {0, 10, 20}) {
+    const auto serve = [&, agent](Bytes, const auto& reply) {
+      replies.push_back(reply);
+      reply->send(std::to_string(agent));
+    };
+    servers.emplace_back(cluster.fleet_node(agent).channels,
+                         CallServer::Options{.kind = ChannelKind{99}, .handler = serve});
+  }
+  CallResult result;
+  const Call hedged(
+      cluster.fleet_node(5).channels,
+      {.kind = ChannelKind{99},
+       .servers = {address_of(0), address_of(10), address_of(20)},
+       .failover = true,
+       .hedge_bytes = 100,
+       .on_response = [&](Bytes response) { result.responses.emplace_back(as_text(response)); },
+       .on_end = [&](std::string_view error) { result.error = error; }});
+  for (const auto& [wait, asked] : {std::pair(400ms, 1u), {1000ms, 2u}, {200ms, 3u}}) {
+    run_for(wait);
+    ASSERT_EQ(replies.size(), asked);
+  }
+  replies[2]->finish("busy");
+  replies[0]->finish("busy");
+  run_for(10s);
+  EXPECT_FALSE(result.error);
+  replies[1]->finish();
+  run_for(100ms);
+  EXPECT_EQ(result.error, "");
+  EXPECT_EQ(result.responses, std::vector<std::string>{"10"});
+}
+
 }  // namespace
 }  // namespace starling::fleet

@@ -21,7 +21,10 @@ TEST_F(LookupTest, DirectorySendsALongBodyOnlyAsFastAsItIsRead) {
 TEST_F(LookupTest, DirectoryThatWasCutOffIsTheLastChoice) {
   std::list<fleet::CallServer> servers;
   for (const std::size_t agent : {0, 10}) {
-    const auto serve = [agent](Bytes, const auto& reply) { reply->send(std::to_string(agent)); };
+    const auto serve = [agent](Bytes, const auto& reply) {
+      reply->send(std::to_string(agent));
+      reply->finish();
+    };
     fleet::Node& node = cluster.fleet_node(agent);
     servers.emplace_back(node.channels, yield_if_cut_off(node.view, {.kind = fleet::ChannelKind{99},
                                                                      .handler = serve}));
@@ -48,10 +51,30 @@ TEST_F(LookupTest, BodyFailsIfTheDirectoryStopsInTheMiddle) {
            send_body(directory(), *reply,
                      {.rest = std::make_unique<ListedChunks>(chunks, ChunkSource::Then::wait)});
          }});
-  RemoteBody body(client(), fleet::ChannelKind{99}, "");
+  RemoteBody body(client(), fleet::ChannelKind{99}, "", {}, RemoteBody::Length::endless);
   run_for(1s);
   server.reset();
   EXPECT_TRUE(read_all(body).contains("the connection was lost"));
+}
+
+TEST_F(LookupTest, DirectoryThatStallsAfterItsHeadIsOvertaken) {
+  std::list<fleet::CallServer> servers;
+  for (const std::size_t agent : {0, 10}) {
+    const auto serve = [agent](Bytes, const auto& reply) {
+      reply->send(std::to_string(agent));
+      reply->send("rows");
+      if (agent != 0) reply->finish();
+    };
+    servers.emplace_back(
+        cluster.fleet_node(agent).channels,
+        fleet::CallServer::Options{.kind = fleet::ChannelKind{99}, .handler = serve});
+  }
+  RemoteBody body(client(), fleet::ChannelKind{99}, "", {address_of(0), address_of(10)});
+  run_for(600ms);
+  EXPECT_EQ(body.head(), "10");
+  EXPECT_EQ(body.server(), address_of(10));
+  EXPECT_EQ(read_all(body), "rows");
+  EXPECT_FALSE(servers.front().has_calls());
 }
 
 }  // namespace
