@@ -12,6 +12,8 @@ namespace {
 constexpr std::size_t roster_bytes_max = Call::message_bytes_max - 4096;
 // By then, a new first bridge has normally broadcast its roster.
 constexpr Duration announcement_time = Topology::start_delay + std::chrono::seconds(1);
+// The first roll call of a sequencer delays its replacement.
+constexpr Duration sequencer_call_interval = RollCall::fast_interval / 4;
 
 }  // namespace
 
@@ -58,42 +60,68 @@ std::optional<Endpoint> Roster::address_of(std::string_view name) const {
   return contact->gossip;
 }
 
+void Roster::notify_sequencer(const events::Member& event) {
+  if (!topology_.options().sequencer || is_inherited(event.versions) ||
+      event.name == topology_.cell().name())
+    return;
+  for (member::Service* service : topology_.cell().services()) service->on_remote_member(event);
+}
+
 void Roster::on_backbone_member(const events::Member& event) {
-  if (topology_.options().sequencer && !is_inherited(event.versions) &&
-      event.name != topology_.cell().name()) {
-    for (member::Service* service : topology_.cell().services()) service->on_remote_member(event);
-  }
   const std::string name(event.name);
   if (event.change == MemberEventKind::failed) publish_.after({});  // it may be the first bridge
   const auto row = topology_.backbone()->mirror().find(name);
+  const bool failed = row && row->status == MemberStatus::failed;
+  const bool sequencer = row && find_tag(row->tags, order::sequencer_tag);
+  const auto doubted =
+      failed && (sequencer || find_tag(row->tags, directory_tag)) ? contact_of(*row) : std::nullopt;
+  if (!doubted || !sequencer) notify_sequencer(event);
   if (!row && doubted_.contains(name)) return;
   doubted_.erase(name);
   if (on_backbone_.erase(name) > 0) publish_.after({});
   if (!row || row->status == MemberStatus::left) return;
-  const auto directory = row->status != MemberStatus::leaving && find_tag(row->tags, directory_tag)
-                             ? contact_of(*row)
-                             : std::nullopt;
-  if (directory && row->status == MemberStatus::failed) call_directory(*directory);
-  list(*row, directory.has_value());
+  const bool was_serving = sequencer && event.change == MemberEventKind::failed;
+  if (doubted) {
+    call_roll(*doubted, sequencer ? std::optional(event.number) : std::nullopt,
+              was_serving ? sequencer_call_interval : RollCall::fast_interval);
+  }
+  list(*row, doubted && (!sequencer || was_serving));
 }
 
 // Each roll call takes all its rounds, which paces the next one.
-void Roster::call_directory(const Contact& directory) {
-  const auto done = [this, directory](const std::vector<Endpoint>& present) {
-    doubted_.erase(directory.name);
-    if (!present.empty()) return call_directory(directory);
-    on_backbone_.erase(directory.name);
+void Roster::call_roll(const Contact& member, std::optional<std::uint32_t> sequencer,
+                       Duration interval) {
+  const auto done = [=, this](const std::vector<Endpoint>& present) {
+    doubted_.erase(member.name);
+    if (!present.empty()) call_roll(member, sequencer, RollCall::fast_interval);
+    const auto row = topology_.backbone()->mirror().find(member.name);
+    if (!row && !present.empty()) return;
+    on_backbone_.erase(member.name);
     publish_.after({});
-    if (const auto row = topology_.backbone()->mirror().find(directory.name)) list(*row, false);
+    if (!row) return;
+    list(*row, !present.empty());
+    if (!sequencer || !present.empty()) return;
+    std::string meta;
+    events::Member failure = event_of(*row, MemberEventKind::failed, meta);
+    failure.number = *sequencer;
+    notify_sequencer(failure);
   };
-  doubted_.try_emplace(
-      directory.name, roll_calls_,
-      RollCall::Options{
-          .cell = directory.cell, .agents = {directory.gossip}, .enough = 2, .done = done});
+  // The agent may have restarted as an ordinary member.
+  const std::string cell = sequencer ? RollCall::bridges_of(member.cell) : member.cell;
+  doubted_.try_emplace(member.name, roll_calls_,
+                       RollCall::Options{.cell = cell,
+                                         .agents = {member.gossip},
+                                         .enough = 2,
+                                         .interval = interval,
+                                         .done = done});
 }
 
-void Roster::list(member::MemberView row, bool directory) {
-  if (!directory && !find_tag(row.tags, order::sequencer_tag)) return;
+void Roster::list(member::MemberView row, bool responds) {
+  const bool directory = find_tag(row.tags, directory_tag) && contact_of(row) &&
+                         (row.status == MemberStatus::alive || responds);
+  const bool sequencer = find_tag(row.tags, order::sequencer_tag).has_value();
+  if (!directory && !sequencer) return;
+  if (sequencer && responds) row.status = MemberStatus::alive;
   if (encode_fields(on_backbone_).size() > roster_bytes_max)
     return channels_.context().log.refused("limit:roster").warn("fleet: The roster is full");
   member::Tags tags = member::decode_tags(row.tags);

@@ -35,8 +35,12 @@ class Roster final : member::Service {
   bool take(const events::User& event) override;
   std::string loading() const override;
   void on_backbone_member(const events::Member& event);
-  void call_directory(const Contact& directory);
-  void list(member::MemberView row, bool directory);
+  // Calls a member that the backbone has failed, for as long as it responds. A sequencer has its
+  // events::Member::number.
+  void call_roll(const Contact& member, std::optional<std::uint32_t> sequencer, Duration interval);
+  // With `responds`, a failed row is still a directory, and a failed sequencer is alive.
+  void list(member::MemberView row, bool responds);
+  void notify_sequencer(const events::Member& event);
   void publish();
   bool follows_first_bridge() const;
   void fetch();
@@ -48,7 +52,7 @@ class Roster final : member::Service {
   Topology& topology_;
   Channels& channels_;
   RollCalls& roll_calls_;
-  std::map<std::string, RollCall> doubted_;  // the listed directories that the backbone has failed
+  std::map<std::string, RollCall> doubted_;  // see call_roll()
   Rows rows_, on_backbone_;
   std::vector<Endpoint> directories_;
   std::optional<Endpoint> source_;  // the bridge that has last sent its roster

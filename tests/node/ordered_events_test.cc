@@ -1,5 +1,5 @@
-// Whole nodes with ordered events. Each sequencer has a journal of its own, so none may replace
-// another that might only be cut off: that would fork the order.
+// Whole nodes with ordered events. A sequencer with a journal of its own must not replace another
+// that might only be cut off: that would fork the order.
 #include "node/ordered_events.h"
 
 #include "sim/workloads/memory_journal.h"
@@ -71,6 +71,8 @@ class OrderedNodes : public testing::Test, protected NodeCluster, private sim::C
   }
 
   std::array<Payloads, size> delivered;
+  std::optional<sim::MemoryJournal> shared_journal;
+  std::set<std::size_t> sequencers;  // of that journal
 
  private:
   void configure(sim::NodeId node, NodeSetup& setup) final {
@@ -78,6 +80,9 @@ class OrderedNodes : public testing::Test, protected NodeCluster, private sim::C
     setup.ordering = OrderedEvents::Sequencer{};
     if (journals_.contains(machine))
       setup.ordering = {.journal = &handles_[machine].emplace(journals_.at(machine), node),
+                        .topics = "all"};
+    if (sequencers.contains(machine))
+      setup.ordering = {.journal = &handles_[machine].emplace(*shared_journal, node),
                         .topics = "all"};
     setup.on_ordered = [this, machine](const order::Delivery& delivery) {
       const bool gap = delivery.kind == order::Delivery::Kind::gap;
@@ -307,6 +312,50 @@ TEST_F(OrderedNodes, TimeOrderIgnoresTheWrongClockOfItsCaller) {
   EXPECT_TRUE(publish(1, "second", Order::time));
   run_for(5s);
   EXPECT_EQ(delivered[1], (Payloads{"first", "second"}));
+}
+
+// The leader, machine 1, shares a cell with machine 4. Its lease outlasts the tests' waits.
+class OrderedCells : public OrderedNodes {
+ protected:
+  void SetUp() override {
+    shared_journal.emplace(world, sim::Random(1),
+                           sim::MemoryJournal::Options{.shared = true, .lease = 1min});
+    sequencers = {1, 2};
+    for (const std::size_t machine : {0, 1, 2, 3, 4, 5}) {
+      start_in(machine, machine == 1 || machine == 4 ? "b" : "a");
+      run_for(10s);
+    }
+    ASSERT_TRUE(all_ready());
+    ASSERT_EQ(state(1), SequencerState::serving);
+  }
+  void start_in(std::size_t machine, std::string cell, member::Tags tags = {}) {
+    start(machine,
+          {.options = {.tags = std::move(tags), .retry_join = {"n000"}},
+           .cell = fleet::FleetOptions{.cell = std::move(cell), .directory = machine == 0}});
+  }
+  bool standby_serves_within(Duration time) {
+    return within(time, [this] { return state(2) == SequencerState::serving; });
+  }
+};
+
+TEST_F(OrderedCells, LeaderThatLosesOnlyTheBackboneIsReplacedOnceItIsSilent) {
+  world.links().add_rule(1, {.action = [](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
+                           return index_of(from) == size + 1 || index_of(to) == size + 1
+                                      ? sim::LinkAction::drop
+                                      : sim::LinkAction::pass;
+                         }});
+  EXPECT_FALSE(standby_serves_within(2min));
+  EXPECT_TRUE(publish(3, "first"));
+  cut_power(1);
+  EXPECT_TRUE(standby_serves_within(3s));
+  EXPECT_TRUE(publish(3, "second"));
+  EXPECT_EQ(delivered[5], (Payloads{"first", "second"}));
+}
+
+TEST_F(OrderedCells, LeaderThatRestartsAsAnOrdinaryMemberIsReplaced) {
+  sequencers.erase(1);
+  start_in(1, "b", {{fleet::bridge_tag, fleet::bridge_never}});
+  EXPECT_TRUE(standby_serves_within(3s));
 }
 
 }  // namespace
