@@ -730,7 +730,12 @@ void View::copy_rows(Feed& feed) {
   std::vector<Endpoint> others = roster_.directories();
   std::erase(others, topology_.options().advertise);
   const auto add = [this, &feed](Bytes response) {
-    if (const auto row = read_message<FeedRow>(response)) return apply_row(feed, *row);
+    if (const auto row = read_message<FeedRow>(response)) {
+      if (row->status != MemberStatus::none) return apply_row(feed, *row);
+      return void(feed.forced[std::string(row->name)] = true);
+    }
+    if (!response.empty() && static_cast<RowKind>(response.front()) == RowKind::left)
+      feed.forced.emplace(as_text(response.subspan(1)), false);
     if (read_message<RowKind>(response) == RowKind::end_of_snapshot)
       feed.row_at = context_.host.now();  // see expire_cell()
   };
@@ -856,6 +861,8 @@ void View::serve_rows(Bytes cell, Reply& reply) {
   if (feed == feeds_.end() || !feed->second.loaded) return reply.finish(cell_unknown);
   for (const std::uint32_t index : feed->second.rows)
     reply.send(encode_fields(FeedRow{row_at(index), retains(index)}));
+  for (const auto& [name, prune] : feed->second.forced)
+    reply.send(prune ? encode_row({.name = name}) : encode_name(RowKind::left, name));
   if (feed->second.is_loss_confirmed()) reply.send(encode_fields(RowKind::end_of_snapshot));
   reply.finish();
 }
@@ -1311,11 +1318,10 @@ void View::apply_competing(Source source, const member::MemberView& row, std::ui
   const bool was_hidden = earlier != last;
   if (was_hidden) hidden_.erase(earlier);
   const member::MemberView listed = *rows_->find(row.name);
-  const bool has_moved = source.feed != nullptr && source.feed->moved.erase(std::string(row.name));
-  if (listed.status == MemberStatus::alive || has_moved) end_failure(source, row);
+  if (listed.status == MemberStatus::alive) end_failure(source, row);
   if (row.status == MemberStatus::alive) end_failure(sources_[index], listed);
-  // Any other move has ended with a leave, so a failure is the later of the two.
-  if (listed.status == MemberStatus::left && row.status == MemberStatus::failed && !has_moved)
+  // A move ends with a leave, or with end_failure(), so a failure is the later of the two.
+  if (listed.status == MemberStatus::left && row.status == MemberStatus::failed)
     return store(source, row, index);
   if (!member::is_live_status(row.status)) return;
   if (source.feed == nullptr && find_tag(listed.tags, cell_tag) == topology_.options().cell)
@@ -1333,16 +1339,8 @@ void View::end_failure(const Source& former, const member::MemberView& row) {
   if (row.status != MemberStatus::failed || !topology_.options().directory) return;
   if (former.feed == nullptr)
     return void(context_.commands.send(commands::ForceLeave{.name = row.name}, {}));
-  if (!former.feed->current || former.attempt == former.feed->attempts)
-    former.feed->moved.emplace(row.name);  // the cell may be cut off
-  if (!former.feed->channel || duplicate_checks_.size() >= duplicate_checks_max) return;
-  recheck_.after(duplicate_check_interval);
-  duplicate_checks_.emplace_back(
-      channels_,
-      Call::Options{.kind = ChannelKind::force_leave,
-                    .servers = {former.feed->server},
-                    .request = encode_fields(CellForceLeave{.name = std::string(row.name)}),
-                    .on_end = [](std::string_view) {}});
+  former.feed->forced.emplace(row.name, false);
+  connect_.after({});
 }
 
 void View::check_duplicate(const member::MemberView& listed, const member::MemberView& rival) {
@@ -1400,8 +1398,6 @@ void View::store(Source source, member::MemberView row, std::optional<std::uint3
   const member::MemberView old = index ? *rows_->find(row.name) : member::MemberView{};
   const bool was_remote = index && sources_[*index].feed != nullptr;
   if (late_) late_->drop(row.name);
-  if (source.feed != nullptr && !source.feed->moved.empty())
-    source.feed->moved.erase(std::string(row.name));
   bool ends_withholding = false;  // see exported()
   if (!source.asks_fleet || row.status != MemberStatus::failed) {
     ends_withholding = failures_->verdict(row.name) == FleetMajority::Verdict::pending;

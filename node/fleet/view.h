@@ -147,13 +147,13 @@ class View {
     bool current = false;           // the snapshot of `channel` has ended
     bool extended = false;          // by a member that the snapshot lacked, since the last review
     std::map<std::string, HeldRow, std::less<>> held;  // by name
-    // The forced leaves that the cell has missed: by name, whether they prune.
+    // The leaves that the cell has missed, because they were forced or the member has moved: by
+    // name, whether they prune.
     std::map<std::string, bool, std::less<>> forced;
     std::unique_ptr<Call> forcing;
-    std::set<std::string, std::less<>> moved;  // its failed members that have run in another cell
-    bool refused = false;                      // a row of `channel` exceeded FleetOptions::rows_max
-    std::vector<std::uint32_t> rows;           // those whose source it is
-    std::set<std::uint32_t> failed;            // among them
+    bool refused = false;             // a row of `channel` exceeded FleetOptions::rows_max
+    std::vector<std::uint32_t> rows;  // those whose source it is
+    std::set<std::uint32_t> failed;   // among them
 
     std::vector<Endpoint> live_bridges() const;
     bool is_loss_confirmed() const;
@@ -301,7 +301,8 @@ class View {
   // A call names a cell. It has a response if some members may be alive, and otherwise succeeds if
   // the directory has seen all of them fail.
   std::optional<CallServer> failure_server_;
-  // A call names a cell, and receives its rows. It fails if the directory has never loaded them.
+  // A call names a cell, and receives its rows and Feed::forced. It fails if the directory has
+  // never loaded them.
   std::optional<CallServer> rows_server_, leaves_server_, failures_server_;
   std::optional<CallServer> departed_server_;  // a call receives all DepartedRows
   member::Timer connect_, apply_, probe_, recheck_;

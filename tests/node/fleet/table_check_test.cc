@@ -454,6 +454,30 @@ TEST_F(WholeFleetTest, ForcedLeaveReachesTheCellOfItsMemberAfterAPartition) {
   }
 }
 
+TEST_F(WholeFleetTest, ForcedLeaveDuringAPartitionOutlivesARollingRestartOfTheDirectories) {
+  detect = "1s";
+  ASSERT_TRUE(form("aaaaaBBb"));
+  for (const std::size_t victim : {3, 4}) cut_power(victim);
+  run_for(10s);
+  cut_off(5);
+  run_for(1min);
+  for (const bool prune : {false, true}) {
+    host(7)->node.force_leave(prune ? "n003" : "n004", prune,
+                              [](const Error& error) { EXPECT_EQ(error.text, ""); });
+    run_for(1min);
+  }
+  for (const std::size_t directory : {5, 6}) {
+    boot(directory);
+    run_for(1min);
+  }
+  world.links().heal_all();
+  run_for(1min);
+  for (const std::size_t observer : {0, 1, 5, 6}) {
+    EXPECT_EQ(status_at(observer, 3), MemberStatus::none) << observer;
+    EXPECT_EQ(status_at(observer, 4), MemberStatus::left) << observer;
+  }
+}
+
 TEST_F(WholeFleetTest, MemberThatRestartsDuringItsLeaveIsAliveOnTheBackbone) {
   ASSERT_TRUE(form("ABC"));
   const auto status = [this] {
