@@ -422,6 +422,44 @@ def cells_library_member_lists_and_explains_a_member_that_moves(stage):
 
 
 @check(90)
+def cells_of_library_members_share_everything_after_their_bridges_fail(stage):
+    """Managed nodes are the bridges of one cell, and a polled node uses them to reach a cell of agents."""
+    fleet = Fleet(stage)
+    sequencer = ["-sequencer=all", f"-journal={stage.directory}/journal"]
+    directory = fleet.add("directory", "hub", "-view=all", "-detect=1s", "-tag=kind=agent", *sequencer)
+    options = {"encrypt_key": fleet.key, "cell": "west", "zone": "east", "detect": "1s", "tags": {"kind": "library"}}
+    *managed, polled = [
+        member_kinds.start(stage, kind, f"{kind}-{number}", directory, ["kv", "ordering", "cells"], **options)
+        for number, kind in enumerate([*["managed"] * 4, "polled"])
+    ]
+    fleet.expect_formed([*managed, polled])
+    received = record(directory, "user")
+    for victim in managed[:2]:  # at least one is a bridge
+        victim.kill()
+    survivors = [*managed[2:], polled]
+    polled.burst(200)
+    numbers = [str(number) for number in range(200)]
+    fleet.expect("the agent has the burst", lambda: [each.strip() for each in payloads(received)], numbers)
+    fleet.expect_formed(survivors)
+
+    directory.do("event", "-coalesce=false", "deploy", "v2")
+    directory.do("kv", "set", "color", "blue")
+    polled.kv("set", "shape", "round")
+    polled.publish("first")
+    for member in survivors:
+        fleet.expect(f"{member.name} has the event", lambda: member.user_events("deploy"), ["v2"])
+        fleet.expect(f"{member.name} has the store", member.entries, {"color": "blue", "shape": "round"})
+    fleet.expect("the agent has the key", lambda: directory.cli("kv", "get", "shape").stdout.strip(), "round")
+    expect_equal(total_order(directory, 1), ["first"], "the order")
+    names = {member.name for member in survivors}
+    expect_equal(polled.query("kind", ".*")[0], {*names, "directory"}, "the acks")
+    key = new_key()
+    for operation, each in (("install", key), ("use", key), ("remove", fleet.key)):
+        polled.change_keys(operation, each)
+    expect_equal(keys_of(directory), {key: 4}, "the keys")
+
+
+@check(90)
 def cells_serf_member_gets_the_events_that_its_only_bridge_missed(stage):
     fleet = Fleet(stage)
     directory = fleet.add("directory", "hub", "-view=all")

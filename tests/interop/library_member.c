@@ -1,6 +1,6 @@
 /* A managed or polled node under remote control. member_kinds.py describes the protocol.
  *
- *   library_member managed|polled CONTROL_FD [KEY=VALUE | kv | ordering]...
+ *   library_member managed|polled CONTROL_FD [KEY=VALUE | kv | ordering | cells]...
  */
 #define _GNU_SOURCE
 #include "docs/examples/socket_loop.h"
@@ -158,6 +158,7 @@ int main(int argc, char** argv) {
     if (argv[i]) starling_config_set(config, key, argv[i]);
     if (!strcmp(key, "kv")) starling_config_enable_kv(config);
     if (!strcmp(key, "ordering")) starling_config_enable_ordering(config);
+    if (!strcmp(key, "cells")) starling_config_enable_cells(config);
   }
   if (polled ? starling_create(config, NULL, 0, now_ns(), &node) : starling_start(config, &node)) {
     fail("cannot start", starling_last_error());
