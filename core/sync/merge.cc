@@ -261,9 +261,8 @@ void apply_listed_join(SyncState& sync, Instant now, const ListedStatus& status)
   const bool is_new =
       apply_join_intent(sync.membership, now, {.time = status.time, .node = status.name});
   // A state does not mark leaving members. A time that the member has not announced is the only
-  // sign of a Serf peer that has taken a stale state for a leave.
-  if (has_announced && is_new && sync.shard.peers_without_logs() > 0)
-    announce_join(sync.membership, now, *own);
+  // sign of a missed leave intent, or of a Serf peer that has taken a stale state for one.
+  if (has_announced && is_new) announce_join(sync.membership, now, *own);
 }
 
 void apply_listed_leave(SyncState& sync, Instant now, const ListedStatus& status) {

@@ -209,12 +209,9 @@ TEST_F(Merging, RefutesAStatusTimeThatTheLocalMemberHasNotAnnounced) {
   EXPECT_GT(node_.serf.status_time(node_.hosted.at(0).slot), LamportTime{7});
 }
 
-// A starling peer may have copied the time from the Serf peer.
+// A starling peer may have copied the time from a Serf peer, or received a forced leave.
 TEST_F(Merging, RefutesAStatusTimeFromAPulledPage) {
-  MergeSink sink(shard_.sync(), Instant{}, session_);
-  sink.on_push_pull_header({.nodes = 1});
-  sink.on_node(state_of({.name = "serf", .host = 2}, 0));
-  sink.on_status("me", LamportTime{5});
+  MergeSink(shard_.sync(), Instant{}, session_).on_status("me", LamportTime{5});
   const Slot slot = node_.hosted.at(0).slot;
   std::array<std::byte, 256> page;
   Writer out(page);
@@ -226,7 +223,7 @@ TEST_F(Merging, RefutesAStatusTimeFromAPulledPage) {
                              .status_time = LamportTime{6}});
   ASSERT_TRUE(MemberSet(shard_.sync(), Instant{}).merge(out.written()));
   EXPECT_EQ(node_.intent_queue.size(), 1u);
-  EXPECT_GT(node_.serf.status_time(slot), LamportTime{7});
+  EXPECT_GT(node_.serf.status_time(slot), LamportTime{6});
 }
 
 }  // namespace
