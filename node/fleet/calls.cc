@@ -52,8 +52,7 @@ void Call::attempt() {
 
 void Call::on_open(const Endpoint& server) {
   const Instant now = channels_.context().host.now();
-  deadline_ = now + options_.response_timeout;
-  server_ = server;
+  if (!std::exchange(server_, server)) deadline_ = now + options_.response_timeout;
   Attempt& opened = open_.at(server);
   opened.requested = true;
   std::erase_if(open_, [](const auto& entry) { return !entry.second.requested; });

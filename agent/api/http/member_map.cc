@@ -49,7 +49,7 @@ std::string json_list(const std::vector<std::string>& texts) {
 }  // namespace
 
 MemberMap::MemberMap(const Parts& parts, const HttpRequest& request, StreamOutput& out)
-    : parts_(parts), out_(out) {
+    : parts_(parts), out_(out), cursor_base_(request.cursor_base) {
   for (const auto& [key, value] : request.arguments) {
     if (key == "by") by_ = value;
   }
@@ -139,6 +139,7 @@ void MemberMap::send_header() {
   std::string head = fmt::format(R"({{"rows":{},"by":)", rows_);
   append_json(head, *by_);
   head += ",\"tags\":" + json_list(tags) + ",\"groups\":" + json_list(groups);
+  if (cursor_base_ != 0) head += fmt::format(",\"cursor\":{}", cursor_base_);
   if (rows_ <= named_rows_max) {
     names.resize(rows_);
     for (std::uint32_t row = 0; row < rows_; ++row) {

@@ -9,7 +9,8 @@
 // otherwise the MemberStatus value. The high five bits hold the group, which is determined by the
 // member's value of the tag `by`. The largest groups have an index in "groups"; all other members
 // get the index after the last. For small tables, "names" lists the name in every row. Without
-// `&by=TAG`, the topic picks a tag that distinguishes locations or roles.
+// `&by=TAG`, the topic picks a tag that distinguishes locations or roles. In cells, "cursor" is the
+// value of `from` in /v1/members that selects row 0 of this table.
 //
 // One instance per client, owned by its stream; control thread only. Bounds: a few numbers per row
 // that changes while the client is not reading, and values_max tag values during counting.
@@ -75,6 +76,7 @@ class MemberMap : public StreamTopic {
 
   const Parts parts_;
   StreamOutput& out_;
+  const std::uint64_t cursor_base_;
   Phase phase_ = Phase::sampling;
   std::optional<std::string> by_;  // empty: no groups
   MembersMirror::Walk walk_;

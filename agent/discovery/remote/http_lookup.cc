@@ -1,5 +1,7 @@
 #include "agent/discovery/remote/http_lookup.h"
 
+#include <nlohmann/json.hpp>
+
 #include "agent/api/http/event_stream.h"
 #include "node/member/base/go_text.h"
 
@@ -7,6 +9,8 @@ namespace starling::agent {
 namespace {
 
 constexpr std::string_view stream_route = "/v1/stream";
+constexpr std::string_view foreign_cursor =
+    "the cursor is from another directory or run; start at the first page";
 constexpr std::array<std::string_view, 7> directory_routes{
     "/v1/members",       "/v1/members/NAME",  "/v1/summary", "/v1/services",
     "/v1/services/NAME", "/v1/sd/prometheus", stream_route};
@@ -30,14 +34,11 @@ HttpRequest with_topics(HttpRequest request, bool of_directory) {
 }
 
 // A cursor is a row, with the id of its table in the upper bits. JavaScript represents it exactly.
-// The map's requests have only the row.
 void serve_from_table(std::uint64_t table, HttpRequest request, const HttpHandler& local,
                       HttpDone done) {
   request.cursor_base = table << 32;
   if (const std::uint64_t from = request.number("from", 0, UINT64_MAX); from > UINT32_MAX) {
-    if (from >> 32 != table)
-      return done(
-          http_error(410, "the cursor is from another directory or run; start at the first page"));
+    if (from >> 32 != table) return done(http_error(410, foreign_cursor));
     request.arguments.emplace_back("from", std::to_string(from - request.cursor_base));
   }
   local(request, std::move(done));
@@ -109,7 +110,7 @@ HttpResponse response_of(std::unique_ptr<RemoteBody> body, Directories& director
   if (!body->head()) {
     std::string error;
     body->read(error);
-    return http_busy(error);
+    return error.contains(foreign_cursor) ? http_error(410, foreign_cursor) : http_busy(error);
   }
   const HttpLookupHead head = head_of(*body);
   const auto type = std::ranges::find(directory_types, head.type);
@@ -190,21 +191,16 @@ bool HttpForwarder::is_local(std::string_view route, const HttpRequest& request)
 }
 
 void HttpForwarder::forward(const HttpRequest& request, HttpDone done) {
-  // A row number is valid only at the directory that returned it.
-  const bool continues = request.number("from", 0, UINT64_MAX) > 0;
-  std::vector<Endpoint> servers;
-  if (continues && last_directory_) servers.push_back(*last_directory_);
   const std::string lookup = encode_fields(HttpLookup{request});
   const auto length =
       request.path == stream_route ? RemoteBody::Length::endless : RemoteBody::Length::finite;
   const auto entry = pending_.insert(
       pending_.end(), std::make_unique<RemoteBody>(directories_, fleet::ChannelKind::http_lookup,
-                                                   lookup, servers, length));
+                                                   lookup, std::vector<Endpoint>(), length));
   (*entry)->on_wake([this, entry, lookup, done = std::move(done)] {
     std::unique_ptr<RemoteBody> body = std::move(*entry);
     pending_.erase(entry);
     body->on_wake([] {});
-    if (body->server()) last_directory_ = body->server();
     done(response_of(std::move(body), directories_, lookup));
   });
 }
@@ -238,6 +234,9 @@ fleet::CallServer::Options http_lookups(Context& context, const HttpRoutes& rout
     found.route->handler(request, [&context, weak = std::weak_ptr(reply)](HttpResponse response) {
       const auto open = weak.lock();
       if (!open) return;
+      // The client then asks the next directory.
+      if (response.status == 410 || response.status == 503)
+        return open->finish(nlohmann::json::parse(response.body).value("error", "busy"));
       const bool stale = std::ranges::any_of(
           response.headers, [](const auto& header) { return header.first == "Starling-Stale"; });
       const HttpLookupHead head{response.status, std::string(response.type), stale};

@@ -48,7 +48,6 @@ class HttpForwarder {
 
   Directories& directories_;
   const MembersMirror& cell_;
-  std::optional<Endpoint> last_directory_;
   std::list<std::unique_ptr<RemoteBody>> pending_;  // until their status arrives
 };
 

@@ -68,6 +68,44 @@ TEST_F(LookupTest, CursorIsValidOnlyAtItsDirectory) {
   EXPECT_EQ(page_at(10, next), 410);
 }
 
+TEST_F(LookupTest, NextDirectoryServesIfTheFirstIsBusyOrLacksTheCursor) {
+  HttpResponse first, second;
+  const auto routes_of = [](const HttpResponse& response) {
+    HttpRoutes routes;
+    routes.add({.method = "GET",
+                .path = "/v1/members",
+                .handler = [&response](const HttpRequest&, const HttpDone& done) {
+                  done({.status = response.status, .body = response.body});
+                }});
+    return routes;
+  };
+  HttpRoutes near = routes_of(first), far = routes_of(second), local = routes_of(second);
+  serve_body(http_lookups(directory(), near));
+  const fleet::CallServer other(
+      cluster.fleet_node(10).channels,
+      yield_if_cut_off(cluster.fleet_node(10).view,
+                       http_lookups(cluster.host(10).member().context(), far)));
+  HttpForwarder forwarder(client(), cluster.host(5).mirror, local);
+  const auto get = [&] {
+    HttpResponse response;
+    local.find("GET", "/v1/members").route->handler({.path = "/v1/members"}, [&](auto given) {
+      response = std::move(given);
+    });
+    run_for(3s);
+    return std::pair(response.status, response.rest ? read_all(*response.rest) : response.body);
+  };
+  for (const auto& [status, text] :
+       {std::pair(503u, "too many open streams"),
+        std::pair(410u, "the cursor is from another directory or run; start at the first page")}) {
+    first = http_error(status, text);
+    second = {.body = "page"};
+    EXPECT_EQ(get().second, "page");
+    second = http_error(status, text);
+    EXPECT_EQ(get().first, status);
+    EXPECT_TRUE(get().second.contains(text));
+  }
+}
+
 TEST_F(LookupTest, StreamContinuesAtAnotherDirectoryAfterAReload) {
   std::list<std::string> first{"a\n\n", "cut"}, second{"b\n\n"};
   const auto routes_of = [](std::list<std::string>& chunks) {
