@@ -285,23 +285,20 @@ void Agent::start_components(const EngineOptions& options) {
           .discovery = [this] { return servers_ ? &servers_->discovery() : nullptr; },
           .cells = cells_.get()},
       options, files_, scripts_of(config_.event_handlers));
-  router_ = std::make_unique<EventRouter>(
-      EventRouter::Parts{.config = config_,
-                         .loop = loop_,
-                         .log = log_,
-                         .metrics = metrics_,
-                         .members = backend_->members(),
-                         .history = history_,
-                         .query_manager = engine_->member().queries(),
-                         .member_services = *member_services_,
-                         .bench_tally = backend_->bench_tally(),
-                         .backlogs = backend_->backlogs(),
-                         .node = *node_,
-                         .tags = [this]() -> const Tags& { return backend_->tags(); },
-                         .has_moved =
-                             [this](std::string_view name) {
-                               return cells_ && cells_->directories().view().is_remote(name);
-                             }});
+  router_ = std::make_unique<EventRouter>(EventRouter::Parts{
+      .config = config_,
+      .loop = loop_,
+      .log = log_,
+      .metrics = metrics_,
+      .members = backend_->members(),
+      .history = history_,
+      .query_manager = engine_->member().queries(),
+      .member_services = *member_services_,
+      .bench_tally = backend_->bench_tally(),
+      .backlogs = backend_->backlogs(),
+      .node = *node_,
+      .tags = [this]() -> const Tags& { return backend_->tags(); },
+      .has_moved = [this](std::string_view name) { return cells_ && cells_->reports(name); }});
   router_->restore_handlers(std::exchange(files_.handlers, {}));
   stats_poller_ = std::make_unique<StatsPoller>(
       StatsPoller::Parts{.config = config_,

@@ -45,6 +45,11 @@ void Cells::on_remote_change(const events::Member& event, MemberStatus before) {
   if (subscribed || drops_tag) parts_.on_subscribed(event, before);
 }
 
+bool Cells::reports(std::string_view name) const {
+  return node_.view.is_remote(name) &&
+         (!node_.topology.options().directory || subscribed_.contains(hash_name(name)));
+}
+
 std::unique_ptr<ChunkSource> Cells::remote_members(const MembersFilteredRequest& request) {
   if (request.cell_only || directories_.stores_all()) return nullptr;
   return look_up_members(directories_, request);

@@ -32,6 +32,8 @@ class Cells {
   MembersMirror& members() { return node_.view.members(); }
   fleet::Node& fleet_node() { return node_; }
   Directories& directories() { return directories_; }
+  // Returns true if Parts::on_subscribed receives the changes of this member.
+  bool reports(std::string_view name) const;
 
   // See Backend.
   std::unique_ptr<ChunkSource> remote_members(const MembersFilteredRequest& request);

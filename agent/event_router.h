@@ -53,7 +53,8 @@ class EventRouter {
     BacklogPool& backlogs;
     node::Node& node;
     std::function<const Tags&()> tags;  // the local member's current tags
-    // Returns true for a member that has moved to another cell. May be empty.
+    // Returns true for a member that has moved to another cell, and whose events
+    // on_remote_member() now receives. May be empty.
     std::function<bool(std::string_view name)> has_moved = {};
   };
   explicit EventRouter(Parts parts);

@@ -235,6 +235,20 @@ def cells_do_not_reap_a_member_that_has_moved(stage):
 
 
 @check(60)
+def cells_directory_reports_the_departure_of_a_member_that_moves_away(stage):
+    """Without a subscription, it has no later event of that member."""
+    fleet = Fleet(stage)
+    directory, mover = fleet.add("directory", "east", "-view=all"), fleet.add("mover", "east", "-detect=off")
+    fleet.add("other", "west")
+    fleet.expect_formed()
+    mover.kill()
+    mover.command += ["-cell=west"]
+    fleet.start(mover)
+    events = lambda: [kind for kind, name in directory.member_events() if name == "mover"]
+    fleet.expect("the last event", lambda: events()[-1:], ["member-leave"], 40)
+
+
+@check(60)
 def cells_report_the_update_that_drops_a_subscribed_tag(stage):
     fleet = Fleet(stage)
     subscribers = [
