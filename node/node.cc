@@ -375,19 +375,20 @@ void Node::end(const char* obstacle, member::Handover handover) {
   // A seed founds a cluster after a timeout, which does not show that it had none. One that will
   // return may leave the data to its file.
   const bool searched = discovers_ || !options_.start_join.empty() || !options_.retry_join.empty();
-  const bool may_miss_cluster =
-      searched && !member_.join_monitor().has_table() &&
-      !(fleet_ != nullptr && fleet_->is_joined()) &&
-      (!kv_file.enabled() || (is_leaving() && !options_.rejoin_after_leave));
-  const char* const cause = obstacle != nullptr        ? obstacle
-                            : handover == unacked      ? unacknowledged
-                            : handover == refused      ? "the KV stores of its peers are full"
-                            : handover == peers_failed ? "its peers have failed, or it is cut off"
-                            : handover == no_peer && misses_cluster
-                                ? "it has not joined its cluster"
-                            : handover == no_peer && may_miss_cluster
-                                ? "no peer has reached it since it founded its cluster"
-                                : nullptr;
+  const bool drops_data = !kv_file.enabled() || (is_leaving() && !options_.rejoin_after_leave);
+  const bool may_miss_cluster = drops_data && searched && !member_.join_monitor().has_table() &&
+                                !(fleet_ != nullptr && fleet_->is_joined());
+  const bool may_miss_part = drops_data && member_.join_loop().has_silent_seed();
+  const char* const cause =
+      obstacle != nullptr                     ? obstacle
+      : handover == unacked                   ? unacknowledged
+      : handover == refused                   ? "the KV stores of its peers are full"
+      : handover == peers_failed              ? "its peers have failed, or it is cut off"
+      : handover == no_peer && misses_cluster ? "it has not joined its cluster"
+      : handover == no_peer && may_miss_cluster
+          ? "no peer has reached it since it founded its cluster"
+      : handover == no_peer && may_miss_part ? "a seed has never responded, so it may be cut off"
+                                             : nullptr;
   if (cause != nullptr) {
     stop_result_ = {ErrorCode::timeout,
                     member::format_text("the last events or KV writes of this member may be lost: "

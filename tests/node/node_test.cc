@@ -1,5 +1,7 @@
 #include "node/node.h"
 
+#include <ranges>
+
 #include "node/ordered_events.h"
 #include "tests/node/node_cluster.h"
 
@@ -655,6 +657,27 @@ TEST(NodeLifecycle, SeedThatHasMissedItsClusterReportsItsWritesAtALeave) {
   ASSERT_TRUE(cluster.all_ready());
   ASSERT_TRUE(seed.store->write({.key = "k"}));
   EXPECT_TRUE(cluster.exit(0).text.contains("no peer has reached it"));
+}
+
+TEST(NodeLifecycle, SideThatHasNeverReachedASeedReportsItsWritesAtItsLeave) {
+  for (const auto& [in_cells, is_cut_off] :
+       std::views::cartesian_product(std::array{false, true}, std::array{false, true})) {
+    SCOPED_TRACE(in_cells);
+    NodeCluster cluster;
+    cluster.isolate(0);
+    for (std::size_t machine = 0; machine < 3; ++machine) {
+      NodeSetup setup{.options = {.retry_join = {"n000", "n001"}}};
+      if (in_cells) setup.cell = fleet::FleetOptions{.cell = machine == 0 ? "a" : "b"};
+      cluster.start(machine, std::move(setup));
+    }
+    cluster.run_for(30s);
+    if (!is_cut_off) cluster.world.links().heal_all();
+    cluster.run_for(1min);
+    ASSERT_TRUE(cluster.host(2)->store->write({.key = "k"}));
+    cluster.exit(0);
+    EXPECT_EQ(cluster.exit(1).text, "");
+    EXPECT_EQ(cluster.exit(2).text.contains("a seed has never responded"), is_cut_off);
+  }
 }
 
 TEST(NodeLifecycle, LoneSeedExitsWithoutAnErrorIfItLosesNoData) {

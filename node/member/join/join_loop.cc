@@ -72,6 +72,11 @@ bool JoinLoop::has_tried() const {
          std::ranges::none_of(former_peers_, &Candidate::first_contact);
 }
 
+bool JoinLoop::has_silent_seed() const {
+  return options_.auto_rejoin &&
+         std::ranges::count(seeds_, Contact::silent, &Candidate::contact) > 0;
+}
+
 // ---- live addresses -----------------------------------------------------------------------------
 
 bool JoinLoop::has_peer_at(const Endpoint& endpoint) const {
@@ -132,6 +137,11 @@ void JoinLoop::report_missing(std::string_view target) {
     return;
   seed->jitter = 0;
   timer_.after({});
+}
+
+void JoinLoop::report_heard(std::string_view target) {
+  const auto seed = std::ranges::find(seeds_, target, &Candidate::name);
+  if (seed != seeds_.end()) seed->note(true);
 }
 
 void JoinLoop::back_off(Candidate& candidate) {
@@ -231,6 +241,7 @@ void JoinLoop::retry_join(const std::vector<Candidate*>& seeds) {
   }
   const auto on_target = [this, seeds](std::size_t target, bool reached) {
     for (Candidate& seed : seeds_) seed.first_contact &= !reached;
+    seeds[target]->note(reached);
     release(*seeds[target]);
   };
   joiner_.join({.targets = std::move(targets),
@@ -273,6 +284,7 @@ void JoinLoop::check_seed(Candidate& seed) {
       (live ? seed.live : unknown).push_back(at);
     }
     seed.missing = seed.live.empty() && !unknown.empty();
+    if (!seed.live.empty()) seed.note(true);
     if (unknown.empty() || !running_) return release(seed);
     rng_.shuffle(std::span(unknown));
     unknown.resize(std::min(unknown.size(), peers_.empty() ? dials_alone : 1));
@@ -281,6 +293,7 @@ void JoinLoop::check_seed(Candidate& seed) {
       dial(at, [this, &seed, at, left](bool reached) {
         // The seed stays missing until the next check, because it may be about to exit.
         if (reached) seed.live.push_back(at);
+        seed.note(reached);
         if (--*left == 0) release(seed);
       });
     }

@@ -71,26 +71,35 @@ class JoinLoop {
   // Reports that a seed in another cell has no live member. The loop then checks it from a timer,
   // unless it has done so within half of missing_seed_interval().
   void report_missing(std::string_view target);
+  // Reports that a seed has responded to the fleet, which checks the seeds instead of the loop.
+  void report_heard(std::string_view target);
   // Whether the first attempts have ended, successfully or not.
   bool has_tried() const;
+  // Whether a seed has failed an attempt, and has never responded. It may be in another part of the
+  // cluster. Requires Options::auto_rejoin.
+  bool has_silent_seed() const;
   // Whether another live member has this address. Requires Options::auto_rejoin.
   bool has_peer_at(const Endpoint& endpoint) const;
 
  private:
   // A sample of this size finds the other side of a partition.
   static constexpr std::size_t former_peers_max = 1'024;
+  enum class Contact : std::uint8_t { untried, silent, heard };  // the best result so far
   struct Candidate {
     std::string name;        // the target of a seed, or the name of a former peer
     Endpoint endpoint = {};  // of a former peer, like `expires`
     Instant expires = {};
     bool first_contact = false;  // Serf would try it, even if it has a live member
     bool busy = false;
-    bool missing = true;              // it has no live member
-    std::vector<Endpoint> live = {};  // the addresses of a seed that have one
+    Contact contact = Contact::untried;  // of a seed
+    bool missing = true;                 // it has no live member
+    std::vector<Endpoint> live = {};     // the addresses of a seed that have one
     // The backoff: the next attempt follows `last` by `jitter` times `pause`, before scaling.
     Instant last = {};
     Duration pause = {};
     double jitter = 0;
+
+    void note(bool heard) { contact = std::max(contact, heard ? Contact::heard : Contact::silent); }
   };
 
   void add_seeds();
