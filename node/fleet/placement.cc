@@ -116,8 +116,28 @@ void PlacementServer::serve(const PlacementRequest& request, const std::weak_ptr
   });
 }
 
+std::string PlacementServer::assign_as_bridge(const PlacementRequest& request,
+                                              const std::vector<CellInfo>& cells) {
+  const Instant now = context_.host.now();
+  for (const CellInfo& cell : cells) {
+    if (!cell.summary.needs_bridges || cell.bridges.size() >= Topology::bridges_per_cell ||
+        !is_assigned_in(cell.name, request.zone) || !conflict_between(request, cell).empty())
+      continue;
+    Recent& recent = recent_[cell.name];
+    std::erase_if(recent.bridges, [&](Instant at) { return at + founder_lifetime <= now; });
+    if (recent.bridges.size() >= Topology::bridges_per_cell) continue;
+    recent.bridges.push_back(now);
+    recent.expires = std::max(recent.expires, now + founder_lifetime);
+    return cell.name;
+  }
+  return "";
+}
+
 std::string PlacementServer::assign(const PlacementRequest& request,
                                     const std::vector<CellInfo>& cells) {
+  if (std::string cell = request.needs_bridge ? "" : assign_as_bridge(request, cells);
+      !cell.empty())
+    return cell;
   std::map<std::string, std::uint64_t> sizes;
   for (const auto& [name, recent] : recent_) sizes[name] = recent.alive;
   std::set<std::string> with_bridges;

@@ -7,7 +7,8 @@
 // owner fills it in a burst. The others share a quarter of its size. The agents of a zone ask the
 // seeds in one order, so that few cells fill at a time.
 //
-// A member that is never a bridge gets a cell that has one, even a full one. Control thread only.
+// A member that is never a bridge gets a cell that has one, even a full one. If its cell loses
+// bridges, the next agents replace them. Control thread only.
 #pragma once
 
 #include "node/fleet/cell_list.h"
@@ -74,10 +75,13 @@ class PlacementServer {
     std::vector<Endpoint> founders;  // the first requesters of a new cell
     Instant founded{}, expires{};
     std::vector<Instant> assigned;  // the times of the latest assignments, if another seed owns it
+    std::vector<Instant> bridges;   // those of agents that replace its bridges
   };
   void serve(const PlacementRequest& request, const std::weak_ptr<Reply>& reply);
   // Returns "" if no cell can take the requester.
   std::string assign(const PlacementRequest& request, const std::vector<CellInfo>& cells);
+  // Returns a cell that needs the requester as a bridge, or "".
+  std::string assign_as_bridge(const PlacementRequest& request, const std::vector<CellInfo>& cells);
   void respond(const PlacementRequest& request, const std::vector<CellInfo>& cells, Reply& reply);
 
   Topology& topology_;

@@ -463,6 +463,7 @@ CellSummary Topology::summarize() {
     has_serf_members_ |=
         member::is_live_status(row.status) && (row.versions.abilities & ability_logs) == 0;
     if (!member::is_live_status(row.status) || !can_bridge(row)) return;
+    summary.needs_bridges |= find_tag(row.tags, bridge_tag) == bridge_never;
     const NameHash hash = hash_name(row.name);
     if (bridges_.contains(hash) ||
         (successors.size() == successors_max && hash > successors.rbegin()->first))
@@ -535,6 +536,9 @@ void Topology::tick() {
   if (!cell_.has_ended()) {
     ping_cell();
     review_resignation();
+  }
+  for (const Seeds::Seed& seed : seeds_.all()) {
+    if (seed.state != Seeds::State::unheard) cell_.join_loop().report_heard(seed.target);
   }
   if (now() < next_request_) return;
   if (backbone_ != nullptr && !seeds_.all().empty()) return request_from_seed();

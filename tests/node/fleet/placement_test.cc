@@ -46,6 +46,29 @@ TEST_F(WholeFleetTest, MemberThatIsNeverABridgeWaitsForACellThatHasOne) {
     EXPECT_EQ(fleet_at(machine).topology.options().cell, "z-1");
 }
 
+TEST_F(WholeFleetTest, NextAgentReplacesTheLastBridgeOfAMemberThatIsNeverOne) {
+  zones = "y";
+  ASSERT_TRUE(form("A"));
+  const auto place = [&](std::size_t machine, member::Tags tags = {}) {
+    node::NodeSetup setup{.options = {.tags = std::move(tags), .retry_join = {"n000"}},
+                          .cell = FleetOptions{.cell = "auto", .zone = "z", .cell_size = 2},
+                          .kv = false};
+    setup.options.zone = "z";
+    world.start(sim::node_id(machine), std::move(setup));
+    run_for(10s);
+    return fleet_at(machine).topology.options().cell;
+  };
+  EXPECT_EQ(place(1), "z-1");
+  EXPECT_EQ(place(4, {{bridge_tag, bridge_never}}), "z-1");
+  for (const std::size_t machine : {2, 3}) EXPECT_EQ(place(machine), "z-1");
+  EXPECT_NE(place(5), "z-1");
+  for (const std::size_t machine : {1, 2, 3}) exit(machine);
+  run_for(10s);
+  ASSERT_FALSE(host(4)->ready());
+  EXPECT_EQ(place(6), "z-1");
+  EXPECT_TRUE(all_ready());
+}
+
 TEST_F(PlacementTest, FoundersOfANewCellJoinEachOther) {
   for (const char* expected : {"new/1", "new/2", "new/3", "new/4", "new/4"})
     EXPECT_EQ(place("new", "z"), expected);
