@@ -1,6 +1,7 @@
 #include "node/fleet/view.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "core/base/backoff.h"
 #include "core/swim/versions.h"
@@ -39,6 +40,8 @@ constexpr std::size_t cell_rows_bytes_max = 64u << 20;
 constexpr std::size_t held_rows_max = 256;
 // In the roll calls of all cells that are larger than a sample.
 constexpr std::size_t called_members_max = 8192;
+// The concurrent calls per cell. Each waits for a broadcast, and further ones wait for it.
+constexpr std::size_t forced_leaves_max = 64;
 // Per feed_retry_delay.
 constexpr std::size_t row_requests_max = 1024;
 // On average per left_cell_time. A departed member may return without its subscribed tag.
@@ -491,7 +494,7 @@ bool View::force_leave(std::string_view name, bool prune) {
   const bool missing = source.feed->current ? remembers(name) : !source.listed;
   if (source.feed->state < CellState::retained && !missing) return false;
   if (source.feed->state == CellState::retained || source.feed->state == CellState::failed)
-    source.feed->forced[std::string(name)] = prune;
+    source.feed->forced[std::string(name)] = {prune};
   member::MemberView row = row_at(index);
   row.status = prune ? MemberStatus::none : MemberStatus::left;
   apply({source.feed, source.attempt}, row);
@@ -594,7 +597,7 @@ void View::connect_feeds() {
       return connect_.after({});
     }
     if (feed.current) request_outdated_rows(feed);
-    if (feed.current && !feed.forced.empty() && !feed.forcing) repeat_forced_leave(feed);
+    if (feed.current) repeat_forced_leaves(feed);
     remove_left_bridges(feed);
     const bool has_space_again = feed.refused && !is_full();
     if (feed.channel && (has_space_again || std::ranges::count(servers, feed.server) == 0)) {
@@ -612,19 +615,21 @@ void View::connect_feeds() {
   }
 }
 
-void View::repeat_forced_leave(Feed& feed) {
-  const CellForceLeave request{feed.forced.begin()->first, feed.forced.begin()->second};
-  const auto end = [this, &feed, name = request.name](std::string_view error) {
-    feed.forcing = nullptr;
-    if (!error.empty()) return;
-    feed.forced.erase(name);
-    connect_.after({});
-  };
-  feed.forcing = std::make_unique<Call>(channels_, Call::Options{.kind = ChannelKind::force_leave,
-                                                                 .servers = {feed.server},
-                                                                 .cell = std::string(feed.cell),
-                                                                 .request = encode_fields(request),
-                                                                 .on_end = end});
+void View::repeat_forced_leaves(Feed& feed) {
+  for (auto& [name, leave] : feed.forced | std::views::take(forced_leaves_max)) {
+    if (leave.call) continue;
+    const auto end = [this, &feed, name](std::string_view error) {
+      if (!error.empty()) return feed.forced.at(name).call.reset();
+      feed.forced.erase(name);
+      connect_soon();
+    };
+    leave.call = std::make_unique<Call>(
+        channels_, Call::Options{.kind = ChannelKind::force_leave,
+                                 .servers = {feed.server},
+                                 .cell = std::string(feed.cell),
+                                 .request = encode_fields(CellForceLeave{name, leave.prune}),
+                                 .on_end = end});
+  }
 }
 
 // A bridge that exits before its successor has joined fails on the backbone; see Topology.
@@ -732,10 +737,10 @@ void View::copy_rows(Feed& feed) {
   const auto add = [this, &feed](Bytes response) {
     if (const auto row = read_message<FeedRow>(response)) {
       if (row->status != MemberStatus::none) return apply_row(feed, *row);
-      return void(feed.forced[std::string(row->name)] = true);
+      return void(feed.forced[std::string(row->name)].prune = true);
     }
     if (!response.empty() && static_cast<RowKind>(response.front()) == RowKind::left)
-      feed.forced.emplace(as_text(response.subspan(1)), false);
+      feed.forced.try_emplace(std::string(as_text(response.subspan(1))));
     if (read_message<RowKind>(response) == RowKind::end_of_snapshot)
       feed.row_at = context_.host.now();  // see expire_cell()
   };
@@ -802,11 +807,21 @@ void View::copy_departed() {
 void View::serve_departed(Reply& reply) {
   reply.on_space = [this, &reply, next = std::size_t{0}]() mutable {
     for (; next < sources_.size() && reply.has_space(); ++next) {
-      if (sources_[next].listed) continue;
+      // The client ignores the row if its own snapshot of the cell has it. Otherwise the member has
+      // departed, as this directory is about to find.
+      const Source& source = sources_[next];
+      const bool reloads = source.feed != nullptr && source.feed->state == CellState::live &&
+                           (!source.feed->current || source.attempt != source.feed->attempts);
+      if (source.listed && !reloads) continue;
       const member::MemberView row = row_at(static_cast<std::uint32_t>(next));
       if (row.status == MemberStatus::none) continue;
-      const DepartedRow departed{exported(row, true),
-                                 seconds_of(context_.host.now()) - sources_[next].departed_s};
+      DepartedRow departed{exported(row, true),
+                           seconds_of(context_.host.now()) - source.departed_s};
+      if (source.listed) {
+        departed.row.status = is_leaving(row) ? MemberStatus::left : MemberStatus::failed;
+        departed.row.retained = false;
+        departed.age_s = 0;
+      }
       if (departed.valid()) reply.send(encode_fields(departed));
     }
     if (next != sources_.size()) return;
@@ -861,8 +876,8 @@ void View::serve_rows(Bytes cell, Reply& reply) {
   if (feed == feeds_.end() || !feed->second.loaded) return reply.finish(cell_unknown);
   for (const std::uint32_t index : feed->second.rows)
     reply.send(encode_fields(FeedRow{row_at(index), retains(index)}));
-  for (const auto& [name, prune] : feed->second.forced)
-    reply.send(prune ? encode_row({.name = name}) : encode_name(RowKind::left, name));
+  for (const auto& [name, leave] : feed->second.forced)
+    reply.send(leave.prune ? encode_row({.name = name}) : encode_name(RowKind::left, name));
   if (feed->second.is_loss_confirmed()) reply.send(encode_fields(RowKind::end_of_snapshot));
   reply.finish();
 }
@@ -1055,7 +1070,7 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
   if (const auto forced = feed.forced.find(row.name); forced != feed.forced.end()) {
     if (row.status == MemberStatus::failed) return;
     // A cell that lists the leave has yet to prune the member.
-    if (row.status == MemberStatus::left && forced->second) return;
+    if (row.status == MemberStatus::left && forced->second.prune) return;
     feed.forced.erase(forced);
   }
   if (is_late_failure(feed, row) && late_->hold(row)) {
@@ -1339,8 +1354,8 @@ void View::end_failure(const Source& former, const member::MemberView& row) {
   if (row.status != MemberStatus::failed || !topology_.options().directory) return;
   if (former.feed == nullptr)
     return void(context_.commands.send(commands::ForceLeave{.name = row.name}, {}));
-  former.feed->forced.emplace(row.name, false);
-  connect_.after({});
+  former.feed->forced.try_emplace(std::string(row.name));
+  connect_soon();
 }
 
 void View::check_duplicate(const member::MemberView& listed, const member::MemberView& rival) {

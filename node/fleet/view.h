@@ -119,6 +119,11 @@ class View {
     std::string row;                     // encode_row()
     std::unique_ptr<Call> inquiry = {};  // null if a leave notice has the call
   };
+  // A leave that a cell has missed, because it was forced or the member has moved.
+  struct MissedLeave {
+    bool prune = false;
+    std::unique_ptr<Call> call = {};
+  };
   struct Feed : Votes {
     std::map<std::string, Bridge, std::less<>> bridges;
     std::shared_ptr<Channel> channel;
@@ -146,11 +151,8 @@ class View {
     bool loaded = false;            // a snapshot has ended at some time
     bool current = false;           // the snapshot of `channel` has ended
     bool extended = false;          // by a member that the snapshot lacked, since the last review
-    std::map<std::string, HeldRow, std::less<>> held;  // by name
-    // The leaves that the cell has missed, because they were forced or the member has moved: by
-    // name, whether they prune.
-    std::map<std::string, bool, std::less<>> forced;
-    std::unique_ptr<Call> forcing;
+    std::map<std::string, HeldRow, std::less<>> held;        // by name
+    std::map<std::string, MissedLeave, std::less<>> forced;  // by name
     bool refused = false;             // a row of `channel` exceeded FleetOptions::rows_max
     std::vector<std::uint32_t> rows;  // those whose source it is
     std::set<std::uint32_t> failed;   // among them
@@ -209,7 +211,7 @@ class View {
   void update_status();
   FeedRow exported(const member::MemberView& row, bool merged) const;
   member::MemberView row_at(std::uint32_t index) const;
-  void repeat_forced_leave(Feed& feed);
+  void repeat_forced_leaves(Feed& feed);
   void remove_left_bridges(const Feed& feed);
   // Calls all members if there are at most `called_max`, and otherwise a sample.
   void call_roll(Feed& feed, std::size_t called_max);

@@ -391,5 +391,26 @@ TEST_F(WholeFleetTest, CrashOfACellDoesNotWaitForAToleratedPause) {
   EXPECT_TRUE(within(2s, [&] { return status_at(1, 7) == MemberStatus::failed; }));
 }
 
+// The parameter is the time between both starts, in milliseconds.
+struct ReplacedCellTest : WholeFleetTest, testing::WithParamInterface<int> {};
+
+TEST_P(ReplacedCellTest, DirectoryThatStartsMeanwhileListsItsFailedMember) {
+  detect = "1s";
+  ASSERT_TRUE(form("ABDc"));
+  crash(3);
+  run_for(1s);
+  adjust = [](std::size_t machine, node::NodeSetup& setup) {
+    if (machine == 3) setup.options.node_name = "new";
+  };
+  boot(3);
+  run_for(GetParam() * 1ms);
+  exit(1, sim::Exit::stop);
+  run_for(1s);
+  boot(1);
+  run_for(30s);
+  EXPECT_EQ(status_at(1, 3), MemberStatus::failed);
+}
+INSTANTIATE_TEST_SUITE_P(Delays, ReplacedCellTest, testing::Range(0, 3200, 200));
+
 }  // namespace
 }  // namespace starling::fleet
