@@ -81,6 +81,7 @@ class Node final : member::FleetLink {
     return contact ? std::optional(contact->gossip) : std::nullopt;
   }
   std::optional<Endpoint> random_contact() override { return topology.random_remote_agent(); }
+  bool overrules(const events::Member& event) override { return roster.overrules(event); }
   bool elects_on_backbone() override { return topology.options().sequencer; }
 
   PlacementServer placement_{topology, channels, cells, roster, roll_calls};

@@ -12,8 +12,10 @@ RollCalls::RollCalls(Topology& topology) : topology_(topology), rng_(topology.op
       return ping->cell == to_number(hash_name(cell));
     };
     const std::string& cell = topology_.options().cell;
-    if (ping && (names(cell) || names("") ||
-                 (topology_.has_backbone_table() && names(RollCall::bridges_of(cell)))))
+    if (ping &&
+        (names(cell) || names("") ||
+         (topology_.has_backbone_table() && names(RollCall::bridges_of(cell))) ||
+         (topology_.options().sequencer && names(RollCall::sequencer(topology_.cell().name())))))
       direct.reply(from, as_bytes(encode_fields(RollCallAck{ping->id, ping->index, ping->cell})));
   });
   direct.read({DirectMessageKind::roll_call_ack}, [this](const ReplyTo&, Bytes message) {

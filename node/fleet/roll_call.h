@@ -39,6 +39,8 @@ class RollCall {
   static Duration interval_for(std::string_view tags);
   // Returns the Options::cell to which only the cell's members on the backbone respond.
   static std::string bridges_of(const std::string& cell) { return cell + "/bridges"; }
+  // Returns the Options::cell to which only the sequencer with this name responds.
+  static std::string sequencer(std::string_view name) { return "/sequencer/" + std::string(name); }
 
   struct Options {
     std::string cell;  // empty: any cell

@@ -12,6 +12,8 @@ namespace {
 constexpr std::size_t roster_bytes_max = Call::message_bytes_max - 4096;
 // By then, a new first bridge has normally broadcast its roster.
 constexpr Duration announcement_time = Topology::start_delay + std::chrono::seconds(1);
+// In the roster, the directory_tag of a directory that the backbone has failed.
+constexpr const char* without_backbone = "failed";
 // The first roll call of a sequencer delays its replacement.
 constexpr Duration sequencer_call_interval = RollCall::fast_interval / 4;
 
@@ -60,6 +62,14 @@ std::optional<Endpoint> Roster::address_of(std::string_view name) const {
   return contact->gossip;
 }
 
+// A directory ends the failure of a moved member with a leave, which can precede its new row on the
+// backbone. A standby must not take that for the end of its leader.
+bool Roster::overrules(const events::Member& event) const {
+  const bool gone = event.status == MemberStatus::left || event.change == MemberEventKind::reap;
+  if ((!gone && event.status == MemberStatus::alive) || !lists(event.name)) return false;
+  return address_of(event.name) || (gone && topology_.options().sequencer);
+}
+
 void Roster::notify_sequencer(const events::Member& event) {
   if (!topology_.options().sequencer || is_inherited(event.versions) ||
       event.name == topology_.cell().name())
@@ -106,8 +116,8 @@ void Roster::call_roll(const Contact& member, std::optional<std::uint32_t> seque
     failure.number = *sequencer;
     notify_sequencer(failure);
   };
-  // The agent may have restarted as an ordinary member.
-  const std::string cell = sequencer ? RollCall::bridges_of(member.cell) : member.cell;
+  // The address may now belong to an ordinary member, or to another sequencer.
+  const std::string cell = sequencer ? RollCall::sequencer(member.name) : member.cell;
   doubted_.try_emplace(member.name, roll_calls_,
                        RollCall::Options{.cell = cell,
                                          .agents = {member.gossip},
@@ -127,6 +137,7 @@ void Roster::list(member::MemberView row, bool responds) {
   member::Tags tags = member::decode_tags(row.tags);
   tags.erase(summary_tag);  // its changes must not reach every agent
   if (!directory) tags.erase(directory_tag);
+  if (directory && responds) tags[directory_tag] = without_backbone;
   const std::string encoded = member::encode_tags(tags);
   row.tags = encoded;
   on_backbone_[std::string(row.name)] = encode_row(row);
@@ -215,7 +226,13 @@ void Roster::apply(Rows rows) {
 void Roster::report(const std::string& encoded_row, MemberEventKind change) {
   member::MemberView row = *read_message<FeedRow>(as_bytes(encoded_row));
   const FleetOptions& options = topology_.options();
-  if (options.sequencer || find_tag(row.tags, cell_tag) == options.cell) return;
+  if (options.sequencer) return;
+  if (find_tag(row.tags, cell_tag) == options.cell) {
+    // The cell's row is newer. The member may have moved here, so that this agent has overruled it.
+    const auto own = topology_.cell().mirror().find(row.name);
+    change = own ? MemberEventKind::update : MemberEventKind::reap;
+    row = own.value_or(row);
+  }
   if (change == MemberEventKind::reap) row.status = MemberStatus::left;
   std::string meta;
   const events::Member event = event_of(row, change, meta);
@@ -229,7 +246,7 @@ void Roster::sort_directories() {
     const member::MemberView row = *read_message<FeedRow>(as_bytes(encoded));
     const auto contact = contact_of(row);
     if (!contact || !find_tag(row.tags, directory_tag)) continue;
-    (row.status == MemberStatus::alive ? live : failed)[{
+    (find_tag(row.tags, directory_tag) == without_backbone ? failed : live)[{
         find_tag(row.tags, zone_tag) != options.zone, hash_bytes(as_bytes(name), options.seed)}] =
         contact->gossip;
   }

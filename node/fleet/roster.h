@@ -27,6 +27,8 @@ class Roster final : member::Service {
   // Returns the gossip address of a listed member of another cell.
   std::optional<Endpoint> address_of(std::string_view name) const;
   bool lists(std::string_view name) const { return rows_.contains(name); }
+  // See member::FleetLink.
+  bool overrules(const events::Member& event) const;
 
  private:
   using Rows = std::map<std::string, std::string, std::less<>>;  // encode_row() by name

@@ -363,6 +363,11 @@ void Ordering::on_member(Instant now, const events::Member& member, bool hosted)
   if (impl_->election && !hosted) impl_->election->on_sequencer_change(member.name, change);
 }
 
+void Ordering::count_peer(Instant now, const events::Member& member) {
+  impl_->on_input(now);
+  impl_->count_peer(member);
+}
+
 void Ordering::on_event(Instant now, const events::User& event) {
   impl_->on_input(now);
   const StampKind kind = stamp_kind(event.stamp);

@@ -66,6 +66,8 @@ class Ordering {
   // Engine events. Pass every member event; `hosted` is true for the local member and for the
   // members that it hosts.
   void on_member(Instant now, const events::Member& member, bool hosted);
+  // Like on_member() for a peer, but ignores the member's role as a sequencer.
+  void count_peer(Instant now, const events::Member& member);
   // Pass every event with a stamp whose kind is not StampKind::kv, and do not deliver it otherwise.
   void on_event(Instant now, const events::User& event);
   void on_gap(Instant now, const events::Gap& gap);

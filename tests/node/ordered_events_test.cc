@@ -26,7 +26,7 @@ class OrderedNodes : public testing::Test, protected NodeCluster, private sim::C
   }
 
   void start_sequencer(std::size_t machine, std::vector<std::string> seeds = {"n000"}) {
-    journals_.try_emplace(machine, world, sim::Random(machine), sim::MemoryJournal::Options{});
+    journals.try_emplace(machine, world, sim::Random(machine), sim::MemoryJournal::Options{});
     start(machine, {.options = {.retry_join = std::move(seeds)}});
   }
   SequencerState state(std::size_t machine) { return host(machine)->ordering().sequencer_state(); }
@@ -46,7 +46,7 @@ class OrderedNodes : public testing::Test, protected NodeCluster, private sim::C
     EXPECT_TRUE(publish(0, "before"));
     const std::size_t leader = state(1) == SequencerState::serving ? 1 : 2, standby = 3 - leader;
     EXPECT_EQ(state(standby), SequencerState::standby);
-    EXPECT_EQ(journals_.at(standby).size(), 0U);
+    EXPECT_EQ(journals.at(standby).size(), 0U);
     return {leader, standby};
   }
 
@@ -71,6 +71,7 @@ class OrderedNodes : public testing::Test, protected NodeCluster, private sim::C
   }
 
   std::array<Payloads, size> delivered;
+  std::map<std::size_t, sim::MemoryJournal> journals;
   std::optional<sim::MemoryJournal> shared_journal;
   std::set<std::size_t> sequencers;  // of that journal
 
@@ -78,8 +79,8 @@ class OrderedNodes : public testing::Test, protected NodeCluster, private sim::C
   void configure(sim::NodeId node, NodeSetup& setup) final {
     const std::size_t machine = index_of(node);
     setup.ordering = OrderedEvents::Sequencer{};
-    if (journals_.contains(machine))
-      setup.ordering = {.journal = &handles_[machine].emplace(journals_.at(machine), node),
+    if (journals.contains(machine))
+      setup.ordering = {.journal = &handles_[machine].emplace(journals.at(machine), node),
                         .topics = "all"};
     if (sequencers.contains(machine))
       setup.ordering = {.journal = &handles_[machine].emplace(*shared_journal, node),
@@ -90,7 +91,6 @@ class OrderedNodes : public testing::Test, protected NodeCluster, private sim::C
     };
   }
 
-  std::map<std::size_t, sim::MemoryJournal> journals_;
   std::array<std::optional<sim::MemoryJournal::Handle>, size> handles_;
 };
 
@@ -328,9 +328,9 @@ class OrderedCells : public OrderedNodes {
     ASSERT_TRUE(all_ready());
     ASSERT_EQ(state(1), SequencerState::serving);
   }
-  void start_in(std::size_t machine, std::string cell, member::Tags tags = {}) {
+  void start_in(std::size_t machine, std::string cell) {
     start(machine,
-          {.options = {.tags = std::move(tags), .retry_join = {"n000"}},
+          {.options = {.retry_join = {"n000"}},
            .cell = fleet::FleetOptions{.cell = std::move(cell), .directory = machine == 0}});
   }
   bool standby_serves_within(Duration time) {
@@ -352,10 +352,36 @@ TEST_F(OrderedCells, LeaderThatLosesOnlyTheBackboneIsReplacedOnceItIsSilent) {
   EXPECT_EQ(delivered[5], (Payloads{"first", "second"}));
 }
 
-TEST_F(OrderedCells, LeaderThatRestartsAsAnOrdinaryMemberIsReplaced) {
+TEST_F(OrderedCells, LeaderIsReplacedAlthoughABridgeHasTakenItsAddress) {
   sequencers.erase(1);
-  start_in(1, "b", {{fleet::bridge_tag, fleet::bridge_never}});
+  start(1, {.options = {.node_name = "other", .retry_join = {"n000"}},
+            .cell = fleet::FleetOptions{.cell = "b"}});
   EXPECT_TRUE(standby_serves_within(3s));
+}
+
+// The former cell of the leader has a standby with a journal of its own.
+TEST_F(OrderedNodes, SequencerThatMovesOutlivesItsRowInItsFormerCell) {
+  const auto start_in = [this](std::size_t machine, std::string cell) {
+    if (machine == 1 || machine == 2)
+      journals.try_emplace(machine, world, sim::Random(machine), sim::MemoryJournal::Options{});
+    NodeSetup setup{.options = {.retry_join = {"n000"}},
+                    .cell = fleet::FleetOptions{.cell = cell, .directory = machine == 0}};
+    setup.options.tombstone_timeout = 1min;
+    start(machine, std::move(setup));
+  };
+  for (const std::size_t machine : {0, 1, 2, 3, 4, 5, 6}) {
+    start_in(machine, machine == 0 ? "b" : "a");
+    run_for(10s);
+  }
+  ASSERT_EQ(state(1), SequencerState::serving);
+  for (const char* cell : {"b", "a"}) {
+    cut_power(1);
+    start_in(1, cell);
+    EXPECT_FALSE(within(3min, [&] { return state(2) == SequencerState::serving; })) << cell;
+    for (const std::size_t machine : {0, 3, 4, 5, 6})
+      EXPECT_TRUE(publish(machine, cell)) << machine;
+  }
+  EXPECT_EQ(std::ranges::count(delivered[6], "gap"), 0);
 }
 
 }  // namespace

@@ -47,6 +47,9 @@ class FleetLink {
   virtual std::optional<Endpoint> random_contact() = 0;
   // Returns a random member of the backbone, or nullopt if the caller should use its own cell.
   virtual std::optional<Endpoint> random_remote_peer() = 0;
+  // Returns true if the cell's event is the departure of a sequencer whose fate the fleet reports,
+  // because it may have moved to another cell.
+  virtual bool overrules(const events::Member& event) = 0;
   // Returns true if the members of the backbone, and not those of the cell, count in elections.
   virtual bool elects_on_backbone() = 0;
 };

@@ -76,7 +76,10 @@ order::Now OrderService::now() const {
 
 void OrderService::on_member(const events::Member& event) {
   const bool hosted = event.name == member_.name() || context_.host.hosts(event.name);
-  add_member(event, !hosted && !(context_.fleet && context_.fleet->elects_on_backbone()));
+  const bool is_peer = !hosted && !(context_.fleet && context_.fleet->elects_on_backbone());
+  if (hosted || !context_.fleet || !context_.fleet->overrules(event))
+    return add_member(event, is_peer);
+  if (is_peer) ordering_->count_peer(context_.host.now(), event);
 }
 
 void OrderService::on_remote_member(const events::Member& event) {
