@@ -30,6 +30,11 @@ MemberCheckpoint::MemberCheckpoint(const node::Checkpoints& checkpoints, node::S
 
 void MemberCheckpoint::on_member(std::string_view name, bool live) {
   const std::uint64_t hash = to_number(hash_name(name));
+  // A subscribed member that moves to this cell has no further remote event.
+  if (!live || remote_.erase(hash) == 0) count(hash, live);
+}
+
+void MemberCheckpoint::count(std::uint64_t hash, bool live) {
   current_.checksum += live ? hash : 0 - hash;
   if (!live && current_.version == saved_version_)
     snapshot_.set_cursors({{departed_key, std::to_string(++current_.version)}});
@@ -37,7 +42,7 @@ void MemberCheckpoint::on_member(std::string_view name, bool live) {
 
 void MemberCheckpoint::on_remote_member(std::string_view name, bool live) {
   const std::uint64_t hash = to_number(hash_name(name));
-  if (live ? remote_.insert(hash).second : remote_.erase(hash) > 0) on_member(name, live);
+  if (live ? remote_.insert(hash).second : remote_.erase(hash) > 0) count(hash, live);
 }
 
 std::uint64_t MemberCheckpoint::take_gap() {

@@ -36,6 +36,8 @@ class MemberCheckpoint {
     std::uint64_t version, checksum;
     friend bool operator==(const Handled&, const Handled&) = default;
   };
+  void count(std::uint64_t hash, bool live);
+
   node::Snapshot& snapshot_;
   // The version rises at the first departure after each save().
   Handled current_{};

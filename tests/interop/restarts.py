@@ -162,6 +162,25 @@ def departure_that_a_restart_hides_is_a_gap(stage, graceful):
     expect_gaps(["member"])
 
 
+@check(60)
+def subscribed_member_that_moves_into_the_cell_causes_no_gap_at_a_restart(stage):
+    seed = durable_agent(stage, "seed", [], flags=["-cell=west", "-view=all"])
+    handlers = ["user,member-join=cut -f1 >>$HOME/got", "gap=echo $STARLING_MISSED_TYPE >>$HOME/gaps"]
+    agent = durable_agent(stage, "agent", handlers, [seed], ["-cell=east", "-subscribe=svc.web"])
+    flags = ["-service=web:80", "-detect=off", f"-retry-join={seed.address}"]
+    mover = stage.started("starling", "mover", handle=None, args=["-cell=west", *flags])
+    stage.wait("the join is handled", lambda: ("mover" in lines(agent, "got"), lines(agent, "got")), 20)
+    mover.kill()
+    mover.command += ["-cell=east"]
+    mover.start()
+    stage.wait("the cell lists it", lambda: ("mover" in (seen := agent.do("members", "-scope=cell")), seen), 20)
+    time.sleep(1.5)  # three checkpoints
+    restart(agent)
+    seed.do("event", "marker", "marker")
+    stage.wait("the marker is handled", lambda: ("marker" in lines(agent, "got"), lines(agent, "got")), 20)
+    stage.hold("no gap is handled", lambda: (lines(agent, "gaps") == [], lines(agent, "gaps")), 3)
+
+
 @check(90, cases={"graceful": (True,), "crash": (False,)})
 def ordered_handler_keeps_its_fifo_backlog(stage, graceful):
     """No journal has the events. They follow the restart in their order, before those of the downtime."""
