@@ -231,18 +231,21 @@ fleet::CallServer::Options http_lookups(Context& context, const HttpRoutes& rout
     if (found.route == nullptr || !is_directory_route(*found.route))
       return reply->finish("unknown route");
     request.name = found.name;
-    found.route->handler(request, [&context, weak = std::weak_ptr(reply)](HttpResponse response) {
-      const auto open = weak.lock();
-      if (!open) return;
-      // The client then asks the next directory.
-      if (response.status == 410 || response.status == 503)
-        return open->finish(nlohmann::json::parse(response.body).value("error", "busy"));
-      const bool stale = std::ranges::any_of(
-          response.headers, [](const auto& header) { return header.first == "Starling-Stale"; });
-      const HttpLookupHead head{response.status, std::string(response.type), stale};
-      send_body(context, *open,
-                {encode_fields(head), std::move(response.body), std::move(response.rest)});
-    });
+    const bool continues = request.number("from", 0, UINT64_MAX) > 0;
+    found.route->handler(
+        request, [&context, continues, weak = std::weak_ptr(reply)](HttpResponse response) {
+          const auto open = weak.lock();
+          if (!open) return;
+          // The client then asks the next directory. No other one knows a valid cursor.
+          if (response.status == 410 || (response.status == 503 && !continues))
+            return open->finish(nlohmann::json::parse(response.body).value("error", "busy"));
+          const bool stale = std::ranges::any_of(response.headers, [](const auto& header) {
+            return header.first == "Starling-Stale";
+          });
+          const HttpLookupHead head{response.status, std::string(response.type), stale};
+          send_body(context, *open,
+                    {encode_fields(head), std::move(response.body), std::move(response.rest)});
+        });
   };
   return {.kind = fleet::ChannelKind::http_lookup, .calls_max = 128, .handler = serve};
 }
