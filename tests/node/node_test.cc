@@ -667,10 +667,11 @@ TEST(NodeLifecycle, SideThatHasNeverReachedASeedReportsItsWritesAtItsLeave) {
     cluster.isolate(0);
     for (std::size_t machine = 0; machine < 3; ++machine) {
       NodeSetup setup{.options = {.retry_join = {"n000", "n001"}}};
+      if (machine == 2) std::swap(setup.options.retry_join, setup.options.start_join);
       if (in_cells) setup.cell = fleet::FleetOptions{.cell = machine == 0 ? "a" : "b"};
       cluster.start(machine, std::move(setup));
+      cluster.run_for(20s);
     }
-    cluster.run_for(30s);
     if (!is_cut_off) cluster.world.links().heal_all();
     cluster.run_for(1min);
     ASSERT_TRUE(cluster.host(2)->store->write({.key = "k"}));

@@ -1,6 +1,7 @@
 #include "node/member/join/join_loop.h"
 
 #include <algorithm>
+#include <map>
 
 #include "core/base/endpoint.h"
 #include "node/member/base/address_text.h"
@@ -46,12 +47,22 @@ void JoinLoop::start(Options options, const MembersMirror& members) {
     restart(former_peers_.back());
   }
   step();
-  const auto started = [this](std::size_t reached, const Error& error) {
+  const auto results = std::make_shared<std::map<std::string, bool>>();  // by target
+  const auto started = [this, results](std::size_t reached, const Error& error) {
     options_.on_started(reached, error);
     error.empty() ? add_seeds() : stop();
+    for (Candidate& seed : seeds_) {
+      if (results->contains(seed.name)) seed.note(results->at(seed.name));
+    }
   };
   if (options_.start_join.empty()) return started(0, {});
-  joiner_.join(options_.start_join, options_.replay, started);
+  const auto on_target = [this, results](std::size_t target, bool reached) {
+    (*results)[options_.start_join[target]] = reached;
+  };
+  joiner_.join({.targets = options_.start_join,
+                .replay = options_.replay,
+                .on_target = on_target,
+                .done = started});
 }
 
 void JoinLoop::add_seeds() {
@@ -274,6 +285,7 @@ void JoinLoop::check_seed(Candidate& seed) {
     if (!answer) {
       context_.log.routine("auto-rejoin")
           .debug("agent: Failed to rejoin through {}: {}", seed.name, answer.error());
+      seed.note(false);
       return release(seed);
     }
     std::vector<Endpoint> unknown;
