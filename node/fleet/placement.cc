@@ -124,10 +124,12 @@ std::string PlacementServer::assign_as_bridge(const PlacementRequest& request,
         !is_assigned_in(cell.name, request.zone) || !conflict_between(request, cell).empty())
       continue;
     Recent& recent = recent_[cell.name];
-    std::erase_if(recent.bridges, [&](Instant at) { return at + founder_lifetime <= now; });
-    if (recent.bridges.size() >= Topology::bridges_per_cell) continue;
+    // A cell whose new bridges cannot reach the backbone must not fill up.
+    const Duration lifetime = cell.bridges.empty() ? placement_lifetime : founder_lifetime;
+    std::erase_if(recent.bridges, [&](Instant at) { return at + lifetime <= now; });
+    if (cell.bridges.size() + recent.bridges.size() >= Topology::bridges_per_cell) continue;
     recent.bridges.push_back(now);
-    recent.expires = std::max(recent.expires, now + founder_lifetime);
+    recent.expires = std::max(recent.expires, now + lifetime);
     return cell.name;
   }
   return "";
