@@ -62,12 +62,44 @@ std::optional<Endpoint> Roster::address_of(std::string_view name) const {
   return contact->gossip;
 }
 
-// A directory ends the failure of a moved member with a leave, which can precede its new row on the
-// backbone. A standby must not take that for the end of its leader.
+// A sequencer follows the backbone, which reports each later change of a row that is not inherited.
 bool Roster::overrules(const events::Member& event) const {
   const bool gone = event.status == MemberStatus::left || event.change == MemberEventKind::reap;
-  if ((!gone && event.status == MemberStatus::alive) || !lists(event.name)) return false;
-  return address_of(event.name) || (gone && topology_.options().sequencer);
+  if (!gone && event.status == MemberStatus::alive) return false;
+  if (!topology_.options().sequencer) return address_of(event.name).has_value();
+  member::Member* const backbone = topology_.backbone();
+  const auto row = backbone != nullptr ? backbone->mirror().find(event.name) : std::nullopt;
+  return row && row->status != MemberStatus::left && !is_inherited(row->versions) &&
+         find_tag(row->tags, order::sequencer_tag) &&
+         (gone || find_tag(row->tags, cell_tag) != topology_.options().cell);
+}
+
+std::optional<Endpoint> Roster::former_sequencer(std::string_view name) const {
+  const auto former =
+      topology_.connected() ? topology_.backbone()->mirror().find(name) : std::nullopt;
+  if (!former || former->status != MemberStatus::failed ||
+      !find_tag(former->tags, order::sequencer_tag) ||
+      find_tag(former->tags, cell_tag) != topology_.options().cell)
+    return std::nullopt;
+  const auto row = topology_.cell().mirror().find(name);
+  if (!row || row->status != MemberStatus::alive || find_tag(row->tags, order::sequencer_tag))
+    return std::nullopt;
+  return row->endpoint;
+}
+
+// A sequencer that starts also lacks its tag for a while, but it acks.
+void Roster::release_topics(const std::string& name) {
+  const std::optional<Endpoint> gossip = former_sequencer(name);
+  if (!gossip) return;
+  const auto done = [this, name](const std::vector<Endpoint>& present) {
+    releasing_.erase(name);
+    if (!present.empty() || !former_sequencer(name)) return;
+    reap_inherited(topology_.backbone()->mirror(), name);
+    topology_.backbone()->commands().send(commands::ForceLeave{.name = name}, {});
+  };
+  releasing_.try_emplace(
+      name, roll_calls_,
+      RollCall::Options{.cell = RollCall::sequencer(name), .agents = {*gossip}, .done = done});
 }
 
 void Roster::notify_sequencer(const events::Member& event) {
@@ -96,6 +128,7 @@ void Roster::on_backbone_member(const events::Member& event) {
               was_serving ? sequencer_call_interval : RollCall::fast_interval);
   }
   list(*row, doubted && (!sequencer || was_serving));
+  if (doubted && sequencer) release_topics(name);
 }
 
 // Each roll call takes all its rounds, which paces the next one.

@@ -33,7 +33,9 @@ class Roster final : member::Service {
  private:
   using Rows = std::map<std::string, std::string, std::less<>>;  // encode_row() by name
 
-  void on_member(const events::Member&) override {}
+  void on_member(const events::Member& event) override {
+    if (topology_.connected()) release_topics(std::string(event.name));
+  }
   bool take(const events::User& event) override;
   std::string loading() const override;
   void on_backbone_member(const events::Member& event);
@@ -43,6 +45,11 @@ class Roster final : member::Service {
   // With `responds`, a failed row is still a directory, and a failed sequencer is alive.
   void list(member::MemberView row, bool responds);
   void notify_sequencer(const events::Member& event);
+  // Returns the address of a live member of the cell that has failed on the backbone as a
+  // sequencer, and does not claim to be one.
+  std::optional<Endpoint> former_sequencer(std::string_view name) const;
+  // Forces the leave of such a member from the backbone, so that a standby need not wait for it.
+  void release_topics(const std::string& name);
   void publish();
   bool follows_first_bridge() const;
   void fetch();
@@ -54,7 +61,8 @@ class Roster final : member::Service {
   Topology& topology_;
   Channels& channels_;
   RollCalls& roll_calls_;
-  std::map<std::string, RollCall> doubted_;  // see call_roll()
+  std::map<std::string, RollCall> doubted_;    // see call_roll()
+  std::map<std::string, RollCall> releasing_;  // see release_topics()
   Rows rows_, on_backbone_;
   std::vector<Endpoint> directories_;
   std::optional<Endpoint> source_;  // the bridge that has last sent its roster

@@ -9,6 +9,7 @@
 #include "node/fleet/table_check.h"
 #include "node/incidents/path_gossip.h"
 #include "node/member/base/address_text.h"
+#include "node/order/host.h"
 
 namespace starling::fleet {
 
@@ -551,6 +552,13 @@ void View::connect_feeds() {
   if (directory && has_snapshots_ && !has_departed_ && !departed_.copy &&
       roster_.lists(topology_.cell().name()))
     copy_departed();
+  std::erase_if(moved_away_, [this](const std::string& name) {
+    const auto row = topology_.cell().mirror().find(name);
+    if (!row || row->status != MemberStatus::failed) return true;
+    if (is_moving_sequencer(name)) return false;
+    context_.commands.send(commands::ForceLeave{.name = name}, {});
+    return true;
+  });
   if (!departed_.rows.empty() && (now >= departed_.review_at || is_full())) reap_departed();
   if (directory && retained_rows_ > 0) {
     if (compare_with_half(now - Channels::timeout, true) <= 0) minority_at_ = now;
@@ -615,9 +623,19 @@ void View::connect_feeds() {
   }
 }
 
+bool View::is_moving_sequencer(std::string_view name) const {
+  const auto row = rows_->find(name);
+  if (!row || row->status != MemberStatus::alive || !find_tag(row->tags, order::sequencer_tag))
+    return false;
+  const auto listed =
+      topology_.connected() ? topology_.backbone()->mirror().find(name) : std::nullopt;
+  return !listed || listed->status != MemberStatus::alive ||
+         find_tag(listed->tags, cell_tag) != find_tag(row->tags, cell_tag);
+}
+
 void View::repeat_forced_leaves(Feed& feed) {
   for (auto& [name, leave] : feed.forced | std::views::take(forced_leaves_max)) {
-    if (leave.call) continue;
+    if (leave.call || is_moving_sequencer(name)) continue;
     const auto end = [this, &feed, name](std::string_view error) {
       if (!error.empty()) return feed.forced.at(name).call.reset();
       feed.forced.erase(name);
@@ -1352,9 +1370,11 @@ void View::apply_competing(Source source, const member::MemberView& row, std::ui
 // That cell would otherwise report the member as down until it reaps the row.
 void View::end_failure(const Source& former, const member::MemberView& row) {
   if (row.status != MemberStatus::failed || !topology_.options().directory) return;
-  if (former.feed == nullptr)
-    return void(context_.commands.send(commands::ForceLeave{.name = row.name}, {}));
-  former.feed->forced.try_emplace(std::string(row.name));
+  if (former.feed == nullptr) {
+    moved_away_.emplace(row.name);
+  } else {
+    former.feed->forced.try_emplace(std::string(row.name));
+  }
   connect_soon();
 }
 

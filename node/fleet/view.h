@@ -212,6 +212,9 @@ class View {
   FeedRow exported(const member::MemberView& row, bool merged) const;
   member::MemberView row_at(std::uint32_t index) const;
   void repeat_forced_leaves(Feed& feed);
+  // Returns true for a sequencer that has moved, while the backbone has only its failed row. A
+  // leave in its former cell would remove that row, and a standby would take over.
+  bool is_moving_sequencer(std::string_view name) const;
   void remove_left_bridges(const Feed& feed);
   // Calls all members if there are at most `called_max`, and otherwise a sample.
   void call_roll(Feed& feed, std::size_t called_max);
@@ -285,6 +288,8 @@ class View {
   std::multimap<std::string, HiddenRow, std::less<>> hidden_;  // by name
   std::set<std::string> outdated_;  // on a subscriber, the rows to request again
   std::string last_requested_;
+  std::set<std::string>
+      moved_away_;  // the failed members of this cell that await end_failure()'s leave
   bool complete_ = true, loading_ = false, stale_ = false;
   bool has_snapshots_ = false;    // of all cells that respond
   std::size_t feeds_loaded_ = 0;  // when the view last had all snapshots

@@ -38,6 +38,14 @@ class OrderedNodes : public testing::Test, protected NodeCluster, private sim::C
       return host(observer)->mirror.find(name)->status == MemberStatus::failed;
     });
   }
+  void block_backbone(std::size_t machine) {
+    const auto action = [port = size + machine](sim::NodeId from, sim::NodeId to,
+                                                sim::LinkProtocol) {
+      return index_of(from) == port || index_of(to) == port ? sim::LinkAction::drop
+                                                            : sim::LinkAction::pass;
+    };
+    world.links().add_rule(1, {.action = action});
+  }
   // Returns the leader and the standby.
   std::pair<std::size_t, std::size_t> start_two_sequencers() {
     start_sequencer(1);
@@ -72,6 +80,7 @@ class OrderedNodes : public testing::Test, protected NodeCluster, private sim::C
 
   std::array<Payloads, size> delivered;
   std::map<std::size_t, sim::MemoryJournal> journals;
+  std::optional<std::size_t> ordinary;  // starts without its journal
   std::optional<sim::MemoryJournal> shared_journal;
   std::set<std::size_t> sequencers;  // of that journal
 
@@ -79,7 +88,7 @@ class OrderedNodes : public testing::Test, protected NodeCluster, private sim::C
   void configure(sim::NodeId node, NodeSetup& setup) final {
     const std::size_t machine = index_of(node);
     setup.ordering = OrderedEvents::Sequencer{};
-    if (journals.contains(machine))
+    if (journals.contains(machine) && machine != ordinary)
       setup.ordering = {.journal = &handles_[machine].emplace(journals.at(machine), node),
                         .topics = "all"};
     if (sequencers.contains(machine))
@@ -339,11 +348,7 @@ class OrderedCells : public OrderedNodes {
 };
 
 TEST_F(OrderedCells, LeaderThatLosesOnlyTheBackboneIsReplacedOnceItIsSilent) {
-  world.links().add_rule(1, {.action = [](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
-                           return index_of(from) == size + 1 || index_of(to) == size + 1
-                                      ? sim::LinkAction::drop
-                                      : sim::LinkAction::pass;
-                         }});
+  block_backbone(1);
   EXPECT_FALSE(standby_serves_within(2min));
   EXPECT_TRUE(publish(3, "first"));
   cut_power(1);
@@ -359,29 +364,66 @@ TEST_F(OrderedCells, LeaderIsReplacedAlthoughABridgeHasTakenItsAddress) {
   EXPECT_TRUE(standby_serves_within(3s));
 }
 
-// The former cell of the leader has a standby with a journal of its own.
-TEST_F(OrderedNodes, SequencerThatMovesOutlivesItsRowInItsFormerCell) {
-  const auto start_in = [this](std::size_t machine, std::string cell) {
-    if (machine == 1 || machine == 2)
+// The leader, machine 1, shares a cell with its standby, machine 2. Each has a journal of its own.
+class SequencersOfOneCell : public OrderedNodes {
+ protected:
+  void SetUp() override {
+    for (const std::size_t machine : {1, 2})
       journals.try_emplace(machine, world, sim::Random(machine), sim::MemoryJournal::Options{});
-    NodeSetup setup{.options = {.retry_join = {"n000"}},
+    for (const std::size_t machine : {0, 1, 2, 3, 4, 5, 6}) {
+      start_in(machine, machine == 0 ? "b" : "a");
+      run_for(10s);
+    }
+    ASSERT_EQ(state(1), SequencerState::serving);
+  }
+  void start_in(std::size_t machine, std::string cell, member::Tags tags = {}) {
+    NodeSetup setup{.options = {.tags = std::move(tags), .retry_join = {"n000"}},
                     .cell = fleet::FleetOptions{.cell = cell, .directory = machine == 0}};
     setup.options.tombstone_timeout = 1min;
+    cut_power(machine);
     start(machine, std::move(setup));
-  };
-  for (const std::size_t machine : {0, 1, 2, 3, 4, 5, 6}) {
-    start_in(machine, machine == 0 ? "b" : "a");
-    run_for(10s);
   }
-  ASSERT_EQ(state(1), SequencerState::serving);
+  bool standby_serves_within(Duration time) {
+    return within(time, [this] { return state(2) == SequencerState::serving; });
+  }
+};
+
+TEST_F(SequencersOfOneCell, LeaderThatMovesOutlivesItsRowInItsFormerCell) {
   for (const char* cell : {"b", "a"}) {
-    cut_power(1);
     start_in(1, cell);
-    EXPECT_FALSE(within(3min, [&] { return state(2) == SequencerState::serving; })) << cell;
+    EXPECT_FALSE(standby_serves_within(3min)) << cell;
     for (const std::size_t machine : {0, 3, 4, 5, 6})
       EXPECT_TRUE(publish(machine, cell)) << machine;
   }
   EXPECT_EQ(std::ranges::count(delivered[6], "gap"), 0);
+}
+
+TEST_F(SequencersOfOneCell, LeaderThatMovesKeepsItsTopicsWhileItLacksTheBackbone) {
+  block_backbone(1);
+  start_in(1, "b");
+  EXPECT_FALSE(standby_serves_within(3min));
+  world.links().heal_all();
+  EXPECT_TRUE(
+      within(1min, [this] { return host(3)->mirror.find("n001")->status == MemberStatus::left; }));
+  EXPECT_FALSE(standby_serves_within(3min));
+}
+
+TEST_F(SequencersOfOneCell, LeaderThatReturnsAsAnOrdinaryMemberReleasesItsTopics) {
+  cut_power(1);
+  run_for(5s);
+  ordinary = 1;
+  start_in(1, "a", {{fleet::bridge_tag, fleet::bridge_never}});
+  EXPECT_TRUE(standby_serves_within(30s));
+  EXPECT_TRUE(publish(0, "after"));
+}
+
+TEST_F(SequencersOfOneCell, StandbyThatStartsAfterTheCrashOfItsLeaderServesAfterAForcedLeave) {
+  cut_power(1);
+  run_for(2s);
+  start_in(2, "a");
+  EXPECT_FALSE(standby_serves_within(1min));
+  host(3)->node.force_leave("n001", true, [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  EXPECT_TRUE(comes_to_serve(2));  // once the reports of its peers have expired
 }
 
 }  // namespace
