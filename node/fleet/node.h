@@ -87,7 +87,7 @@ class Node final : member::FleetLink {
   PlacementServer placement_{topology, channels, cells, roster, roll_calls};
   NameConflicts name_conflicts_{topology, channels};
   MissedLeaves missed_leaves_{topology, channels, roster, roll_calls, view};
-  TableCheck table_check_{topology, channels, roll_calls};
+  TableCheck table_check_{topology, channels, roll_calls, roster};
   VoterSample voter_sample_{topology};
   unsigned peers_chosen_ = 0;  // alternates between the backbone and the cell
 };

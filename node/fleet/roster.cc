@@ -62,6 +62,17 @@ std::optional<Endpoint> Roster::address_of(std::string_view name) const {
   return contact->gossip;
 }
 
+std::vector<std::string> Roster::reaped_rows() const {
+  std::vector<std::string> rows;
+  for (const auto& [name, encoded] : on_backbone_) {
+    if (topology_.backbone()->mirror().row_of(name)) continue;
+    member::MemberView row = *read_message<FeedRow>(as_bytes(encoded));
+    row.status = MemberStatus::failed;
+    rows.push_back(encode_row(row));
+  }
+  return rows;
+}
+
 // A sequencer follows the backbone, which reports each later change of a row that is not inherited.
 bool Roster::overrules(const events::Member& event) const {
   const bool gone = event.status == MemberStatus::left || event.change == MemberEventKind::reap;

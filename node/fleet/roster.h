@@ -27,6 +27,9 @@ class Roster final : member::Service {
   // Returns the gossip address of a listed member of another cell.
   std::optional<Endpoint> address_of(std::string_view name) const;
   bool lists(std::string_view name) const { return rows_.contains(name); }
+  // On the backbone, returns the listed members that it has reaped although they respond, as failed
+  // rows from encode_row().
+  std::vector<std::string> reaped_rows() const;
   // See member::FleetLink.
   bool overrules(const events::Member& event) const;
 

@@ -68,10 +68,12 @@ void reap_inherited(member::MembersMirror& table, std::string_view name) {
     table.apply({.change = MemberEventKind::reap, .versions = row->versions, .name = name});
 }
 
-TableCheck::TableCheck(Topology& topology, Channels& channels, RollCalls& roll_calls)
+TableCheck::TableCheck(Topology& topology, Channels& channels, RollCalls& roll_calls,
+                       const Roster& roster)
     : topology_(topology),
       channels_(channels),
       roll_calls_(roll_calls),
+      roster_(roster),
       server_(channels,
               {.kind = ChannelKind::backbone_state,
                .available = [this] { return topology_.has_backbone_table(); },
@@ -112,6 +114,7 @@ void TableCheck::serve(Bytes request, Reply& reply) {
     if (!served.contains(cell_in(row)) || is_in_roster(row)) reply.send(encode_row(row));
     return false;
   });
+  for (const std::string& row : roster_.reaped_rows()) reply.send(row);
   reply.finish();
 }
 

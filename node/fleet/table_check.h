@@ -11,7 +11,7 @@
 #pragma once
 
 #include "node/fleet/name_conflicts.h"
-#include "node/fleet/roll_call.h"
+#include "node/fleet/roster.h"
 
 namespace starling::fleet {
 
@@ -43,7 +43,7 @@ void reap_inherited(member::MembersMirror& table, std::string_view name);
 class TableCheck {
  public:
   // The arguments must outlive this object.
-  TableCheck(Topology& topology, Channels& channels, RollCalls& roll_calls);
+  TableCheck(Topology& topology, Channels& channels, RollCalls& roll_calls, const Roster& roster);
 
  private:
   member::MembersMirror& table() { return topology_.backbone()->mirror(); }
@@ -61,6 +61,7 @@ class TableCheck {
   Topology& topology_;
   Channels& channels_;
   RollCalls& roll_calls_;
+  const Roster& roster_;
   CallServer server_;
   std::unique_ptr<Call> call_;
   std::vector<std::string> responses_;  // of the latest call

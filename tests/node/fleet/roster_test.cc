@@ -98,5 +98,18 @@ TEST_F(WholeFleetTest, FailedSequencerStaysListedAcrossRestartsOfBridgesUntilIts
   for (std::size_t machine = 0; machine < 6; ++machine) EXPECT_FALSE(lists(machine)) << machine;
 }
 
+TEST_F(WholeFleetTest, NewBridgeListsADirectoryThatTheBackboneHasReapedWhileItResponds) {
+  reconnect_timeout = 30s;
+  ASSERT_TRUE(form("Abbcc"));
+  block([](std::size_t port, std::size_t) { return port == size; });
+  run_for(2min);
+  ASSERT_FALSE(fleet_at(1).topology.backbone()->mirror().find("n000"));
+  cells[1] = 'B';  // a seed that reaches the backbone
+  adjust = [](std::size_t, node::NodeSetup& setup) { setup.cell->directory = false; };
+  for (const std::size_t machine : {3, 4}) boot(machine);
+  ASSERT_TRUE(within(1min, [&] { return host(3)->ready(); }));
+  EXPECT_FALSE(within(2min, [&] { return fleet_at(3).roster.directories().empty(); }));
+}
+
 }  // namespace
 }  // namespace starling::fleet
