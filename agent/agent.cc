@@ -184,8 +184,8 @@ bool Agent::open_transports() {
 
 bool Agent::start_engine() {
   const Backbone backbone({.config = config_, .loop = loop_, .log = log_, .bind = addresses_.bind});
-  if (config_.cell == fleet::unassigned_cell)
-    config_.cell = node::cell_without_seeds(config_, earlier_);
+  config_.cell_is_automatic = config_.cell == fleet::unassigned_cell;
+  if (config_.cell_is_automatic) config_.cell = node::cell_without_seeds(config_, earlier_);
   if (!config_.cell.empty()) {
     if (const auto free = backbone.check_port(); !free) return failed(free.error());
     files_.tags[fleet::cell_tag] = config_.cell;

@@ -1,5 +1,6 @@
 #include "node/cell.h"
 
+#include "core/base/backoff.h"
 #include "core/swim/tree_position.h"
 #include "node/member/base/address_text.h"
 #include "node/member/base/go_text.h"
@@ -12,6 +13,8 @@ namespace {
 
 // Only the seeds of the agent's zone ack, and the start waits for the others.
 constexpr Duration seed_roll_call_interval = std::chrono::milliseconds(50);
+// The backbone may detect the failure of a bridge a second later than its cell.
+constexpr Backoff bridge_request_backoff{std::chrono::milliseconds(250), std::chrono::seconds(4)};
 
 }  // namespace
 
@@ -40,6 +43,7 @@ fleet::FleetOptions fleet_options_of(const Options& options) {
   return {.label = options.label,
           .cell = options.cell,
           .zone = options.zone,
+          .automatic = options.cell_is_automatic,
           .serf = options.cell_serf,
           .subscriptions = options.subscribe,
           .cell_size = static_cast<std::uint32_t>(options.cell_size),
@@ -70,6 +74,13 @@ Cell::Cell(Node& node, const EngineOptions& engine, const fleet::FleetOptions& o
   };
   if (node_.expects_peers()) fleet.topology.on_search(member::ClusterSearch::dialing);
   roles_ = fleet.topology.role_changes.add([this] { is_joined(); });  // before the peers depart
+  bridges_ = fleet.topology.bridge_changes.add([this] {
+    if (bridge_requests_ || !is_stranded()) return;
+    bridge_requests_ = 0;
+    // A new member has yet to join the bridges of its first placement.
+    seek_bridge_.after(node_.member().joiner().has_joined() ? Duration{}
+                                                            : fleet::Topology::start_delay);
+  });
   bridge_tags_ = fleet.topology.bridge_tag_changes.add([this](const std::string& value) {
     node_.tags.generate({{fleet::bridge_tag, value}}, [this](const Error& error) {
       if (!error.empty())
@@ -127,13 +138,11 @@ void Cell::save_contacts() {
   node_.snapshot()->set_contacts(addresses);
 }
 
-void Cell::request_placement(const std::vector<Endpoint>& seeds, Placed done) {
+void Cell::request_placement(const std::vector<Endpoint>& seeds, fleet::BridgeNeed need,
+                             Placed done) {
   const auto call = placements_.emplace(placements_.end());
-  const auto role = node_.tags.get().find(fleet::bridge_tag);
-  const bool needs_bridge = role != node_.tags.get().end() && role->second == fleet::bridge_never;
   *call = fleet::request_placement(
-      fleet.channels, fleet.topology.options(), needs_bridge, seeds,
-      [this, call, done](auto placement) {
+      fleet.channels, fleet.topology.options(), need, seeds, [this, call, done](auto placement) {
         const std::unique_ptr<fleet::Call> ended = std::move(*call);
         placements_.erase(call);
         if (!placement && !ended->server())
@@ -175,9 +184,13 @@ void Cell::request_cell(const std::shared_ptr<Seeds>& seeds) {
   if (fleet.topology.options().directory && std::ranges::any_of(others, is_own_))
     return take_free_cell(std::move(others));
   std::erase_if(others, is_own_);
-  request_placement(others, [this, seeds](const auto& placement, const auto&) {
-    if (placement) return enter_cell(placement->cell);
-    if (std::ranges::any_of(seeds->all, is_own_)) return enter_cell(node_.options().zone + "-1");
+  const auto role = node_.tags.get().find(fleet::bridge_tag);
+  const bool declines = role != node_.tags.get().end() && role->second == fleet::bridge_never;
+  const auto need = declines ? fleet::BridgeNeed::any_cell : fleet::BridgeNeed::none;
+  request_placement(others, need, [this, seeds](const auto& placement, const auto&) {
+    if (placement) return enter_first_cell(placement->cell);
+    if (std::ranges::any_of(seeds->all, is_own_))
+      return enter_first_cell(node_.options().zone + "-1");
     resume_joins("no seed has assigned a cell: " + placement.error() +
                  "; if this agent is a seed, also list its own address");
   });
@@ -203,7 +216,7 @@ void Cell::take_free_cell(std::vector<Endpoint> seeds) {
       if (--left->roll_calls > 0) return;
       seed_roll_calls_.clear();
       const auto rank = std::ranges::find_if(left->seeds, is_own_) - left->seeds.begin();
-      enter_cell(name_of(*std::next(left->cells.begin(), rank)));
+      enter_first_cell(name_of(*std::next(left->cells.begin(), rank)));
     };
     seed_roll_calls_.emplace_back(
         fleet.roll_calls,
@@ -215,23 +228,83 @@ void Cell::take_free_cell(std::vector<Endpoint> seeds) {
   }
 }
 
-void Cell::enter_cell(const std::string& cell) {
+void Cell::enter_cell(const std::string& cell, const Done& done) {
   fleet::FleetOptions options = fleet.topology.options();
   options.cell = cell;
-  const auto on_tag = [this, cell](const Error& error) {
-    if (node_.tags.get().at(fleet::cell_tag) != cell) return resume_joins(error);
+  const auto on_tag = [=, this](const Error& error) {
+    if (node_.tags.get().at(fleet::cell_tag) != cell) return done(error);
     fleet.topology.assign_cell(cell);
     if (node_.snapshot() != nullptr) node_.snapshot()->set_cell(cell);
     context_.log.info("fleet: Entered a cell: cell={}", cell);
     assigned.notify(cell);
-    resume_joins({});
+    done({});
   };
   context_.commands.send(commands::SetLabel{fleet::labels_of(options).cell},
-                         [=, this](const events::Done& done) {
-                           if (done.result != CommandResult::ok)
-                             return resume_joins(member::command_error(done, ""));
+                         [=, this](const events::Done& answer) {
+                           if (answer.result != CommandResult::ok)
+                             return done(member::command_error(answer, ""));
                            node_.tags.generate({{fleet::cell_tag, cell}}, on_tag);
                          });
+}
+
+void Cell::enter_first_cell(const std::string& cell) {
+  enter_cell(cell, std::bind_front(&Cell::resume_joins, this));
+}
+
+bool Cell::is_stranded() const {
+  return fleet.topology.options().automatic && fleet.topology.has_cell() &&
+         fleet.topology.lacks_bridge() && node_.admit().empty();
+}
+
+// Each attempt ends with the next one, until the member lists a bridge. It stays if the backbone
+// has a bridge of its cell, because it may merely be cut off from that.
+void Cell::seek_bridge() {
+  using enum MemberStatus;
+  fleet::Topology& topology = fleet.topology;
+  if (!is_stranded()) return bridge_requests_.reset();
+  const auto retry = [this] {
+    seek_bridge_.after(bridge_request_backoff.delay((*bridge_requests_)++));
+  };
+  const bool has_failed = topology.lists_candidate(failed);
+  const bool has_left = topology.lists_candidate(leaving) || topology.lists_candidate(left);
+  const auto on_answer = [=, this](const auto& placement, const auto&) {
+    if (!is_stranded()) return retry();
+    if (!placement) {
+      context_.log.refused("cell move")
+          .warn("fleet: Failed to find a cell with a bridge, will retry: {}", placement.error());
+      // All known agents may have been replaced.
+      for (const auto* targets : {&node_.options().start_join, &node_.options().retry_join}) {
+        for (const std::string& target : *targets)
+          node_.member().join_loop().report_missing(target);
+      }
+      return retry();
+    }
+    if (placement->cell != node_.tags.get().at(fleet::cell_tag)) return move_to(placement->cell);
+    const Endpoint& bridge = placement->members[*bridge_requests_ % placement->members.size()];
+    node_.join({member::format_endpoint(bridge)}, has_failed || has_left,
+               [retry](std::size_t, const Error&) { retry(); });
+  };
+  std::vector<Endpoint> agents = fleet.roster.directories();
+  for (const Endpoint& agent : topology.known_agents()) {
+    if (std::ranges::count(agents, agent) == 0) agents.push_back(agent);
+  }
+  request_placement(
+      agents, has_left && !has_failed ? fleet::BridgeNeed::other_cell : fleet::BridgeNeed::any_cell,
+      on_answer);
+}
+
+// The new cell would report the failure of any former peer that this member passed on.
+void Cell::move_to(const std::string& cell) {
+  fleet.topology.assign_cell(cell);
+  fleet.view.on_cell_changed();
+  enter_cell(cell, [this](const Error& error) {
+    seek_bridge_.after(error.empty() ? Duration{} : bridge_request_backoff.first);
+  });
+  member::MembersMirror::Walk walk;
+  node_.member().mirror().visit_more(walk, SIZE_MAX, [this](const member::MemberView& row) {
+    context_.commands.send(commands::ForceLeave{.name = row.name, .prune = true, .ended = true},
+                           {});
+  });
 }
 
 void Cell::resume_joins(const Error& error) {
@@ -263,19 +336,21 @@ void Cell::redirect(member::JoinTarget target, const member::Lookup& lookup) {
                     [&](const member::MemberView& row) { std::erase(seeds, row.endpoint); });
     if (seeds.empty()) return lookup.done(target);
   }
-  request_placement(seeds, [this, &options, seeds, target, is_seed, lookup](
-                               const auto& placement, const auto& seed) mutable {
-    // A silent seed may start later. An agent that a seed has refused must stay out.
-    if (!options.serf && (placement || !seed)) add_seeds(seeds, lookup.target);
-    if (placement) {
-      if (options.serf) add_seeds({*seed}, lookup.target);
-      on_placement(*placement, *seed);
-      target.endpoints = placement->members;
-    } else if (seed || !(options.serf || is_seed)) {
-      return lookup.done(std::unexpected(placement.error()));
-    }
-    lookup.done(target);
-  });
+  request_placement(seeds, fleet::BridgeNeed::none,
+                    [this, &options, seeds, target, is_seed, lookup](const auto& placement,
+                                                                     const auto& seed) mutable {
+                      // A silent seed may start later. An agent that a seed has refused must stay
+                      // out.
+                      if (!options.serf && (placement || !seed)) add_seeds(seeds, lookup.target);
+                      if (placement) {
+                        if (options.serf) add_seeds({*seed}, lookup.target);
+                        on_placement(*placement, *seed);
+                        target.endpoints = placement->members;
+                      } else if (seed || !(options.serf || is_seed)) {
+                        return lookup.done(std::unexpected(placement.error()));
+                      }
+                      lookup.done(target);
+                    });
 }
 
 // As in a flat cluster, only a configured target is sought again after it has left.

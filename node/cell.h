@@ -1,7 +1,8 @@
 // Cell: makes a Node a member of a fleet of cells; see docs/concepts/cells.md.
 //
 // It runs the fleet's protocols, directs each join to the node's own cell, and saves contacts in
-// other cells. With fleet::unassigned_cell, a join first asks the seeds for a cell. Node does not
+// other cells. With fleet::unassigned_cell, a join first asks the seeds for a cell. A member that
+// is never a bridge moves to another such cell when its own has none. Node does not
 // refer to it, so a static link can omit it. Sans-I/O; control thread only.
 #pragma once
 
@@ -29,8 +30,7 @@ class Cell final : private Fleet {
   Cell(Node& node, const EngineOptions& engine, const fleet::FleetOptions& options, IsOwn is_own);
 
   fleet::Node fleet;
-  member::CallbackList<const std::string&>
-      assigned;  // reports the cell that replaces unassigned_cell
+  member::CallbackList<const std::string&> assigned;  // reports each cell that a seed has chosen
 
  private:
   bool is_expected() const override { return expects_fleet_; }
@@ -59,7 +59,7 @@ class Cell final : private Fleet {
   // Receives the answer of a placement request, and whether a seed has responded.
   using Placed = std::function<void(const std::expected<fleet::Placement, std::string>&,
                                     const std::optional<Endpoint>& seed)>;
-  void request_placement(const std::vector<Endpoint>& seeds, Placed done);
+  void request_placement(const std::vector<Endpoint>& seeds, fleet::BridgeNeed need, Placed done);
   void collect_seeds(const member::Lookup& first, std::vector<Endpoint> seeds);
   struct Seeds {
     std::vector<Endpoint> all;
@@ -68,7 +68,11 @@ class Cell final : private Fleet {
   };
   void request_cell(const std::shared_ptr<Seeds>& seeds);
   void take_free_cell(std::vector<Endpoint> seeds);  // sorted, and with this agent
-  void enter_cell(const std::string& cell);
+  void enter_cell(const std::string& cell, const Done& done);
+  void enter_first_cell(const std::string& cell);
+  bool is_stranded() const;
+  void seek_bridge();
+  void move_to(const std::string& cell);
   void resume_joins(const Error& error);
   void save_contacts();
   void redirect(member::JoinTarget target, const member::Lookup& lookup);
@@ -85,7 +89,9 @@ class Cell final : private Fleet {
   std::optional<fleet::LeaveAnnouncement> leave_;
   std::list<fleet::RollCall> seed_roll_calls_;
   std::vector<std::pair<member::JoinTarget, member::Lookup>> awaiting_cell_;
-  member::CallbackHandle roles_, bridge_tags_, contact_leaves_;
+  member::CallbackHandle roles_, bridges_, bridge_tags_, contact_leaves_;
+  member::Timer seek_bridge_{context_, [this] { seek_bridge(); }};
+  std::optional<std::uint32_t> bridge_requests_;  // since the member is stranded; see seek_bridge()
   member::Timer save_contacts_{context_, [this] { save_contacts(); }};
   std::vector<Endpoint> saved_contacts_;
   std::size_t cells_saved_ = 0;

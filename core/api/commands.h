@@ -188,9 +188,11 @@ struct ChangeKeys {
   static constexpr auto views = std::tuple(&ChangeKeys::key);
 };
 
-// Replaces EngineOptions::label with one of the same size. Use it only before the first join.
-// Completes when all shards use it. Errors: refused for another size, and no_capacity while a
-// change of keys or of the label is in progress.
+// Moves the node to another cell, by replacing EngineOptions::label with one of the same size. The
+// node stops offering the events of its former cell, and skips the earlier ones of the new cell.
+// Fleet logs continue. The caller removes the former peers before it joins. Completes when all
+// shards use the label. Errors: refused for another size, and no_capacity while a change of keys or
+// of the label is in progress.
 struct SetLabel {
   std::string_view label;
   static constexpr auto views = std::tuple(&SetLabel::label);

@@ -106,10 +106,10 @@ SenderLog* apply_log_head(LogState& state, Instant now, const LogHead& head) {
   if (state.logs.full() && state.logs.find(head.log) == nullptr) {
     const EvictedLog& earlier = state.evicted(head.log);
     if ((earlier.key == EvictedLog::key_of(head.log) && head.head.packet <= earlier.packets) ||
-        (appended_at < state.since() && appended_at <= state.logs.horizon()))
+        (appended_at < state.since(head.log) && appended_at <= state.logs.horizon()))
       return nullptr;
   }
-  const Instant since = state.since();  // before an eviction raises it
+  const Instant since = state.since(head.log);  // before an eviction raises it
   SenderLog& log = find_or_add_log(state, now, head.log, head.epoch);
   const bool is_new = state.extend(log, head.head, appended_at);
   if (is_new && appended_at >= since) state.horizon.on_news(now, appended_at);
@@ -119,7 +119,7 @@ SenderLog* apply_log_head(LogState& state, Instant now, const LogHead& head) {
     state.set_head_time(log, appended_at);
     state.mark_ready(log);
   }
-  if (appended_at < state.since()) state.skip_old(log, head.head, appended_at);
+  if (appended_at < state.since(head.log)) state.skip_old(log, head.head, appended_at);
   return is_new ? &log : nullptr;
 }
 

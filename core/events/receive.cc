@@ -83,7 +83,7 @@ bool store_received(LogState& state, Instant now, SenderLog& log, const LogData&
     return false;
   }
   const StoredPacket header = stored_header(now, log, data);
-  if (!log.has_start() && header.appended_at < state.since()) {
+  if (!log.has_start() && header.appended_at < state.since(log.id)) {
     state.skip_old(log, header.end(), header.appended_at);
   } else if (state.shard.pause_guard.input_is_stale(now)) {
     // The age omits the pause, so a member that has started since would take the packet for a new

@@ -121,7 +121,7 @@ void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t
   repair.due = now + repair_timeout(state, repair);
   // The peer applies the age when it reads the request, which may be as late as the timeout.
   repair.age_valid_until = repair.due;
-  const std::uint32_t since_ms = age_ms_of(repair.due, state.since()) + 1;
+  const std::uint32_t since_ms = age_ms_of(repair.due, state.since(log.id)) + 1;
   state.send(*peer, LogRequest{.log = log.id,
                                .request = repair.request,
                                .cookie = repair.cookie,
@@ -289,7 +289,7 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
     repair.due = now;
     return;
   }
-  state.skip_old(log, status.start, state.since(), status.expired);
+  state.skip_old(log, status.start, state.since(log.id), status.expired);
 
   if (status.cookie != repair.cookie) {
     repair.cookie = status.cookie;

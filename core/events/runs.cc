@@ -51,7 +51,7 @@ DowntimeWalk begin_downtime_walk(LogState& state, Instant now) {
 }
 
 void correct_log(LogState& state, Instant now, SenderLog& log, const DowntimeWalk& walk) {
-  if (walk.decides_join && log.head_at < state.since()) {
+  if (walk.decides_join && log.head_at < state.since(log.id)) {
     state.skip_old(log, log.head, log.head_at);
   } else if (walk.decides_join && !log.has_start() && log.delivered < log.head.packet) {
     state.horizon.on_news(now, log.head_at);  // it may have looked older than the join

@@ -162,6 +162,22 @@ void SenderLogs::on_join(Instant now) {
   state_.shared().joined_at.store(now.time_since_epoch().count(), std::memory_order_relaxed);
 }
 
+// No comparison includes an expired log, also after a restart from its saved place.
+void SenderLogs::on_cell_changed(Instant now) {
+  state_.cell_entered_at = now;
+  for (std::uint32_t index = 0; index < state_.logs.size(); ++index) {
+    SenderLog& log = state_.logs.at(index);
+    if (log.id.is_fleet()) continue;
+    end_relay(state_, log);
+    state_.set_head_time(log, now - HeadComparison::lifetime);
+    remove_from_checksum(state_, log);
+    if (state_.writer(log.id) != nullptr) continue;
+    state_.discard_before(log, log.head.packet);
+    log.skipped = true;
+    state_.mark_ready(log);
+  }
+}
+
 void SenderLogs::on_message(Instant now, Bytes message, const Endpoint& from, bool fleet) {
   ShardState& shard = state_.shard;
   if (shard.alone()) return apply(now, message, from, fleet);

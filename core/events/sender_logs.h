@@ -75,6 +75,7 @@ class SenderLogs final : private LogListener {
   void on_row_changed(Slot slot) override;
   void on_serf_copy(Instant now, Bytes position) override;
   void on_peer_event_clock() override;
+  void on_cell_changed(Instant now) override;
   std::optional<Endpoint> peer_after(std::uint32_t& cursor) const override;
 
   void apply(Instant now, Bytes message, const Endpoint& from, bool fleet);

@@ -151,8 +151,8 @@ ShardId LogState::owner(std::uint64_t sender) const {
   return sender == own_id.sender ? shard_zero : shard.buckets.owner(NameHash{sender});
 }
 
-Instant LogState::since() const {
-  return std::max(joined(), evicted_until);
+Instant LogState::since(const LogId& log) const {
+  return std::max({joined(), evicted_until, log.is_fleet() ? Instant::min() : cell_entered_at});
 }
 
 Instant LogState::joined() const {

@@ -166,9 +166,9 @@ struct LogState {
   bool in_fleet() const { return own.size() > 1; }
   // Sets the ids of this node's logs.
   void set_run(std::uint32_t run);
-  // Events that were appended before this time are not delivered from a log that has not started.
-  Instant since() const;
-  // Like since(), but regardless of evictions.
+  // Events that were appended before this time are not delivered, unless the log has started.
+  Instant since(const LogId& log) const;
+  // Like since() for a fleet log, but regardless of evictions.
   Instant joined() const;
   // Returns the entry for `id`, which may be that of another log.
   EvictedLog& evicted(const LogId& id) const {
@@ -230,8 +230,9 @@ struct LogState {
   LogTable logs;
   // Busy logs have their own store, so that a burst does not evict the events of other senders.
   PacketStore quiet_store, busy_store;
-  std::span<EvictedLog> evicted_logs;      // a direct-mapped cache
-  Instant evicted_until = Instant::min();  // the last activity of any evicted log
+  std::span<EvictedLog> evicted_logs;        // a direct-mapped cache
+  Instant evicted_until = Instant::min();    // the last activity of any evicted log
+  Instant cell_entered_at = Instant::min();  // see commands::SetLabel
   Horizon horizon;
   Duration downtime_excess{};  // removed by correct_downtime()
   // By how much a slow clock has shortened the downtime. Until a vote shows that, the time of the

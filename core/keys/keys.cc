@@ -71,7 +71,9 @@ void install_keyring(KeyState& keys, const Keyring& keyring) {
   keys.shard.cipher.rekey(keys.keyring);
 }
 
-void install_label(KeyState& keys, std::string_view label) {
+void install_label(KeyState& keys, Instant now, std::string_view label) {
+  if (label == keys.shard.policy.label.label) return;  // the request may be repeated
+  if (keys.shard.log_listener != nullptr) keys.shard.log_listener->on_cell_changed(now);
   std::ranges::copy(label, keys.label.begin());
   keys.shard.policy.label.label = {keys.label.data(), label.size()};
 }
@@ -121,7 +123,8 @@ void set_label(KeyState& keys, Instant now, std::uint64_t request_id,
     return shard.report.done(now, request_id, CommandResult::refused);
   if (request_pending(shard, Purpose::keys))
     return shard.report.done(now, request_id, CommandResult::no_capacity);
-  install_label(keys, command.label);
+  install_label(keys, now, command.label);
+  shard.events.drop_all();
   if (shard.alone()) return shard.report.done(now, request_id, CommandResult::ok);
   keys.change.request_id = request_id;
   request_from_shards(
@@ -156,7 +159,7 @@ struct KeyMessageVisitor {
 
   void operator()(const key_messages::Keys& incoming) { install_shard_keys(keys, from, incoming); }
   void operator()(const key_messages::Label& incoming) {
-    install_label(keys, incoming.label);
+    install_label(keys, now, incoming.label);
     post(keys.shard, from, key_messages::KeysApplied{.request = incoming.request});
   }
   void operator()(const key_messages::KeysApplied& incoming) {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "core/membership/hosting.h"
+#include "core/membership/remove.h"
 #include "core/membership/status.h"
 #include "core/state/broadcast.h"
 #include "core/state/route.h"
@@ -111,8 +112,9 @@ void request_leave(ShardState& shard, Instant now) {
 }
 
 // The lowest possible time and incarnation let any later run of the member prevail.
-void mark_as_left(MembershipState& membership, Instant now, std::string_view name) {
+void mark_as_left(MembershipState& membership, Instant now, const commands::ForceLeave& command) {
   ShardState& shard = membership.shard;
+  const std::string_view name = command.name;
   const std::optional<Slot> slot = shard.members.find(hash_name(name), name);
   if (!slot || shard.is_self(*slot)) return;
   const Dead dead{.incarnation = shard.members.incarnation(*slot), .node = name, .from = name};
@@ -120,6 +122,7 @@ void mark_as_left(MembershipState& membership, Instant now, std::string_view nam
       membership, now,
       {.time = LamportTime{to_number(shard.serf.status_time(*slot)) + 1}, .node = name});
   apply_unconfirmed_death(membership, now, dead);
+  if (command.prune && shard.serf.contains(*slot)) erase_member(membership, now, *slot);
 }
 
 }  // namespace
@@ -246,7 +249,7 @@ void force_leave(MembershipState& membership, Instant now, std::uint64_t request
                              shard.options.capacity.name_bytes_max, "node name is too long");
   }
   if (command.ended) {
-    mark_as_left(membership, now, command.name);
+    mark_as_left(membership, now, command);
     return shard.report.done(now, request_id, CommandResult::ok);
   }
   const LeaveIntent intent{

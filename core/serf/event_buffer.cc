@@ -272,6 +272,12 @@ EventBuffer::RingSlot* EventBuffer::lowest_before(LamportTime time) {
   return lowest;
 }
 
+void EventBuffer::drop_all() {
+  for (RingSlot& slot : slots_) {
+    if (slot.count > 0) drop_slot(slot);
+  }
+}
+
 void EventBuffer::drop_slot(RingSlot& slot) {
   for (std::uint32_t at = slot.first; at != nothing; at = records_[at].next) {
     undelivered_ -= records_[at].undelivered;

@@ -94,6 +94,8 @@ class LogListener {
   virtual void on_serf_copy(Instant now, Bytes position) = 0;
   // The event clock has witnessed that of a peer.
   virtual void on_peer_event_clock() = 0;
+  // The shard has applied commands::SetLabel.
+  virtual void on_cell_changed(Instant now) = 0;
   // Returns the tree's candidate that follows `cursor`, and advances it. Start with 0. The order
   // differs by node, and does not change when members come and go.
   virtual std::optional<Endpoint> peer_after(std::uint32_t& cursor) const = 0;

@@ -150,6 +150,10 @@ void establish(SyncState& sync, Instant now, std::uint64_t request_id) {
   sync.shard.report.done(now, request_id, CommandResult::ok);
 }
 
+void forget_loaded_table(SyncState& sync) {
+  sync.table_load.loaded_rows = 0;
+}
+
 std::uint32_t table_loads(const ShardState& shard) {
   // Pairs with the store in complete_load(), which follows the rows that shard 0 has forwarded.
   return shard.view->table_loads.load(std::memory_order_acquire);

@@ -101,6 +101,8 @@ void apply_clock_sync(SyncState& sync, Instant now, const Endpoint& from, SyncCo
 
 // Executes commands::Establish.
 void establish(SyncState& sync, Instant now, std::uint64_t request_id);
+// Makes the next join load its peer's table, as the first one does.
+void forget_loaded_table(SyncState& sync);
 // Returns JoinEvidence::loads of shard 0. The rows of those loads are in this shard's table or
 // queues.
 std::uint32_t table_loads(const ShardState& shard);

@@ -16,7 +16,8 @@ Result<std::string> check_cell(const Settings& settings) {
 
 Result<std::string> enter_cell(Settings& settings, NodeKind kind) {
   fleet::FleetOptions options = node::fleet_options_of(settings);
-  if (options.cell == fleet::unassigned_cell)
+  settings.cell_is_automatic = options.cell == fleet::unassigned_cell;
+  if (settings.cell_is_automatic)
     options.cell = node::cell_without_seeds(settings, settings.earlier);
   settings.tags[fleet::cell_tag] = options.cell;
   settings.saved_tags.configured.erase(fleet::cell_tag);

@@ -54,11 +54,10 @@ struct CellSummary {
   // The gossip addresses of the agents that are next in line to become bridges. If those are all,
   // the other bridges follow, so that each row names the whole cell.
   std::vector<Endpoint> successors = {};
-  bool needs_bridges = false;  // a live member has bridge_never
 
   static constexpr const char* label = "cell_summary";
   static void fields(auto& self, auto&& field) {
-    field("serf|needs_bridges", std::tie(self.serf, self.needs_bridges), field::Flags{});
+    field("serf", self.serf);
     field("alive", self.alive, field::Varint{});
     field("failed", self.failed, field::Varint{});
     field("hosts", self.hosts, field::Varint{});

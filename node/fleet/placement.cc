@@ -48,16 +48,16 @@ bool is_assigned_in(std::string_view cell, std::string_view zone) {
 }
 
 std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& options,
-                                        bool needs_bridge, std::vector<Endpoint> seeds,
+                                        BridgeNeed need, std::vector<Endpoint> seeds,
                                         PlacementDone done) {
   const auto placement = std::make_shared<Placement>();
   PlacementRequest request{options.cell == unassigned_cell ? "" : options.cell, options.zone,
                            options.serf, options.cell_size, options.advertise};
+  request.need = need;
   if (request.cell.empty()) {
     std::ranges::sort(seeds, {}, rank_for(options.zone + "-1"));
     seeds.resize(std::min(seeds.size(), asked_seeds_max));
     request.seeds = seeds;
-    request.needs_bridge = needs_bridge;
   }
   // The seeds of a Serf cell may be Serf agents, which never respond.
   const Duration timeout = std::chrono::seconds(options.serf ? 1 : 5);
@@ -90,23 +90,27 @@ PlacementServer::PlacementServer(Topology& topology, Channels& channels, CellLis
       roster_(roster),
       roll_calls_(roll_calls),
       context_(channels.context()),
-      server_(channels,
-              {.kind = ChannelKind::placement,
-               .available =
-                   [this] { return topology_.has_cell() && cells_.waiting() < recent_cells_max; },
-               .handler =
-                   [this](Bytes message, const std::shared_ptr<Reply>& reply) {
-                     const auto request = read_message<PlacementRequest>(message);
-                     if (!request || request->cell_size == 0 || request->zone.size() > 512 ||
-                         request->seeds.size() > asked_seeds_max ||
-                         !is_valid_cell_name(request->cell.empty() ? request->zone : request->cell))
-                       return reply->finish("invalid request");
-                     serve(*request, reply);
-                   }}) {}
+      server_(
+          channels,
+          {.kind = ChannelKind::placement,
+           .available =
+               [this] { return topology_.has_cell() && cells_.waiting() < recent_cells_max; },
+           .handler =
+               [this](Bytes message, const std::shared_ptr<Reply>& reply) {
+                 const auto request = read_message<PlacementRequest>(message);
+                 if (!request || request->cell_size == 0 || request->zone.size() > 512 ||
+                     request->seeds.size() > asked_seeds_max ||
+                     request->need > BridgeNeed::other_cell ||
+                     (request->need != BridgeNeed::none && !is_valid_cell_name(request->zone)) ||
+                     !is_valid_cell_name(request->cell.empty() ? request->zone : request->cell))
+                   return reply->finish("invalid request");
+                 serve(*request, reply);
+               }}) {}
 
 void PlacementServer::serve(const PlacementRequest& request, const std::weak_ptr<Reply>& reply) {
   // A join within the seed's own cell does not depend on the backbone.
-  if (const FleetOptions& own = topology_.options(); request.cell == own.cell) {
+  if (const FleetOptions& own = topology_.options();
+      request.cell == own.cell && request.need == BridgeNeed::none) {
     const CellSummary summary{.serf = own.serf, .alive = topology_.cell().mirror().living()};
     return respond(request, {{own.cell, own.zone, summary, {own.advertise}}}, *reply.lock());
   }
@@ -116,30 +120,9 @@ void PlacementServer::serve(const PlacementRequest& request, const std::weak_ptr
   });
 }
 
-std::string PlacementServer::assign_as_bridge(const PlacementRequest& request,
-                                              const std::vector<CellInfo>& cells) {
-  const Instant now = context_.host.now();
-  for (const CellInfo& cell : cells) {
-    if (!cell.summary.needs_bridges || cell.bridges.size() >= Topology::bridges_per_cell ||
-        !is_assigned_in(cell.name, request.zone) || !conflict_between(request, cell).empty())
-      continue;
-    Recent& recent = recent_[cell.name];
-    // A cell whose new bridges cannot reach the backbone must not fill up.
-    const Duration lifetime = cell.bridges.empty() ? placement_lifetime : founder_lifetime;
-    std::erase_if(recent.bridges, [&](Instant at) { return at + lifetime <= now; });
-    if (cell.bridges.size() + recent.bridges.size() >= Topology::bridges_per_cell) continue;
-    recent.bridges.push_back(now);
-    recent.expires = std::max(recent.expires, now + lifetime);
-    return cell.name;
-  }
-  return "";
-}
-
 std::string PlacementServer::assign(const PlacementRequest& request,
                                     const std::vector<CellInfo>& cells) {
-  if (std::string cell = request.needs_bridge ? "" : assign_as_bridge(request, cells);
-      !cell.empty())
-    return cell;
+  const bool needs_bridge = request.need != BridgeNeed::none;
   std::map<std::string, std::uint64_t> sizes;
   for (const auto& [name, recent] : recent_) sizes[name] = recent.alive;
   std::set<std::string> with_bridges;
@@ -150,6 +133,8 @@ std::string PlacementServer::assign(const PlacementRequest& request,
     if (usable && is_assigned_in(cell.name, request.zone)) with_bridges.insert(cell.name);
     sizes[cell.name] = std::max(sizes[cell.name], usable ? cell.summary.alive : UINT64_MAX);
   }
+  if (request.need == BridgeNeed::other_cell) with_bridges.erase(request.cell);
+  if (needs_bridge && with_bridges.contains(request.cell)) return request.cell;
   const Instant now = context_.host.now();
   const Endpoint& own = topology_.options().advertise;
   std::set<Endpoint> seeds{{unmapped(own.address), own.port}};
@@ -174,11 +159,11 @@ std::string PlacementServer::assign(const PlacementRequest& request,
   std::string chosen;
   for (const auto& [name, size] : sizes) {
     if (size >= request.cell_size || !is_assigned_in(name, request.zone)) continue;
-    if (request.needs_bridge && !with_bridges.contains(name)) continue;
+    if (needs_bridge && !with_bridges.contains(name)) continue;
     if ((chosen.empty() || size > sizes.at(chosen)) && (has_share(name) || owns(name)))
       chosen = name;
   }
-  if (chosen.empty() && request.needs_bridge) {
+  if (chosen.empty() && needs_bridge) {
     if (with_bridges.empty()) return "";
     chosen = std::ranges::min(with_bridges, {}, [&](const auto& name) { return sizes.at(name); });
   }
@@ -198,7 +183,8 @@ void PlacementServer::respond(const PlacementRequest& request, const std::vector
   const Instant now = context_.host.now();
   std::erase_if(recent_, [&](const auto& entry) { return entry.second.expires <= now; });
   if (recent_.size() >= recent_cells_max) return reply.finish("too many new cells; retry later");
-  Placement placement{.cell = request.cell.empty() ? assign(request, cells) : request.cell,
+  const bool assigns = request.cell.empty() || request.need != BridgeNeed::none;
+  Placement placement{.cell = assigns ? assign(request, cells) : request.cell,
                       .seed_cell = topology_.options().cell};
   if (placement.cell.empty()) {
     return reply.finish(member::format_text(

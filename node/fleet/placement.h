@@ -7,14 +7,21 @@
 // owner fills it in a burst. The others share a quarter of its size. The agents of a zone ask the
 // seeds in one order, so that few cells fill at a time.
 //
-// A member that is never a bridge gets a cell that has one, even a full one. If its cell loses
-// bridges, the next agents replace them. Control thread only.
+// A member that is never a bridge gets a cell that has one, even a full one. It asks again when its
+// cell has lost the last one. Control thread only.
 #pragma once
 
 #include "node/fleet/cell_list.h"
 #include "node/fleet/roster.h"
 
 namespace starling::fleet {
+
+// Whether the requester may be assigned only a cell that has a bridge.
+enum class BridgeNeed : std::uint8_t {
+  none = 0,
+  any_cell = 1,    // it keeps the cell that it names, if that has one
+  other_cell = 2,  // the last bridge of that cell is leaving, which the backbone may not show yet
+};
 
 struct PlacementRequest {
   std::string cell;  // empty: the seed assigns one
@@ -23,7 +30,7 @@ struct PlacementRequest {
   std::uint32_t cell_size = 0;
   Endpoint gossip;
   std::vector<Endpoint> seeds = {};  // without a cell: those that the requester may ask
-  bool needs_bridge = false;         // the requester has bridge_never
+  BridgeNeed need = BridgeNeed::none;
 
   static constexpr const char* label = "placement_request";
   static void fields(auto& self, auto&& field) {
@@ -33,7 +40,7 @@ struct PlacementRequest {
     field("cell_size", self.cell_size);
     field("gossip", self.gossip);
     field("seeds", self.seeds);
-    field("needs_bridge", self.needs_bridge);
+    field("need", self.need);
   }
 };
 
@@ -59,7 +66,7 @@ bool is_assigned_in(std::string_view cell, std::string_view zone);
 // Asks one of `seeds` that responds. `done` is called once, and may destroy the call.
 using PlacementDone = std::function<void(const std::expected<Placement, std::string>&)>;
 std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& options,
-                                        bool needs_bridge, std::vector<Endpoint> seeds,
+                                        BridgeNeed need, std::vector<Endpoint> seeds,
                                         PlacementDone done);
 
 class PlacementServer {
@@ -75,13 +82,10 @@ class PlacementServer {
     std::vector<Endpoint> founders;  // the first requesters of a new cell
     Instant founded{}, expires{};
     std::vector<Instant> assigned;  // the times of the latest assignments, if another seed owns it
-    std::vector<Instant> bridges;   // those of agents that replace its bridges
   };
   void serve(const PlacementRequest& request, const std::weak_ptr<Reply>& reply);
   // Returns "" if no cell can take the requester.
   std::string assign(const PlacementRequest& request, const std::vector<CellInfo>& cells);
-  // Returns a cell that needs the requester as a bridge, or "".
-  std::string assign_as_bridge(const PlacementRequest& request, const std::vector<CellInfo>& cells);
   void respond(const PlacementRequest& request, const std::vector<CellInfo>& cells, Reply& reply);
 
   Topology& topology_;

@@ -339,6 +339,12 @@ bool Topology::declines() const {
   return !cell_.mirror().row_of(cell_.name()) || own_bridge_tag() == bridge_never;
 }
 
+bool Topology::lists_candidate(MemberStatus status) const {
+  return cell_.mirror().any_of({.statuses = {status}}, [this](const member::MemberView& row) {
+    return can_bridge(row) && find_tag(row.tags, bridge_tag) != bridge_never;
+  });
+}
+
 void Topology::expect_other_cells() {
   other_cells_ =
       std::max(other_cells_, has_backbone_table() ? OtherCells::unmerged : OtherCells::expected);
@@ -463,7 +469,6 @@ CellSummary Topology::summarize() {
     has_serf_members_ |=
         member::is_live_status(row.status) && (row.versions.abilities & ability_logs) == 0;
     if (!member::is_live_status(row.status) || !can_bridge(row)) return;
-    summary.needs_bridges |= find_tag(row.tags, bridge_tag) == bridge_never;
     const NameHash hash = hash_name(row.name);
     if (bridges_.contains(hash) ||
         (successors.size() == successors_max && hash > successors.rbegin()->first))

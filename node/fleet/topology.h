@@ -26,6 +26,7 @@ struct FleetOptions {
   Endpoint advertise;      // the agent's gossip address in its cell
   bool directory = false;  // list the members of all cells
   bool sequencer = false;
+  bool automatic = false;                  // a seed chooses the cell
   bool serf = false;                       // the cell has the cluster's label, and may span zones
   std::vector<std::string> subscriptions;  // see has_subscribed_tag()
   std::uint32_t cell_size = 1024;          // live members at which a cell is full
@@ -64,7 +65,8 @@ class Topology final : member::Service {
   Topology(member::Member& cell, const EngineOptions& engine, FleetOptions options);
   ~Topology() override;
 
-  // Replaces unassigned_cell, in which the agent takes no role. The caller sets the label and tag.
+  // Replaces unassigned_cell, in which the agent takes no role, or a cell that lacks_bridge(). The
+  // caller sets the label and tag.
   void assign_cell(std::string cell);
   bool has_cell() const { return options_.cell != unassigned_cell; }
 
@@ -82,10 +84,10 @@ class Topology final : member::Service {
     return reached_at_ == Instant::max() ? Duration{} : now() - reached_at_;
   }
 
-  // The steps of TableCheck, which require is_joining().
-  bool is_joining() const { return link_ == Link::joining; }
   // Returns gossip addresses that may belong to the backbone, those of its live members first.
   std::vector<Endpoint> known_agents();
+  // The steps of TableCheck, which require is_joining().
+  bool is_joining() const { return link_ == Link::joining; }
   // Starts a push/pull, unless one has just started.
   void join_backbone(const Contact& peer);
   // Records that this established member of the backbone has responded.
@@ -114,6 +116,8 @@ class Topology final : member::Service {
   // Returns true if every live member of the cell declines with bridge_never, or none is listed
   // yet.
   bool lacks_bridge() const { return bridges_.empty() && declines(); }
+  // Returns true if another member of the cell that could be a bridge has this status.
+  bool lists_candidate(MemberStatus status) const;
   // Explains lacks_bridge(), or a backbone that has yet to merge with a seed's. Otherwise "".
   std::string loading() const override;
   // Returns the gossip addresses of the cell's bridges, in random order.

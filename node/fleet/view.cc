@@ -502,6 +502,21 @@ bool View::force_leave(std::string_view name, bool prune) {
   return true;
 }
 
+void View::on_cell_changed() {
+  cell_server_.disconnect_all();
+  if (!late_) return;
+  Feed& feed = feeds_.at("");
+  topology_.cell().mirror().any_of({.statuses = {MemberStatus::alive}}, [&](const auto& row) {
+    const auto index = rows_->row_of(row.name);
+    if (index && sources_[*index].feed == nullptr && sources_[*index].asks_fleet &&
+        row.name != topology_.cell().name() && !context_.host.hosts(row.name))
+      store({&feed, feed.attempts}, row, index);
+    return false;
+  });
+  disconnect(feed, {});  // it has ignored the directory's rows of its former cell
+  connect_soon();
+}
+
 void View::on_backbone_member(const events::Member& event) {
   const std::string name(event.name);
   if (const auto earlier = bridge_cells_.extract(name)) {
@@ -1356,7 +1371,9 @@ void View::apply_competing(Source source, const member::MemberView& row, std::ui
   // A move ends with a leave, or with end_failure(), so a failure is the later of the two.
   if (listed.status == MemberStatus::left && row.status == MemberStatus::failed)
     return store(source, row, index);
-  if (!member::is_live_status(row.status)) return;
+  if (!member::is_live_status(row.status) ||
+      (row.status == MemberStatus::leaving && listed.status == MemberStatus::alive))
+    return;
   if (source.feed == nullptr && find_tag(listed.tags, cell_tag) == topology_.options().cell)
     return store(source, row, index);  // see apply_row()
   const bool stays = was_hidden || is_duplicate(listed, row);

@@ -76,6 +76,10 @@ class View {
   // prunes a lost cell named with cell_name_prefix.
   bool force_leave(std::string_view name, bool prune);
 
+  // Call when the agent has moved, before it removes its former peers. It keeps listing those that
+  // it subscribes to.
+  void on_cell_changed();
+
   // Reports each change to a member of another cell, including its move to this one, with its
   // earlier status.
   member::CallbackList<const events::Member&, MemberStatus> remote_changes;

@@ -55,8 +55,8 @@ NodeHost::Start NodeHost::prepare(World& world, NodeId id, NodeSetup setup) {
   start.tags = start.saved_tags.applied_to(options.tags);
   if (start.cell) {
     fleet::FleetOptions& role = *start.cell;
-    if (role.cell == fleet::unassigned_cell)
-      role.cell = node::cell_without_seeds(options, start.earlier);
+    role.automatic = role.cell == fleet::unassigned_cell;
+    if (role.automatic) role.cell = node::cell_without_seeds(options, start.earlier);
     role.sequencer = start.ordering && start.ordering->journal != nullptr;
     role.label = options.label;
     role.zone = options.zone;

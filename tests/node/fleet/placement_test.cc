@@ -46,27 +46,130 @@ TEST_F(WholeFleetTest, MemberThatIsNeverABridgeWaitsForACellThatHasOne) {
     EXPECT_EQ(fleet_at(machine).topology.options().cell, "z-1");
 }
 
-TEST_F(WholeFleetTest, NextAgentReplacesTheLastBridgeOfAMemberThatIsNeverOne) {
-  zones = "y";
-  ASSERT_TRUE(form("A"));
-  const auto place = [&](std::size_t machine, member::Tags tags = {}) {
-    node::NodeSetup setup{.options = {.tags = std::move(tags), .retry_join = {"n000"}},
-                          .cell = FleetOptions{.cell = "auto", .zone = "z", .cell_size = 2},
-                          .kv = false};
-    setup.options.zone = "z";
-    world.start(sim::node_id(machine), std::move(setup));
-    run_for(10s);
-    return fleet_at(machine).topology.options().cell;
+// Machine 0 is a directory in another zone. The agents 1 and 2 share z-1 with the subscribers 3 and
+// 4, which are never bridges. The agents 5 and 6 have the next cell.
+struct StrandedFleet : node::NodeCluster {
+  struct Sender final : member::EventSender {
+    void on_done(const Error& error, std::string_view) override { EXPECT_EQ(error.text, ""); }
+    void on_space() override {}
   };
-  EXPECT_EQ(place(1), "z-1");
-  EXPECT_EQ(place(4, {{bridge_tag, bridge_never}}), "z-1");
-  for (const std::size_t machine : {2, 3}) EXPECT_EQ(place(machine), "z-1");
-  EXPECT_NE(place(5), "z-1");
-  for (const std::size_t machine : {1, 2, 3}) exit(machine);
-  run_for(10s);
-  ASSERT_FALSE(host(4)->ready());
-  EXPECT_EQ(place(6), "z-1");
-  EXPECT_TRUE(all_ready());
+  StrandedFleet(std::uint64_t seed, bool automatic) : NodeCluster(seed, seed % 2 == 0 ? 1 : 4) {
+    for (std::size_t machine = 0; machine < 7; ++machine) {
+      const bool declines = machine == 3 || machine == 4;
+      node::NodeSetup setup{.options = {.zone = machine == 0 ? "y" : "z", .retry_join = {"n000"}},
+                            .cell = FleetOptions{.cell = declines && !automatic ? "z-1" : "auto",
+                                                 .directory = machine == 0,
+                                                 .cell_size = 4}};
+      setup.options.detect = "1s";
+      if (declines) {
+        setup.options.tags = {{bridge_tag, bridge_never}, {"svc.web", "80"}};
+        setup.cell->subscriptions = {"svc.web"};
+      }
+      start(machine, std::move(setup));
+      record(machine);
+      run_for(5s);
+    }
+  }
+  void record(std::size_t machine) {
+    host(machine)->event_hook = [this, machine](const Event& event) {
+      if (event.as<events::Gap>() != nullptr) received[machine].insert("gap");
+      if (const auto* const user = event.as<events::User>(); user != nullptr && !user->auxiliary)
+        received[machine].emplace(user->name);
+    };
+  }
+  void send(std::size_t machine, std::string_view name, node::Scope scope, bool gossips = false) {
+    host(machine)->node.submit_event({.name = name, .bypass_log = gossips}, scope,
+                                     std::make_shared<Sender>());
+    host(machine)->member().commands().flush();
+    run_for(1s);
+  }
+  const std::string& cell_of(std::size_t machine) {
+    return host(machine)->node.tags.get().at(cell_tag);
+  }
+  // Counts the changes of the observer's row of the subject to any status but alive.
+  void count_departures(std::size_t observer, std::size_t subject) {
+    watches.push_back(host(observer)->cell->fleet.view.members().changes().add(
+        [this, name = sim::name_of(sim::node_id(subject))](const auto& change) {
+          departures += change.event.name == name && change.event.status != MemberStatus::alive;
+        }));
+  }
+
+  std::map<std::size_t, std::multiset<std::string>> received;
+  std::vector<member::CallbackHandle> watches;
+  std::size_t departures = 0;
+};
+
+TEST(StrandedMembers, MoveToAnotherCellWithoutADepartureWhenTheLastAgentLeavesOrFails) {
+  using Names = std::multiset<std::string>;
+  for (std::uint64_t seed = 0; seed < 12; ++seed) {
+    SCOPED_TRACE(seed);
+    StrandedFleet fleet(seed, true);
+    ASSERT_TRUE(fleet.all_ready());
+    ASSERT_EQ(fleet.cell_of(4), "z-1");
+    ASSERT_NE(fleet.cell_of(5), "z-1");
+    fleet.send(1, "old cell", node::Scope::cell);
+    fleet.send(1, "old gossip", node::Scope::cell, true);
+    fleet.send(5, "new cell", node::Scope::cell);
+    fleet.send(3, "before", node::Scope::fleet);
+    for (const auto& [observer, subject] : {std::pair(0, 3), {0, 4}, {3, 4}, {4, 3}})
+      fleet.count_departures(observer, subject);
+    for (const std::size_t agent : {1, 2})
+      seed % 3 == 0 ? fleet.cut_power(agent) : void(fleet.exit(agent));
+    fleet.send(0, "meanwhile", node::Scope::fleet);
+    ASSERT_TRUE(fleet.host(0)->store->write({.key = "key"}));
+    ASSERT_TRUE(fleet.within(seed % 3 == 0 ? 30s : 1s, [&] {
+      return fleet.host(5)->mirror.living() == 4 && fleet.host(3)->ready() &&
+             fleet.host(4)->ready();
+    }));
+    fleet.send(3, "after", node::Scope::fleet);
+    fleet.run_for(1min);
+    fleet.watches.clear();
+    fleet.start(
+        4, {.options = {.tags = {{bridge_tag, bridge_never}}, .zone = "z", .retry_join = {"n000"}},
+            .cell = FleetOptions{.cell = "auto"}});
+    fleet.run_for(1min);
+
+    EXPECT_EQ(fleet.departures, 0u);
+    EXPECT_EQ(fleet.host(5)->mirror.size(), 4u);
+    EXPECT_EQ(fleet.received[3], (Names{"old cell", "old gossip", "before", "meanwhile", "after"}));
+    EXPECT_EQ(fleet.received[6], (Names{"new cell", "before", "meanwhile", "after"}));
+    EXPECT_EQ(node::keys_of(*fleet.host(3)), 1u);
+    EXPECT_EQ(fleet.host(0)->cell->fleet.view.unreachable_cells().size(), seed % 3 == 0 ? 1u : 0u);
+  }
+}
+
+TEST(StrandedMembers, StayInACellThatTheOperatorHasNamed) {
+  StrandedFleet fleet(0, false);
+  for (const std::size_t agent : {1, 2}) fleet.exit(agent);
+  fleet.run_for(1min);
+  EXPECT_EQ(fleet.cell_of(3), "z-1");
+  EXPECT_TRUE(fleet.host(3)->node.status().not_ready.contains("can be a bridge"));
+}
+
+TEST(StrandedMembers, StayWhileTheirCellHasABridgeOnTheBackbone) {
+  StrandedFleet fleet(0, true);
+  fleet.world.links().add_rule(
+      1, {.action = [](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
+        const auto [low, high] = std::minmax({index_of(from), index_of(to)});
+        return (low == 1 || low == 2) && (high == 3 || high == 4) ? sim::LinkAction::drop
+                                                                  : sim::LinkAction::pass;
+      }});
+  ASSERT_TRUE(fleet.within(2min, [&] { return !fleet.host(3)->ready(); }));
+  fleet.run_for(1min);
+  fleet.world.links().heal_all();
+  EXPECT_TRUE(fleet.all_ready());
+  EXPECT_EQ(fleet.cell_of(3), "z-1");
+}
+
+TEST(StrandedMembers, WaitForTheNextAgentOfTheZoneIfItHasNoOtherCell) {
+  StrandedFleet fleet(0, true);
+  for (const std::size_t agent : {5, 6, 1, 2}) fleet.exit(agent);
+  fleet.run_for(20s);
+  ASSERT_FALSE(fleet.host(3)->ready());
+  fleet.start(7, {.options = {.zone = "z", .retry_join = {"n000"}},
+                  .cell = FleetOptions{.cell = "auto", .cell_size = 4}});
+  EXPECT_TRUE(fleet.within(10s, [&] { return fleet.host(3)->ready() && fleet.host(4)->ready(); }));
+  EXPECT_EQ(fleet.cell_of(3), fleet.cell_of(7));
 }
 
 TEST_F(PlacementTest, FoundersOfANewCellJoinEachOther) {
