@@ -13,8 +13,11 @@ namespace {
 
 // Only the seeds of the agent's zone ack, and the start waits for the others.
 constexpr Duration seed_roll_call_interval = std::chrono::milliseconds(50);
-// The backbone may detect the failure of a bridge a second later than its cell.
-constexpr Backoff bridge_request_backoff{std::chrono::milliseconds(250), std::chrono::seconds(4)};
+// The backbone may detect the failure of a bridge a second later than its cell. A large cell ends
+// up with 50 requests per second.
+constexpr Duration bridge_request_pause_min = std::chrono::milliseconds(250),
+                   bridge_request_pause_max = std::chrono::seconds(4),
+                   bridge_request_pause_per_member = std::chrono::milliseconds(20);
 
 }  // namespace
 
@@ -251,46 +254,56 @@ void Cell::enter_first_cell(const std::string& cell) {
   enter_cell(cell, std::bind_front(&Cell::resume_joins, this));
 }
 
+// A member of the backbone needs no bridge to reach other cells.
 bool Cell::is_stranded() const {
-  return fleet.topology.options().automatic && fleet.topology.has_cell() &&
-         fleet.topology.lacks_bridge() && node_.admit().empty();
+  const fleet::FleetOptions& options = fleet.topology.options();
+  return options.automatic && !options.directory && !options.sequencer &&
+         fleet.topology.has_cell() && fleet.topology.lacks_bridge() && node_.admit().empty();
 }
 
-// Each attempt ends with the next one, until the member lists a bridge. It stays if the backbone
-// has a bridge of its cell, because it may merely be cut off from that.
+// The member stays if the backbone has a bridge of its cell, because it may merely be cut off.
 void Cell::seek_bridge() {
   using enum MemberStatus;
   fleet::Topology& topology = fleet.topology;
   if (!is_stranded()) return bridge_requests_.reset();
-  const auto retry = [this] {
-    seek_bridge_.after(bridge_request_backoff.delay((*bridge_requests_)++));
-  };
-  const bool has_failed = topology.lists_candidate(failed);
-  const bool has_left = topology.lists_candidate(leaving) || topology.lists_candidate(left);
-  const auto on_answer = [=, this](const auto& placement, const auto&) {
-    if (!is_stranded()) return retry();
-    if (!placement) {
-      context_.log.refused("cell move")
-          .warn("fleet: Failed to find a cell with a bridge, will retry: {}", placement.error());
-      // All known agents may have been replaced.
-      for (const auto* targets : {&node_.options().start_join, &node_.options().retry_join}) {
-        for (const std::string& target : *targets)
-          node_.member().join_loop().report_missing(target);
-      }
-      return retry();
+  const auto on_answer = [this](const auto& placement, const auto& seed) {
+    if (!is_stranded()) return bridge_requests_.reset();
+    if (placement && placement->cell != node_.tags.get().at(fleet::cell_tag))
+      return move_to(placement->cell);
+    if (placement) {
+      const Endpoint& bridge = placement->members[*bridge_requests_ % placement->members.size()];
+      return node_.join({member::format_endpoint(bridge)}, true,
+                        [this](std::size_t, const Error&) { seek_bridge_later({}); });
     }
-    if (placement->cell != node_.tags.get().at(fleet::cell_tag)) return move_to(placement->cell);
-    const Endpoint& bridge = placement->members[*bridge_requests_ % placement->members.size()];
-    node_.join({member::format_endpoint(bridge)}, has_failed || has_left,
-               [retry](std::size_t, const Error&) { retry(); });
+    // All known agents may have been replaced.
+    for (const auto* targets : {&node_.options().start_join, &node_.options().retry_join}) {
+      for (const std::string& target : *targets) {
+        if (!seed) node_.member().join_loop().report_missing(target);
+      }
+    }
+    seek_bridge_later(placement.error());
   };
   std::vector<Endpoint> agents = fleet.roster.directories();
   for (const Endpoint& agent : topology.known_agents()) {
     if (std::ranges::count(agents, agent) == 0) agents.push_back(agent);
   }
-  request_placement(
-      agents, has_left && !has_failed ? fleet::BridgeNeed::other_cell : fleet::BridgeNeed::any_cell,
-      on_answer);
+  const bool deserted = !topology.lists_candidate(failed) &&
+                        (topology.lists_candidate(leaving) || topology.lists_candidate(left));
+  request_placement(agents, deserted ? fleet::BridgeNeed::other_cell : fleet::BridgeNeed::any_cell,
+                    on_answer);
+}
+
+// The pauses have no jitter, because a member that stays behind would fail the peers that have
+// moved.
+void Cell::seek_bridge_later(const Error& error) {
+  if (!error.empty()) {
+    context_.log.refused("cell move")
+        .warn("fleet: Failed to move to a cell that has a bridge, will retry: {}", error.text);
+  }
+  const Duration scaled = static_cast<Duration::rep>(node_.member().mirror().living()) *
+                          bridge_request_pause_per_member;
+  const Backoff backoff{bridge_request_pause_min, std::max(bridge_request_pause_max, scaled)};
+  seek_bridge_.after(backoff.delay((*bridge_requests_)++));
 }
 
 // The new cell would report the failure of any former peer that this member passed on.
@@ -298,7 +311,7 @@ void Cell::move_to(const std::string& cell) {
   fleet.topology.assign_cell(cell);
   fleet.view.on_cell_changed();
   enter_cell(cell, [this](const Error& error) {
-    seek_bridge_.after(error.empty() ? Duration{} : bridge_request_backoff.first);
+    error.empty() ? seek_bridge_.after({}) : seek_bridge_later(error);
   });
   member::MembersMirror::Walk walk;
   node_.member().mirror().visit_more(walk, SIZE_MAX, [this](const member::MemberView& row) {
@@ -336,21 +349,20 @@ void Cell::redirect(member::JoinTarget target, const member::Lookup& lookup) {
                     [&](const member::MemberView& row) { std::erase(seeds, row.endpoint); });
     if (seeds.empty()) return lookup.done(target);
   }
-  request_placement(seeds, fleet::BridgeNeed::none,
-                    [this, &options, seeds, target, is_seed, lookup](const auto& placement,
-                                                                     const auto& seed) mutable {
-                      // A silent seed may start later. An agent that a seed has refused must stay
-                      // out.
-                      if (!options.serf && (placement || !seed)) add_seeds(seeds, lookup.target);
-                      if (placement) {
-                        if (options.serf) add_seeds({*seed}, lookup.target);
-                        on_placement(*placement, *seed);
-                        target.endpoints = placement->members;
-                      } else if (seed || !(options.serf || is_seed)) {
-                        return lookup.done(std::unexpected(placement.error()));
-                      }
-                      lookup.done(target);
-                    });
+  const auto on_answer = [this, &options, seeds, target, is_seed, lookup](
+                             const auto& placement, const auto& seed) mutable {
+    // A silent seed may start later. An agent that a seed has refused must stay out.
+    if (!options.serf && (placement || !seed)) add_seeds(seeds, lookup.target);
+    if (placement) {
+      if (options.serf) add_seeds({*seed}, lookup.target);
+      on_placement(*placement, *seed);
+      target.endpoints = placement->members;
+    } else if (seed || !(options.serf || is_seed)) {
+      return lookup.done(std::unexpected(placement.error()));
+    }
+    lookup.done(target);
+  };
+  request_placement(seeds, fleet::BridgeNeed::none, on_answer);
 }
 
 // As in a flat cluster, only a configured target is sought again after it has left.

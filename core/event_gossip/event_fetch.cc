@@ -149,8 +149,16 @@ void set_past_known(EventGossipState& event_gossip) {
   event_gossip.without_past = false;
 }
 
+void forget_past(EventGossipState& event_gossip) {
+  if (!std::exchange(event_gossip.past_known, false)) return;
+  event_gossip.shard.events.drop_all();
+  event_gossip.without_past = true;
+  event_gossip.joined_at = event_gossip.shard.events.time();
+}
+
 void on_join_started(EventGossipState& event_gossip, bool ignore_old) {
-  event_gossip.without_past = ignore_old && !event_gossip.past_known;
+  const bool has_joined = event_gossip.joined_at != LamportTime{};  // see forget_past()
+  event_gossip.without_past = (ignore_old || has_joined) && !event_gossip.past_known;
   event_gossip.replay_requested |= !ignore_old;
 }
 

@@ -80,6 +80,8 @@ void compare_events_with(EventGossipState& event_gossip, const Endpoint& peer);
 // push/pull has happened or was due. Until then the node compares no events: a
 // new node lacks all past events, so it would fetch them and deliver them as new.
 void set_past_known(EventGossipState& event_gossip);
+// Drops the events of a former cell. The next join then ignores old events. Shard 0 only.
+void forget_past(EventGossipState& event_gossip);
 // Records the start of a join. With `ignore_old`, the first event clock received determines which
 // events are old, even if it comes from a member other than the one being joined.
 void on_join_started(EventGossipState& event_gossip, bool ignore_old);

@@ -129,6 +129,18 @@ std::uint64_t move_packets(LogState& state, Instant now, SenderLog& old, SenderL
   return log.head.event;
 }
 
+// Returns the log that `own` has written so far, if any. The next event begins another one.
+SenderLog* close_own_log(LogState& state, OwnLog& own) {
+  own.revert.reset();
+  own.acked = own.transferred = own.period_first = own.quiet_head = 0;
+  own.flow = {};
+  SenderLog* const old = std::exchange(own.log, nullptr);
+  if (old == nullptr) return nullptr;
+  end_relay(state, *old);
+  own.epoch_min = std::max({own.epoch_min, old->epoch, old->epoch + 1});  // saturates
+  return old;
+}
+
 }  // namespace
 
 void resume_logs(LogState& state, Instant start) {
@@ -291,15 +303,10 @@ Instant replace_reverted_run(LogState& state, Instant now) {
   std::uint64_t resent = 0;
   for (OwnLog& own : state.own) {
     const std::uint64_t first = own.revert ? own.revert->packet : own.acked;
-    own.revert.reset();
     own.next_epoch_change = now + epoch_change_interval;
-    own.acked = own.transferred = own.period_first = own.quiet_head = 0;
-    own.flow = {};
-    SenderLog* const old = std::exchange(own.log, nullptr);
+    SenderLog* const old = close_own_log(state, own);
     if (old == nullptr) continue;
-    end_relay(state, *old);
     old->fork.reverted = true;
-    own.epoch_min = std::max({own.epoch_min, old->epoch, old->epoch + 1});  // saturates
     resent += move_packets(state, now, *old, own_log(state, own, now), first);
     state.set_head_time(*old, old->head_at);
   }
@@ -307,6 +314,23 @@ Instant replace_reverted_run(LogState& state, Instant now) {
   shard.report.trace(now, TraceKind::run_reverted, {.endpoint = witness, .number = resent},
                      shard.counters);
   return Instant::max();
+}
+
+// No comparison includes an expired log, also after a restart from its saved place.
+void end_cell_logs(LogState& state, Instant now) {
+  state.cell_entered_at = now;
+  if (OwnLog& own = state.own.front(); close_own_log(state, own) != nullptr)
+    own.id.run = static_cast<std::uint32_t>(state.rng.next()) & ~LogId::fleet_bit;
+  for (std::uint32_t index = 0; index < state.logs.size(); ++index) {
+    SenderLog& log = state.logs.at(index);
+    if (log.id.is_fleet()) continue;
+    end_relay(state, log);
+    state.discard_before(log, log.head.packet);
+    state.set_head_time(log, now - HeadComparison::lifetime);
+    remove_from_checksum(state, log);
+    log.skipped = true;
+    state.mark_ready(log);
+  }
 }
 
 }  // namespace starling

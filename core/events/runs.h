@@ -41,5 +41,8 @@ void apply_log_conflict(LogState& state, const Endpoint& from, const LogConflict
 // Begins a new run if a peer has shown a revert. Returns when to call it again. Call between
 // batches of appends.
 Instant replace_reverted_run(LogState& state, Instant now);
+// Discards the logs of the node's former cell, including its own; see commands::SetLabel. Call
+// between batches of appends.
+void end_cell_logs(LogState& state, Instant now);
 
 }  // namespace starling

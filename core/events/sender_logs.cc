@@ -162,20 +162,8 @@ void SenderLogs::on_join(Instant now) {
   state_.shared().joined_at.store(now.time_since_epoch().count(), std::memory_order_relaxed);
 }
 
-// No comparison includes an expired log, also after a restart from its saved place.
 void SenderLogs::on_cell_changed(Instant now) {
-  state_.cell_entered_at = now;
-  for (std::uint32_t index = 0; index < state_.logs.size(); ++index) {
-    SenderLog& log = state_.logs.at(index);
-    if (log.id.is_fleet()) continue;
-    end_relay(state_, log);
-    state_.set_head_time(log, now - HeadComparison::lifetime);
-    remove_from_checksum(state_, log);
-    if (state_.writer(log.id) != nullptr) continue;
-    state_.discard_before(log, log.head.packet);
-    log.skipped = true;
-    state_.mark_ready(log);
-  }
+  end_cell_logs(state_, now);
 }
 
 void SenderLogs::on_message(Instant now, Bytes message, const Endpoint& from, bool fleet) {

@@ -124,7 +124,6 @@ void set_label(KeyState& keys, Instant now, std::uint64_t request_id,
   if (request_pending(shard, Purpose::keys))
     return shard.report.done(now, request_id, CommandResult::no_capacity);
   install_label(keys, now, command.label);
-  shard.events.drop_all();
   if (shard.alone()) return shard.report.done(now, request_id, CommandResult::ok);
   keys.change.request_id = request_id;
   request_from_shards(

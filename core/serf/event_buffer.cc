@@ -276,6 +276,8 @@ void EventBuffer::drop_all() {
   for (RingSlot& slot : slots_) {
     if (slot.count > 0) drop_slot(slot);
   }
+  compact();  // a later event of the same time would revive a record
+  minimum_ = kept_from_ = {};
 }
 
 void EventBuffer::drop_slot(RingSlot& slot) {

@@ -124,7 +124,7 @@ class EventBuffer {
   // returns false. Skips provisional events. Visits at most `slots` slots.
   template <class OnEvent>
   void newest_first(LamportTime before, OnEvent&& on_event);
-  // Forgets all events, delivered or not. The clock stays.
+  // Forgets all events, delivered or not, and the minimum time. The clock stays.
   void drop_all();
   // Events before this time are rejected.
   LamportTime oldest_accepted() const;

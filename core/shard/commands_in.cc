@@ -76,6 +76,7 @@ struct CommandVisitor {
     change_keys(*components.keys, now, request_id, command);
   }
   void operator()(const commands::SetLabel& command) {
+    forget_past(*components.event_gossip);
     forget_loaded_table(*components.sync);
     set_label(*components.keys, now, request_id, command);
   }

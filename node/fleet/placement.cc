@@ -64,23 +64,30 @@ std::unique_ptr<Call> request_placement(Channels& channels, const FleetOptions& 
   const Duration attempts = std::ssize(seeds) * Call::attempt_interval;
   return std::make_unique<Call>(
       channels,
-      Call::Options{.kind = ChannelKind::placement,
-                    .servers = std::move(seeds),
-                    .request = encode_fields(request),
-                    .failover = true,
-                    .accept_timeout = timeout + std::min(attempts, timeout),
-                    .on_response =
-                        [placement](Bytes response) {
-                          *placement = read_message<Placement>(response).value_or(Placement{});
-                        },
-                    .on_end =
-                        [placement, done = std::move(done)](std::string_view error) {
-                          if (!error.empty()) return done(std::unexpected(std::string(error)));
-                          if (!is_valid_cell_name(placement->cell) || placement->members.empty() ||
-                              placement->members.size() > Topology::bridges_per_cell + 1)
-                            return done(std::unexpected("invalid response"));
-                          done(*placement);
-                        }});
+      Call::Options{
+          .kind = ChannelKind::placement,
+          .servers = std::move(seeds),
+          .request = encode_fields(request),
+          .failover = true,
+          .accept_timeout = timeout + std::min(attempts, timeout),
+          .on_response =
+              [placement](Bytes response) {
+                *placement = read_message<Placement>(response).value_or(Placement{});
+              },
+          .on_end =
+              [placement, zone = options.zone, done = std::move(done)](std::string_view error) {
+                if (!error.empty()) return done(std::unexpected(std::string(error)));
+                if (placement->cell.empty() && !placement->seed_cell.empty()) {
+                  return done(std::unexpected(
+                      member::format_text("no automatic cell of zone '{}' has a bridge; start an "
+                                          "agent with -cell auto there",
+                                          zone)));
+                }
+                if (!is_valid_cell_name(placement->cell) || placement->members.empty() ||
+                    placement->members.size() > Topology::bridges_per_cell + 1)
+                  return done(std::unexpected("invalid response"));
+                done(*placement);
+              }});
 }
 
 PlacementServer::PlacementServer(Topology& topology, Channels& channels, CellList& cells,
@@ -186,10 +193,9 @@ void PlacementServer::respond(const PlacementRequest& request, const std::vector
   const bool assigns = request.cell.empty() || request.need != BridgeNeed::none;
   Placement placement{.cell = assigns ? assign(request, cells) : request.cell,
                       .seed_cell = topology_.options().cell};
-  if (placement.cell.empty()) {
-    return reply.finish(member::format_text(
-        "no automatic cell of zone '{}' has a bridge; start an agent with -cell auto there",
-        request.zone));
+  if (placement.cell.empty()) {  // an error would make the requester ask all other seeds
+    reply.send(encode_fields(placement));
+    return reply.finish();
   }
   const auto cell = std::ranges::find(cells, placement.cell, &CellInfo::name);
   if (cell != cells.end()) placement.alive = cell->summary.alive;

@@ -45,7 +45,8 @@ struct PlacementRequest {
 };
 
 struct Placement {
-  std::string cell, seed_cell;
+  std::string cell;  // empty: no cell meets the BridgeNeed
+  std::string seed_cell;
   std::uint64_t alive = 0;        // by its last summary; 0 if the cell is new
   std::vector<Endpoint> members;  // to join. For a new cell, they include the requester.
 

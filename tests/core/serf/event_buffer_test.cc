@@ -106,6 +106,18 @@ TEST(EventBuffer, PredictsWhenUndeliveredEventsWouldBeDropped) {
   EXPECT_EQ(buffer.events.undelivered(), 1u) << "the one that was dropped does not count";
 }
 
+TEST(EventBuffer, DroppedEventsDoNotReturnWithAnotherEventOfTheirTime) {
+  SeenEvents buffer({.slots = 8}), fresh({.slots = 8});
+  buffer.accept(4, "old");
+  buffer.events.raise_minimum(LamportTime{5});
+  buffer.events.drop_all();
+  for (const char* name : {"new", "old"}) {
+    EXPECT_EQ(buffer.accept(4, name), EventVerdict::fresh);
+    fresh.accept(4, name);
+  }
+  EXPECT_EQ(buffer.dump(), fresh.dump());
+}
+
 TEST(EventBuffer, ReturnsReasonForEachRejection) {
   SeenEvents buffer({.slots = 8});
   EXPECT_EQ(buffer.accept(20, "a", "p"), EventVerdict::fresh);

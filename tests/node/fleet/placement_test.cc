@@ -108,9 +108,11 @@ TEST(StrandedMembers, MoveToAnotherCellWithoutADepartureWhenTheLastAgentLeavesOr
     ASSERT_EQ(fleet.cell_of(4), "z-1");
     ASSERT_NE(fleet.cell_of(5), "z-1");
     fleet.send(1, "old cell", node::Scope::cell);
-    fleet.send(1, "old gossip", node::Scope::cell, true);
+    fleet.send(3, "own", node::Scope::cell);
     fleet.send(5, "new cell", node::Scope::cell);
+    fleet.send(5, "new gossip", node::Scope::cell, true);
     fleet.send(3, "before", node::Scope::fleet);
+    fleet.send(1, "old gossip", node::Scope::cell, true);  // later than the new cell's clock
     for (const auto& [observer, subject] : {std::pair(0, 3), {0, 4}, {3, 4}, {4, 3}})
       fleet.count_departures(observer, subject);
     for (const std::size_t agent : {1, 2})
@@ -122,6 +124,8 @@ TEST(StrandedMembers, MoveToAnotherCellWithoutADepartureWhenTheLastAgentLeavesOr
              fleet.host(4)->ready();
     }));
     fleet.send(3, "after", node::Scope::fleet);
+    fleet.send(3, "shared", node::Scope::cell);
+    fleet.send(5, "shared gossip", node::Scope::cell, true);
     fleet.run_for(1min);
     fleet.watches.clear();
     fleet.start(
@@ -131,8 +135,10 @@ TEST(StrandedMembers, MoveToAnotherCellWithoutADepartureWhenTheLastAgentLeavesOr
 
     EXPECT_EQ(fleet.departures, 0u);
     EXPECT_EQ(fleet.host(5)->mirror.size(), 4u);
-    EXPECT_EQ(fleet.received[3], (Names{"old cell", "old gossip", "before", "meanwhile", "after"}));
-    EXPECT_EQ(fleet.received[6], (Names{"new cell", "before", "meanwhile", "after"}));
+    EXPECT_EQ(fleet.received[3], (Names{"old cell", "old gossip", "own", "before", "meanwhile",
+                                        "after", "shared", "shared gossip"}));
+    EXPECT_EQ(fleet.received[6], (Names{"new cell", "new gossip", "before", "meanwhile", "after",
+                                        "shared", "shared gossip"}));
     EXPECT_EQ(node::keys_of(*fleet.host(3)), 1u);
     EXPECT_EQ(fleet.host(0)->cell->fleet.view.unreachable_cells().size(), seed % 3 == 0 ? 1u : 0u);
   }
