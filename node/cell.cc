@@ -261,20 +261,16 @@ bool Cell::is_stranded() const {
          fleet.topology.has_cell() && fleet.topology.lacks_bridge() && node_.admit().empty();
 }
 
-// The member stays if the backbone has a bridge of its cell, because it may merely be cut off.
+// All members lose their last bridge at once, and move together. One whose first request fails may
+// have been cut off, so it then stays if the backbone has a bridge of its cell.
 void Cell::seek_bridge() {
-  using enum MemberStatus;
   fleet::Topology& topology = fleet.topology;
   if (!is_stranded()) return bridge_requests_.reset();
   const auto on_answer = [this](const auto& placement, const auto& seed) {
     if (!is_stranded()) return bridge_requests_.reset();
     if (placement && placement->cell != node_.tags.get().at(fleet::cell_tag))
       return move_to(placement->cell);
-    if (placement) {
-      const Endpoint& bridge = placement->members[*bridge_requests_ % placement->members.size()];
-      return node_.join({member::format_endpoint(bridge)}, true,
-                        [this](std::size_t, const Error&) { seek_bridge_later({}); });
-    }
+    if (placement) return join_bridge(placement->members);
     // All known agents may have been replaced.
     for (const auto* targets : {&node_.options().start_join, &node_.options().retry_join}) {
       for (const std::string& target : *targets) {
@@ -287,10 +283,21 @@ void Cell::seek_bridge() {
   for (const Endpoint& agent : topology.known_agents()) {
     if (std::ranges::count(agents, agent) == 0) agents.push_back(agent);
   }
-  const bool deserted = !topology.lists_candidate(failed) &&
-                        (topology.lists_candidate(leaving) || topology.lists_candidate(left));
+  const bool deserted = bridge_requests_ == 0u && topology.lists_departed_candidate();
   request_placement(agents, deserted ? fleet::BridgeNeed::other_cell : fleet::BridgeNeed::any_cell,
                     on_answer);
+}
+
+void Cell::join_bridge(std::vector<Endpoint> bridges) {
+  // The engine reconnects to those that it lists as failed.
+  member::MembersMirror::Walk walk;
+  node_.member().mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
+    if (row.status != MemberStatus::left && fleet.topology.can_bridge(row))
+      std::erase(bridges, row.endpoint);
+  });
+  if (bridges.empty()) return seek_bridge_later({});
+  node_.join({member::format_endpoint(bridges[*bridge_requests_ % bridges.size()])}, true,
+             [this](std::size_t, const Error&) { seek_bridge_later({}); });
 }
 
 // The pauses have no jitter, because a member that stays behind would fail the peers that have
@@ -306,7 +313,7 @@ void Cell::seek_bridge_later(const Error& error) {
   seek_bridge_.after(backoff.delay((*bridge_requests_)++));
 }
 
-// The new cell would report the failure of any former peer that this member passed on.
+// The new cell would report the failure of any live peer that this member passed on.
 void Cell::move_to(const std::string& cell) {
   fleet.topology.assign_cell(cell);
   fleet.view.on_cell_changed();
@@ -315,6 +322,7 @@ void Cell::move_to(const std::string& cell) {
   });
   member::MembersMirror::Walk walk;
   node_.member().mirror().visit_more(walk, SIZE_MAX, [this](const member::MemberView& row) {
+    if (!member::is_live_status(row.status)) return;
     context_.commands.send(commands::ForceLeave{.name = row.name, .prune = true, .ended = true},
                            {});
   });

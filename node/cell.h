@@ -72,6 +72,7 @@ class Cell final : private Fleet {
   void enter_first_cell(const std::string& cell);
   bool is_stranded() const;
   void seek_bridge();
+  void join_bridge(std::vector<Endpoint> bridges);
   void seek_bridge_later(const Error& error);  // logs the error, if any
   void move_to(const std::string& cell);
   void resume_joins(const Error& error);

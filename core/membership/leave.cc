@@ -122,13 +122,9 @@ void mark_as_left(MembershipState& membership, Instant now, const commands::Forc
       membership, now,
       {.time = LamportTime{to_number(shard.serf.status_time(*slot)) + 1}, .node = name});
   apply_unconfirmed_death(membership, now, dead);
-  if (!command.prune) return;
-  const bool known = shard.serf.contains(*slot);
-  if (shard.members.listed(*slot)) {  // a push/pull would spread the leave
-    shard.peers.erase(*slot);
-    unlist_member(membership, now, *slot);
-  }
-  if (known) erase_member(membership, now, *slot);
+  if (!command.prune || !shard.members.listed(*slot)) return;
+  shard.peers.erase(*slot);
+  unlist_member(membership, now, *slot);
 }
 
 }  // namespace

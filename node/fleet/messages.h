@@ -54,10 +54,11 @@ struct CellSummary {
   // The gossip addresses of the agents that are next in line to become bridges. If those are all,
   // the other bridges follow, so that each row names the whole cell.
   std::vector<Endpoint> successors = {};
+  bool has_decliners = false;  // a live member has bridge_never, so it may move to another cell
 
   static constexpr const char* label = "cell_summary";
   static void fields(auto& self, auto&& field) {
-    field("serf", self.serf);
+    field("serf|has_decliners", std::tie(self.serf, self.has_decliners), field::Flags{});
     field("alive", self.alive, field::Varint{});
     field("failed", self.failed, field::Varint{});
     field("hosts", self.hosts, field::Varint{});

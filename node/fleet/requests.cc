@@ -281,14 +281,38 @@ void Requests::forget(member::QueryTicket ticket) {
 void Requests::request_keys(const CellKeyRequest& request, member::KeyManager::Done done) {
   cells_.fetch([this, request, done](const CellList::Result& cells) {
     if (!cells) return done({}, cells.error());
-    const auto go_on = [=, this, all = *cells](const member::KeyOutcome& local,
-                                               const Error& error) {
-      // No member of this cell has accepted the request, so it is invalid or denied.
-      if (local.num_err == local.num_resp) return done(local, error);
-      request_remote_keys(request, all, local, error, done);
-    };
-    fleet::request_keys(topology_.cell(), request, member::KeyManager::Origin::client, go_on);
+    find_movers(*cells, [=, this](const std::vector<CellInfo>& all) {
+      const auto go_on = [=, this](const member::KeyOutcome& local, const Error& error) {
+        // No member of this cell has accepted the request, so it is invalid or denied.
+        if (local.num_err == local.num_resp) return done(local, error);
+        request_remote_keys(request, all, local, error, done);
+      };
+      fleet::request_keys(topology_.cell(), request, member::KeyManager::Origin::client, go_on);
+    });
   });
+}
+
+// A member that moves would miss the request in both cells if the new one responded first. After
+// these roll calls, it has either joined that cell, or serves its former one as a bridge would.
+void Requests::find_movers(const std::vector<CellInfo>& cells,
+                           std::function<void(const std::vector<CellInfo>&)> done) {
+  const Id id = ++last_id_;
+  const auto all = std::make_shared<std::vector<CellInfo>>(cells);
+  FanOut& fan_out = open_[id] = {.on_done = [all, done] { done(*all); }};
+  for (CellInfo& cell : *all) {
+    if (!cell.summary.has_decliners || !cell.bridges.empty()) continue;
+    ++fan_out.pending;
+    const auto end = [this, id, &cell](const std::vector<Endpoint>& present) {
+      cell.bridges = present;
+      finish_step(id);
+    };
+    fan_out.roll_calls.emplace_back(roll_calls_,
+                                    RollCall::Options{.cell = cell.name,
+                                                      .agents = cell.candidates,
+                                                      .enough = cell.candidates.size() + 1,
+                                                      .done = end});
+  }
+  finish_step(id);
 }
 
 void Requests::request_remote_keys(const CellKeyRequest& request,
@@ -332,9 +356,14 @@ void Requests::review_cell(Id id, const CellInfo& called, const std::string& req
     const bool is_query = open_.at(id).kind == ChannelKind::query;
     if (!cells) {
       fail();
-    } else if (const auto cell = std::ranges::find(*cells, called.name, &CellInfo::name);
-               cell == cells->end()) {
-      // It has left the fleet.
+      return finish_step(id);
+    }
+    const auto cell = std::ranges::find(*cells, called.name, &CellInfo::name);
+    const bool has_left = cell == cells->end();
+    if (!is_query && called.summary.has_decliners && (has_left || cell->bridges.empty())) {
+      open_.at(id).on_failure(called.name, "its members may be moving to other cells; retry");
+    } else if (has_left) {
+      // It no longer counts.
     } else if (is_query && error == Call::lost) {
       cell->bridges.empty() ? find_survivors(id, *cell, fail) : fail();
     } else {

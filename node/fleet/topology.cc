@@ -339,8 +339,9 @@ bool Topology::declines() const {
   return !cell_.mirror().row_of(cell_.name()) || own_bridge_tag() == bridge_never;
 }
 
-bool Topology::lists_candidate(MemberStatus status) const {
-  return cell_.mirror().any_of({.statuses = {status}}, [this](const member::MemberView& row) {
+bool Topology::lists_departed_candidate() const {
+  using enum MemberStatus;
+  return cell_.mirror().any_of({.statuses = {leaving, left, failed}}, [this](const auto& row) {
     return can_bridge(row) && find_tag(row.tags, bridge_tag) != bridge_never;
   });
 }
@@ -469,6 +470,7 @@ CellSummary Topology::summarize() {
     has_serf_members_ |=
         member::is_live_status(row.status) && (row.versions.abilities & ability_logs) == 0;
     if (!member::is_live_status(row.status) || !can_bridge(row)) return;
+    summary.has_decliners |= find_tag(row.tags, bridge_tag) == bridge_never;
     const NameHash hash = hash_name(row.name);
     if (bridges_.contains(hash) ||
         (successors.size() == successors_max && hash > successors.rbegin()->first))
@@ -506,6 +508,7 @@ std::vector<CellInfo> Topology::cells() {
                      .abandoned = failed});
     }
     CellInfo& info = all.back();
+    info.summary.has_decliners |= summary.has_decliners;
     const auto contact = contact_of(row);
     if (!contact) continue;
     if (!failed && info.bridges.size() < bridges_per_cell) info.bridges.push_back(contact->gossip);
@@ -767,7 +770,11 @@ member::Tags Topology::backbone_tags() {
 
 void Topology::publish_tags() {
   const CellSummary summary = summarize();
-  if (is_first_bridge() && now() >= next_summary_ &&
+  // Key requests depend on that flag.
+  const bool is_urgent =
+      summary.has_decliners &&
+      !read_message<CellSummary>(as_bytes(summary_)).value_or(CellSummary{}).has_decliners;
+  if ((is_urgent || (is_first_bridge() && now() >= next_summary_)) &&
       std::exchange(summary_, encode_fields(summary)) != encode_fields(summary)) {
     next_summary_ = now() + std::ssize(backbone_->mirror()) * summary_interval_per_member;
   }

@@ -116,8 +116,8 @@ class Topology final : member::Service {
   // Returns true if every live member of the cell declines with bridge_never, or none is listed
   // yet.
   bool lacks_bridge() const { return bridges_.empty() && declines(); }
-  // Returns true if another member of the cell that could be a bridge has this status.
-  bool lists_candidate(MemberStatus status) const;
+  // Returns true if a member that could be a bridge has failed or left, or is leaving.
+  bool lists_departed_candidate() const;
   // Explains lacks_bridge(), or a backbone that has yet to merge with a seed's. Otherwise "".
   std::string loading() const override;
   // Returns the gossip addresses of the cell's bridges, in random order.

@@ -506,12 +506,12 @@ void View::on_cell_changed() {
   cell_server_.disconnect_all();
   if (!late_) return;
   Feed& feed = feeds_.at("");
-  topology_.cell().mirror().any_of({.statuses = {MemberStatus::alive}}, [&](const auto& row) {
+  member::MembersMirror::Walk walk;
+  topology_.cell().mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
     const auto index = rows_->row_of(row.name);
     if (index && sources_[*index].feed == nullptr && sources_[*index].asks_fleet &&
         row.name != topology_.cell().name() && !context_.host.hosts(row.name))
-      store({&feed, feed.attempts}, row, index);
-    return false;
+      store({&feed, feed.attempts, retains(*index)}, row, index);
   });
   disconnect(feed, {});  // it has ignored the directory's rows of its former cell
   connect_soon();
@@ -522,7 +522,8 @@ void View::on_backbone_member(const events::Member& event) {
   if (const auto earlier = bridge_cells_.extract(name)) {
     Feed& feed = feeds_[earlier.mapped()];
     const auto bridge = feed.bridges.extract(name);
-    const bool forced = bridge && !bridge.mapped().live && event.status == MemberStatus::left;
+    const bool forced =
+        bridge && !bridge.mapped().live && event.status == MemberStatus::left && !has_left(name);
     feed.last_bridge = is_inherited(event.versions) ? BridgeEnd::forgotten
                        : forced                     ? BridgeEnd::forced
                                                     : BridgeEnd::departed;
@@ -667,18 +668,21 @@ void View::repeat_forced_leaves(Feed& feed) {
 
 // A bridge that exits before its successor has joined fails on the backbone; see Topology.
 void View::remove_left_bridges(const Feed& feed) {
-  const auto has_left = [this](std::uint32_t index) {
-    return row_at(index).status == MemberStatus::left;
+  const auto may_return = [&](std::uint32_t index) {
+    return feed.orphans.contains(row_at(index).endpoint);
   };
   for (const auto& [name, bridge] : feed.bridges) {
-    const auto index = bridge.live ? std::nullopt : rows_->row_of(name);
-    if (index && has_left(*index) && topology_.connected() &&
+    if (!bridge.live && has_left(name) && topology_.connected() &&
         !is_inherited(
             topology_.backbone()->mirror().find(name).value_or(member::MemberView{}).versions) &&
         (!feed.live_bridges().empty() ||
-         (feed.loaded && feed.weight == 0 && std::ranges::all_of(feed.rows, has_left))))
+         (feed.loaded && feed.weight == 0 && std::ranges::none_of(feed.failed, may_return))))
       topology_.backbone()->commands().send(commands::ForceLeave{.name = name}, {});
   }
+}
+
+bool View::has_left(std::string_view name) const {
+  return rows_->find(name).value_or(member::MemberView{}).status == MemberStatus::left;
 }
 
 // A sample would miss the few survivors of a large cell. They need long to detect all failures, so

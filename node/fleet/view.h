@@ -105,7 +105,7 @@ class View {
   // How a bridge has ceased to count for its cell.
   enum class BridgeEnd : std::uint8_t {
     departed,   // it has left, moved or been reaped
-    forced,     // it had failed, and a force-leave has removed it
+    forced,     // it had failed without a leave, and a force-leave has removed it
     forgotten,  // it was an inherited row, and has not left
   };
   struct Bridge {
@@ -220,6 +220,7 @@ class View {
   // leave in its former cell would remove that row, and a standby would take over.
   bool is_moving_sequencer(std::string_view name) const;
   void remove_left_bridges(const Feed& feed);
+  bool has_left(std::string_view name) const;  // by its row in members()
   // Calls all members if there are at most `called_max`, and otherwise a sample.
   void call_roll(Feed& feed, std::size_t called_max);
   // Calls Feed::present, and a sample of at most `orphans_max` orphans.

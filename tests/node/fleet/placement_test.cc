@@ -53,7 +53,15 @@ struct StrandedFleet : node::NodeCluster {
     void on_done(const Error& error, std::string_view) override { EXPECT_EQ(error.text, ""); }
     void on_space() override {}
   };
-  StrandedFleet(std::uint64_t seed, bool automatic) : NodeCluster(seed, seed % 2 == 0 ? 1 : 4) {
+  StrandedFleet(std::uint64_t seed, bool automatic)
+      : NodeCluster({.seed = seed,
+                     .nodes = size,
+                     .backbones = true,
+                     .encrypted = true,
+                     .shards = seed % 2 == 0 ? 1u : 4u,
+                     .log_store_bytes = 256u << 10,
+                     .stats_interval = {},
+                     .checked = false}) {
     for (std::size_t machine = 0; machine < 7; ++machine) {
       const bool declines = machine == 3 || machine == 4;
       node::NodeSetup setup{.options = {.zone = machine == 0 ? "y" : "z", .retry_join = {"n000"}},
@@ -152,19 +160,52 @@ TEST(StrandedMembers, StayInACellThatTheOperatorHasNamed) {
   EXPECT_TRUE(fleet.host(3)->node.status().not_ready.contains("can be a bridge"));
 }
 
-TEST(StrandedMembers, StayWhileTheirCellHasABridgeOnTheBackbone) {
+TEST(StrandedMembers, StayIfTheyWereCutOffFromAllAgents) {
   StrandedFleet fleet(0, true);
-  fleet.world.links().add_rule(
-      1, {.action = [](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
-        const auto [low, high] = std::minmax({index_of(from), index_of(to)});
-        return (low == 1 || low == 2) && (high == 3 || high == 4) ? sim::LinkAction::drop
-                                                                  : sim::LinkAction::pass;
-      }});
-  ASSERT_TRUE(fleet.within(2min, [&] { return !fleet.host(3)->ready(); }));
+  fleet.isolate(3);
+  ASSERT_TRUE(
+      fleet.within(2min, [&] { return fleet.host(3)->cell->fleet.topology.lacks_bridge(); }));
   fleet.run_for(1min);
   fleet.world.links().heal_all();
   EXPECT_TRUE(fleet.all_ready());
   EXPECT_EQ(fleet.cell_of(3), "z-1");
+}
+
+TEST(StrandedMembers, HaveTheKeyOfEachInstallThatSucceedsDuringTheirMove) {
+  const std::string key = "QUJDREVGR0hJSktMTU5PUA==";
+  for (std::uint64_t seed = 0; seed < 16; ++seed) {
+    SCOPED_TRACE(seed);
+    StrandedFleet fleet(seed, true);
+    if (seed % 4 < 2) {
+      for (const std::size_t agent : {1, 2}) fleet.cut_power(agent);
+    } else {
+      fleet.exit(1);
+      fleet.begin_exit(2, sim::Exit::leave, [](const Error&) {});
+    }
+    fleet.run_for(static_cast<int>(seed / 4) * 250ms);
+    std::optional<Error> result;
+    for (int attempt = 0; attempt < 3 && !(result && result->empty()); ++attempt) {
+      result.reset();
+      fleet.host(0)->node.request_keys(member::KeyChange::install, key,
+                                       [&](const auto&, const Error& error) { result = error; });
+      fleet.host(0)->member().commands().flush();
+      ASSERT_TRUE(fleet.within(1min, [&] { return result.has_value(); }));
+    }
+    ASSERT_EQ(result->text, "");
+    for (const std::size_t mover : {3, 4})
+      EXPECT_EQ(fleet.host(mover)->member().keys().keyring().keys().size(), 2u);
+  }
+}
+
+TEST(StrandedMembers, LeaveNoCellBehindForAPeerThatHadFailed) {
+  StrandedFleet fleet(0, true);
+  fleet.cut_power(4);
+  fleet.run_for(10s);
+  for (const std::size_t agent : {1, 2}) fleet.exit(agent);
+  fleet.run_for(15s);
+  EXPECT_TRUE(fleet.host(0)->cell->fleet.view.unreachable_cells().empty());
+  for (const std::size_t observer : {0, 3})
+    EXPECT_EQ(fleet.host(observer)->members().find("n004")->status, MemberStatus::failed);
 }
 
 TEST(StrandedMembers, WaitForTheNextAgentOfTheZoneIfItHasNoOtherCell) {
