@@ -18,6 +18,8 @@ constexpr Duration seed_roll_call_interval = std::chrono::milliseconds(50);
 constexpr Duration bridge_request_pause_min = std::chrono::milliseconds(250),
                    bridge_request_pause_max = std::chrono::seconds(4),
                    bridge_request_pause_per_member = std::chrono::milliseconds(20);
+// Longer than the coalescing of member events, in which a leave would replace the failure.
+constexpr Duration failed_peers_time = std::chrono::seconds(10);
 
 }  // namespace
 
@@ -268,7 +270,8 @@ void Cell::seek_bridge() {
   if (!is_stranded()) return bridge_requests_.reset();
   const auto on_answer = [this](const auto& placement, const auto& seed) {
     if (!is_stranded()) return bridge_requests_.reset();
-    if (placement && placement->cell != node_.tags.get().at(fleet::cell_tag))
+    if (placement && (placement->cell != node_.tags.get().at(fleet::cell_tag) ||
+                      placement->cell != fleet.topology.options().cell))
       return move_to(placement->cell);
     if (placement) return join_bridge(placement->members);
     // All known agents may have been replaced.
@@ -320,11 +323,22 @@ void Cell::move_to(const std::string& cell) {
   enter_cell(cell, [this](const Error& error) {
     error.empty() ? seek_bridge_.after({}) : seek_bridge_later(error);
   });
+  end_peers([](const member::MemberView& row) { return member::is_live_status(row.status); });
+  // The member would not see the others return.
+  context_.timers.after(failed_peers_time, [this] {
+    end_peers([this](const member::MemberView& row) {
+      return row.status == MemberStatus::failed && fleet::find_tag(row.tags, fleet::cell_tag) &&
+             !fleet.topology.can_bridge(row);
+    });
+  });
+}
+
+void Cell::end_peers(const std::function<bool(const member::MemberView&)>& ends) {
   member::MembersMirror::Walk walk;
-  node_.member().mirror().visit_more(walk, SIZE_MAX, [this](const member::MemberView& row) {
-    if (!member::is_live_status(row.status)) return;
-    context_.commands.send(commands::ForceLeave{.name = row.name, .prune = true, .ended = true},
-                           {});
+  node_.member().mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
+    if (ends(row))
+      context_.commands.send(commands::ForceLeave{.name = row.name, .prune = true, .ended = true},
+                             {});
   });
 }
 

@@ -152,6 +152,7 @@ void set_past_known(EventGossipState& event_gossip) {
 void forget_past(EventGossipState& event_gossip) {
   if (!std::exchange(event_gossip.past_known, false)) return;
   event_gossip.shard.events.drop_all();
+  event_gossip.shard.event_queue.prune(0);
   event_gossip.without_past = true;
   event_gossip.joined_at = event_gossip.shard.events.time();
 }

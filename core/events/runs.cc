@@ -319,7 +319,9 @@ Instant replace_reverted_run(LogState& state, Instant now) {
 // No comparison includes an expired log, also after a restart from its saved place.
 void end_cell_logs(LogState& state, Instant now) {
   state.cell_entered_at = now;
-  if (OwnLog& own = state.own.front(); close_own_log(state, own) != nullptr)
+  OwnLog& own = state.own.front();
+  own.event_written = 0;  // a waiting event starts again
+  if (close_own_log(state, own) != nullptr)
     own.id.run = static_cast<std::uint32_t>(state.rng.next()) & ~LogId::fleet_bit;
   for (std::uint32_t index = 0; index < state.logs.size(); ++index) {
     SenderLog& log = state.logs.at(index);

@@ -97,7 +97,7 @@ void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string req
                                        cell_name_prefix, cell.name));
   }
   find_survivors(id, cell, [=, this, request = std::move(request)](const auto& present) {
-    call(id, {.name = cell.name, .bridges = present}, request);
+    call(id, {.name = cell.name, .summary = cell.summary, .bridges = present}, request);
   });
 }
 
@@ -361,7 +361,7 @@ void Requests::review_cell(Id id, const CellInfo& called, const std::string& req
     const auto cell = std::ranges::find(*cells, called.name, &CellInfo::name);
     const bool has_left = cell == cells->end();
     if (!is_query && called.summary.has_decliners && (has_left || cell->bridges.empty())) {
-      open_.at(id).on_failure(called.name, "its members may be moving to other cells; retry");
+      open_.at(id).on_failure(called.name, members_move);
     } else if (has_left) {
       // It no longer counts.
     } else if (is_query && error == Call::lost) {

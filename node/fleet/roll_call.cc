@@ -12,8 +12,9 @@ RollCalls::RollCalls(Topology& topology) : topology_(topology), rng_(topology.op
       return ping->cell == to_number(hash_name(cell));
     };
     const std::string& cell = topology_.options().cell;
+    // A member that moves counts in its former cell until the new one lists it.
     if (ping &&
-        (names(cell) || names("") ||
+        (names(cell) || names("") || names(topology_.former_cell()) ||
          (topology_.has_backbone_table() && names(RollCall::bridges_of(cell))) ||
          (topology_.options().sequencer && names(RollCall::sequencer(topology_.cell().name())))))
       direct.reply(from, as_bytes(encode_fields(RollCallAck{ping->id, ping->index, ping->cell})));

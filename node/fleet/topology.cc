@@ -189,6 +189,7 @@ Topology::~Topology() {
 }
 
 void Topology::assign_cell(std::string cell) {
+  if (has_cell() && cell != options_.cell && former_cell_.empty()) former_cell_ = options_.cell;
   options_.cell = std::move(cell);
   started_ = now();
   if (delayed_until_ != Instant{}) delayed_until_ = started_ + start_delay;
@@ -425,6 +426,7 @@ void Topology::rank_bridges() {
     bridges_[rank.second] = gossip;
     last_rank_ = rank;
   }
+  if (!bridges_.empty()) former_cell_.clear();
 }
 
 void Topology::on_backbone_member(std::string_view name) {

@@ -68,6 +68,8 @@ class Topology final : member::Service {
   // Replaces unassigned_cell, in which the agent takes no role, or a cell that lacks_bridge(). The
   // caller sets the label and tag.
   void assign_cell(std::string cell);
+  // Returns the cell from which the member is moving, until it lists a bridge. Otherwise "".
+  const std::string& former_cell() const { return former_cell_; }
   bool has_cell() const { return options_.cell != unassigned_cell; }
 
   // Adds the gossip addresses of any agents of the fleet. If they are those of a join target, the
@@ -254,6 +256,7 @@ class Topology final : member::Service {
 
   member::Member& cell_;
   FleetOptions options_;
+  std::string former_cell_;
   const std::unique_ptr<const EngineOptions> backbone_options_;  // without keys and tags
   Instant started_;                                              // when the agent got its cell
   Instant delayed_until_ = started_ + start_delay;

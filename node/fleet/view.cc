@@ -513,7 +513,8 @@ void View::on_cell_changed() {
         row.name != topology_.cell().name() && !context_.host.hosts(row.name))
       store({&feed, feed.attempts, retains(*index)}, row, index);
   });
-  disconnect(feed, {});  // it has ignored the directory's rows of its former cell
+  feed.row_at = context_.host.now();  // the directory may have yet to learn of the failures
+  disconnect(feed, {});               // it has ignored the directory's rows of its former cell
   connect_soon();
 }
 
@@ -522,8 +523,8 @@ void View::on_backbone_member(const events::Member& event) {
   if (const auto earlier = bridge_cells_.extract(name)) {
     Feed& feed = feeds_[earlier.mapped()];
     const auto bridge = feed.bridges.extract(name);
-    const bool forced =
-        bridge && !bridge.mapped().live && event.status == MemberStatus::left && !has_left(name);
+    const bool forced = bridge && !bridge.mapped().live && event.status == MemberStatus::left &&
+                        !(has_left(name) && is_vacant(feed));
     feed.last_bridge = is_inherited(event.versions) ? BridgeEnd::forgotten
                        : forced                     ? BridgeEnd::forced
                                                     : BridgeEnd::departed;
@@ -668,17 +669,19 @@ void View::repeat_forced_leaves(Feed& feed) {
 
 // A bridge that exits before its successor has joined fails on the backbone; see Topology.
 void View::remove_left_bridges(const Feed& feed) {
-  const auto may_return = [&](std::uint32_t index) {
-    return feed.orphans.contains(row_at(index).endpoint);
-  };
   for (const auto& [name, bridge] : feed.bridges) {
     if (!bridge.live && has_left(name) && topology_.connected() &&
         !is_inherited(
             topology_.backbone()->mirror().find(name).value_or(member::MemberView{}).versions) &&
-        (!feed.live_bridges().empty() ||
-         (feed.loaded && feed.weight == 0 && std::ranges::none_of(feed.failed, may_return))))
+        (!feed.live_bridges().empty() || is_vacant(feed)))
       topology_.backbone()->commands().send(commands::ForceLeave{.name = name}, {});
   }
+}
+
+bool View::is_vacant(const Feed& feed) const {
+  return feed.loaded && feed.weight == 0 && std::ranges::none_of(feed.failed, [&](auto index) {
+           return feed.orphans.contains(row_at(index).endpoint);
+         });
 }
 
 bool View::has_left(std::string_view name) const {

@@ -220,6 +220,8 @@ class View {
   // leave in its former cell would remove that row, and a standby would take over.
   bool is_moving_sequencer(std::string_view name) const;
   void remove_left_bridges(const Feed& feed);
+  // Returns true if no host of the cell is listed, and none of its orphans may return.
+  bool is_vacant(const Feed& feed) const;
   bool has_left(std::string_view name) const;  // by its row in members()
   // Calls all members if there are at most `called_max`, and otherwise a sample.
   void call_roll(Feed& feed, std::size_t called_max);

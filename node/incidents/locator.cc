@@ -110,6 +110,8 @@ void Locator::on_member(const events::Member& event) {
     list_.add_failure(event.name, cause ? cause.mapped() : "reported by a peer");
   }
   if (event.change == MemberEventKind::join) on_response(event.name);
+  if (event.change == MemberEventKind::leave && silent_.erase(std::string(event.name)) > 0)
+    schedule();
   if (options_.source == Source::backbone) track_left_cells(event);
   if (event.status == MemberStatus::failed || has_findings_ || census_) schedule();
 }

@@ -208,6 +208,26 @@ TEST(StrandedMembers, LeaveNoCellBehindForAPeerThatHadFailed) {
     EXPECT_EQ(fleet.host(observer)->members().find("n004")->status, MemberStatus::failed);
 }
 
+TEST(StrandedMembers, LeaveNoIncidentAndNoFailedPeerOnceTheirBridgesReturn) {
+  for (std::uint64_t seed = 0; seed < 8; ++seed) {
+    SCOPED_TRACE(seed);
+    StrandedFleet fleet(seed, true);
+    std::vector<std::uint8_t> sides(2 * fleet.size);
+    for (const std::size_t agent : {1, 2}) sides[agent] = sides[fleet.size + agent] = 1;
+    fleet.world.links().split(0, std::move(sides));
+    fleet.run_for(static_cast<int>(seed + 2) * 2s);
+    fleet.world.links().heal_all();
+    fleet.run_for(15s);
+    ASSERT_EQ(fleet.cell_of(3), fleet.cell_of(5));
+    for (const std::size_t machine : {0, 1, 3}) {
+      EXPECT_EQ(fleet.host(machine)->node.incident_list.report().open.size(), 0u) << machine;
+      EXPECT_FALSE(fleet.host(machine)->mirror.any_of({.statuses = {MemberStatus::failed}},
+                                                      [](const auto&) { return true; }))
+          << machine;
+    }
+  }
+}
+
 TEST(StrandedMembers, WaitForTheNextAgentOfTheZoneIfItHasNoOtherCell) {
   StrandedFleet fleet(0, true);
   for (const std::size_t agent : {5, 6, 1, 2}) fleet.exit(agent);
