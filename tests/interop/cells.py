@@ -473,6 +473,29 @@ def cells_of_library_members_share_everything_after_their_bridges_fail(stage):
     expect_equal(keys_of(directory), {key: 4}, "the keys")
 
 
+@check(60)
+def cells_automatic_members_without_a_bridge_follow_the_replacement_of_their_agents(stage):
+    fleet = Fleet(stage)
+    directory = fleet.add("directory", "hub", "-view=all")
+    old = [fleet.add(name, "auto") for name in ("old-0", "old-1")]
+    fleet.expect_formed()
+    declining = fleet.add("declining", "auto", "-tag=cell-bridge=never")
+    polled = member_kinds.start(
+        stage, "polled", "polled", directory, ["cells"], encrypt_key=fleet.key, cell="auto", zone="east"
+    )
+    fleet.expect("the first cell is full", lambda: cells_of(directory)["east-1"]["Alive"], 4)
+    new = fleet.add("new", "auto", "-cell-size=4")
+    fleet.expect_formed([polled])
+    expect_equal(len(statuses(new, Tags={"cell": "east-1"})), 4, "the size of the first cell")
+    for agent in old:
+        agent.do("leave")
+    fleet.expect("they have moved", lambda: statuses(new, Tags={"cell": "east-1"}), {"old-0": "left", "old-1": "left"})
+    fleet.expect("the former cell is gone", lambda: "east-1" in cells_of(directory), False)
+    received = record(declining, "user")
+    directory.do("event", "-coalesce=false", "deploy", "v2")
+    fleet.expect("both have the event", lambda: [payloads(received), polled.user_events("deploy")], [["v2"]] * 2)
+
+
 @check(90)
 def cells_serf_member_gets_the_events_that_its_only_bridge_missed(stage):
     fleet = Fleet(stage)
