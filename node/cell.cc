@@ -256,7 +256,7 @@ void Cell::enter_first_cell(const std::string& cell) {
   enter_cell(cell, std::bind_front(&Cell::resume_joins, this));
 }
 
-// A member of the backbone needs no bridge to reach other cells.
+// A member of the backbone becomes a bridge instead.
 bool Cell::is_stranded() const {
   const fleet::FleetOptions& options = fleet.topology.options();
   return options.automatic && !options.directory && !options.sequencer &&

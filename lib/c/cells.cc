@@ -53,7 +53,8 @@ class CellMember final : public CellService, member::Service {
   std::string name() const override { return cell_.fleet.topology.options().cell; }
   bool is_remote(std::string_view name) const override { return cell_.fleet.view.is_remote(name); }
   int admit_event() const override {
-    if (!cell_.fleet.topology.lacks_bridge()) return STARLING_OK;
+    if (!cell_.fleet.topology.lacks_bridge() || cell_.fleet.topology.is_moving())
+      return STARLING_OK;
     return fail(STARLING_ENOTREADY, cell_.fleet.topology.loading());
   }
   void keep_tags(member::Tags& tags) const override {

@@ -19,6 +19,7 @@ namespace starling::fleet {
 inline constexpr const char* cell_tag = "cell";
 // A member with this tag is a bridge only if its cell has no other.
 inline constexpr const char* bridge_tag = "cell-bridge";
+inline constexpr const char* bridge_last = "no";
 inline constexpr const char* bridge_resigned = "isolated";  // it has lost the backbone or its cell
 inline constexpr const char* bridge_never = "never";        // not even if the cell has no other
 

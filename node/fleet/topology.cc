@@ -340,6 +340,11 @@ bool Topology::declines() const {
   return !cell_.mirror().row_of(cell_.name()) || own_bridge_tag() == bridge_never;
 }
 
+bool Topology::is_moving() const {
+  return options_.automatic && lacks_bridge() && cell_.join_monitor().has_table() &&
+         silent_ticks_ < warning_ticks;
+}
+
 bool Topology::lists_departed_candidate() const {
   using enum MemberStatus;
   return cell_.mirror().any_of({.statuses = {leaving, left, failed}}, [this](const auto& row) {
@@ -613,6 +618,14 @@ void Topology::review_resignation() {
     const bool outranked =
         bridges_.size() == bridges_per_cell && Rank(false, hash_name(cell_.name())) > last_rank_;
     if (works || outranked) bridge_tag_changes.notify("");
+  } else if (tag == bridge_never && (options_.directory || options_.sequencer)) {
+    cell_.context()
+        .log.refused("bridge tag")
+        .warn(
+            "fleet: A directory or sequencer is a bridge if its cell has no other; replace the tag "
+            "{}={} with {}={}",
+            bridge_tag, bridge_never, bridge_tag, bridge_last);
+    bridge_tag_changes.notify(bridge_last);
   } else if (!tag && backbone_ != nullptr && silent_ticks_ >= resignation_ticks && bridge_rank() &&
              cell_.mirror().living() > bridges_per_cell) {
     bridge_tag_changes.notify(bridge_resigned);

@@ -118,6 +118,8 @@ class Topology final : member::Service {
   // Returns true if every live member of the cell declines with bridge_never, or none is listed
   // yet.
   bool lacks_bridge() const { return bridges_.empty() && declines(); }
+  // Returns true while lacks_bridge() is recent enough for a move to end it without a warning.
+  bool is_moving() const;
   // Returns true if a member that could be a bridge has failed or left, or is leaving.
   bool lists_departed_candidate() const;
   // Explains lacks_bridge(), or a backbone that has yet to merge with a seed's. Otherwise "".

@@ -228,11 +228,23 @@ TEST(StrandedMembers, LeaveNoIncidentAndNoFailedPeerOnceTheirBridgesReturn) {
   }
 }
 
+TEST(StrandedMembers, StayWithADirectoryThatDeclinesToBeABridge) {
+  StrandedFleet fleet(0, true);
+  fleet.start(
+      7, {.options = {.tags = {{bridge_tag, bridge_never}}, .zone = "z", .retry_join = {"n000"}},
+          .cell = FleetOptions{.cell = "z-1", .directory = true}});
+  fleet.run_for(10s);
+  for (const std::size_t agent : {1, 2}) fleet.exit(agent);
+  EXPECT_TRUE(fleet.all_ready());
+  EXPECT_EQ(fleet.cell_of(3), "z-1");
+}
+
 TEST(StrandedMembers, WaitForTheNextAgentOfTheZoneIfItHasNoOtherCell) {
   StrandedFleet fleet(0, true);
   for (const std::size_t agent : {5, 6, 1, 2}) fleet.exit(agent);
   fleet.run_for(20s);
   ASSERT_FALSE(fleet.host(3)->ready());
+  EXPECT_FALSE(fleet.host(3)->cell->fleet.topology.is_moving());
   fleet.start(7, {.options = {.zone = "z", .retry_join = {"n000"}},
                   .cell = FleetOptions{.cell = "auto", .cell_size = 4}});
   EXPECT_TRUE(fleet.within(10s, [&] { return fleet.host(3)->ready() && fleet.host(4)->ready(); }));
