@@ -184,8 +184,8 @@ bool Agent::open_transports() {
 
 bool Agent::start_engine() {
   const Backbone backbone({.config = config_, .loop = loop_, .log = log_, .bind = addresses_.bind});
-  config_.cell_is_automatic = config_.cell == fleet::unassigned_cell;
-  if (config_.cell_is_automatic) config_.cell = node::cell_without_seeds(config_, earlier_);
+  cell_is_automatic_ = config_.cell == fleet::unassigned_cell;
+  if (cell_is_automatic_) config_.cell = node::cell_without_seeds(config_, earlier_);
   if (!config_.cell.empty()) {
     if (const auto free = backbone.check_port(); !free) return failed(free.error());
     files_.tags[fleet::cell_tag] = config_.cell;
@@ -241,6 +241,7 @@ void Agent::start_components(const EngineOptions& options) {
         Cells::Parts{.config = config_,
                      .node = *node_,
                      .engine = options,
+                     .automatic = cell_is_automatic_,
                      .is_own = own_addresses(),
                      .on_subscribed = [this](const events::Member& row, MemberStatus before) {
                        router_->on_remote_member(row, before);

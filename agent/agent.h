@@ -115,6 +115,7 @@ class Agent {
   NodeAddresses addresses_;
   Endpoint advertise_;
   unsigned shards_ = 1;
+  bool cell_is_automatic_ = false;  // the assigned name replaces "auto" in `config_`
   std::string io_reason_;
   TransportMonitor transport_monitor_;
   MemoryBudget memory_;

@@ -6,6 +6,16 @@
 
 namespace starling::agent {
 
+namespace {
+
+fleet::FleetOptions fleet_options_for(const Cells::Parts& parts) {
+  fleet::FleetOptions options = fleet_options(parts.config, parts.engine.advertise);
+  options.automatic = parts.automatic;
+  return options;
+}
+
+}  // namespace
+
 fleet::FleetOptions fleet_options(const Config& config, const Endpoint& advertise) {
   fleet::FleetOptions options = node::fleet_options_of(config);
   options.advertise = advertise;
@@ -25,8 +35,7 @@ fleet::FleetOptions fleet_options(const Config& config, const Endpoint& advertis
 
 Cells::Cells(Parts parts)
     : parts_(std::move(parts)),
-      cell_(parts_.node, parts_.engine, fleet_options(parts_.config, parts_.engine.advertise),
-            parts_.is_own),
+      cell_(parts_.node, parts_.engine, fleet_options_for(parts_), parts_.is_own),
       remote_changes_(
           node_.view.remote_changes.add(std::bind_front(&Cells::on_remote_change, this))) {}
 

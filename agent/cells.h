@@ -21,6 +21,7 @@ class Cells {
     const Config& config;
     node::Node& node;
     const EngineOptions& engine;  // read only by the constructor
+    bool automatic = false;       // see fleet::FleetOptions
     node::IsOwn is_own;
     // Receives the changes of the remote members that match a subscription.
     std::function<void(const events::Member&, MemberStatus before)> on_subscribed;

@@ -48,7 +48,6 @@ fleet::FleetOptions fleet_options_of(const Options& options) {
   return {.label = options.label,
           .cell = options.cell,
           .zone = options.zone,
-          .automatic = options.cell_is_automatic,
           .serf = options.cell_serf,
           .subscriptions = options.subscribe,
           .cell_size = static_cast<std::uint32_t>(options.cell_size),

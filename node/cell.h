@@ -17,7 +17,7 @@ using IsOwn = std::function<bool(const Endpoint&)>;
 
 // Returns why the options of a node with Options::cell are invalid, if they are.
 std::optional<std::string> cell_options_error(const Options& options);
-// Converts valid options. The host adds the address, the seed and the roles.
+// Converts valid options. The host adds the address, the seed, the roles and `automatic`.
 fleet::FleetOptions fleet_options_of(const Options& options);
 
 // Returns the cell for `-cell auto` that needs no seed: that of the previous run if it is in the

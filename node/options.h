@@ -81,7 +81,6 @@ struct Options {
   Duration tcp_timeout{};
   // See node/cell.h.
   std::string cell;  // empty: a flat cluster. A host may replace "auto" with the assigned name.
-  bool cell_is_automatic = false;  // a host sets it if `cell` is or was "auto"
   bool cell_serf = false;
   int cell_size = 1024;
   int backbone_port = 0;  // see backbone_port_of()

@@ -77,6 +77,7 @@ class CellMember final : public CellService, member::Service {
   static fleet::FleetOptions options_of(Node& node) {
     fleet::FleetOptions options = node::fleet_options_of(node.settings());
     options.advertise = node.settings().engine.advertise;
+    options.automatic = node.settings().cell_is_automatic;
     options.seed = node.random();
     return options;
   }

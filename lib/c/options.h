@@ -28,6 +28,7 @@ struct Settings : node::Options {
 
   // Derived by settings_of().
   EngineOptions engine;
+  bool cell_is_automatic = false;  // the assigned name replaces "auto" in `cell`
   node::Recovered earlier;
   node::RuntimeTags saved_tags;
   std::vector<std::string> warnings;
