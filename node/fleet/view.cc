@@ -678,10 +678,10 @@ void View::remove_left_bridges(const Feed& feed) {
   }
 }
 
+// A member that failed with its cell may merely lack a bridge.
 bool View::is_vacant(const Feed& feed) const {
-  return feed.loaded && feed.weight == 0 && std::ranges::none_of(feed.failed, [&](auto index) {
-           return feed.orphans.contains(row_at(index).endpoint);
-         });
+  return feed.loaded && feed.weight == 0 &&
+         std::ranges::all_of(feed.failed, [this](auto row) { return sources_[row].asks_fleet; });
 }
 
 bool View::has_left(std::string_view name) const {
