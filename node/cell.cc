@@ -298,8 +298,11 @@ void Cell::join_bridge(std::vector<Endpoint> bridges) {
       std::erase(bridges, row.endpoint);
   });
   if (bridges.empty()) return seek_bridge_later({});
-  node_.join({member::format_endpoint(bridges[*bridge_requests_ % bridges.size()])}, true,
-             [this](std::size_t, const Error&) { seek_bridge_later({}); });
+  const auto on_done = [this](const events::Done& answer) {
+    if (answer.result == CommandResult::ok) context_.commands.send(commands::Announce{}, {});
+    seek_bridge_later(member::command_error(answer, "its bridge does not respond"));
+  };
+  node_.member().joiner().dial(bridges[*bridge_requests_ % bridges.size()], true, on_done);
 }
 
 // The pauses have no jitter, because a member that stays behind would fail the peers that have
@@ -319,6 +322,7 @@ void Cell::seek_bridge_later(const Error& error) {
 void Cell::move_to(const std::string& cell) {
   fleet.topology.assign_cell(cell);
   fleet.view.on_cell_changed();
+  bridge_requests_ = 0;
   enter_cell(cell, [this](const Error& error) {
     error.empty() ? seek_bridge_.after({}) : seek_bridge_later(error);
   });

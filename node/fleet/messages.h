@@ -56,10 +56,12 @@ struct CellSummary {
   // the other bridges follow, so that each row names the whole cell.
   std::vector<Endpoint> successors = {};
   bool has_decliners = false;  // a live member has bridge_never, so it may move to another cell
+  bool deserted = false;  // see Topology::is_deserting(); in a CellInfo, true of all live bridges
 
   static constexpr const char* label = "cell_summary";
   static void fields(auto& self, auto&& field) {
-    field("serf|has_decliners", std::tie(self.serf, self.has_decliners), field::Flags{});
+    field("serf|has_decliners|deserted", std::tie(self.serf, self.has_decliners, self.deserted),
+          field::Flags{});
     field("alive", self.alive, field::Varint{});
     field("failed", self.failed, field::Varint{});
     field("hosts", self.hosts, field::Varint{});

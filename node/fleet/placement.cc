@@ -137,7 +137,8 @@ std::string PlacementServer::assign(const PlacementRequest& request,
     // An unreachable cell counts as empty, so that a zone keeps its names after a power failure.
     const bool usable = conflict_between(request, cell).empty();
     if (usable && cell.bridges.empty()) continue;
-    if (usable && is_assigned_in(cell.name, request.zone)) with_bridges.insert(cell.name);
+    if (usable && !cell.summary.deserted && is_assigned_in(cell.name, request.zone))
+      with_bridges.insert(cell.name);
     sizes[cell.name] = std::max(sizes[cell.name], usable ? cell.summary.alive : UINT64_MAX);
   }
   if (request.need == BridgeNeed::other_cell) with_bridges.erase(request.cell);

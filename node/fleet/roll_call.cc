@@ -14,7 +14,7 @@ RollCalls::RollCalls(Topology& topology) : topology_(topology), rng_(topology.op
     const std::string& cell = topology_.options().cell;
     // A member that moves counts in its former cell until the new one lists it.
     if (ping &&
-        (names(cell) || names("") || names(topology_.former_cell()) ||
+        (names(cell) || names("") || std::ranges::any_of(topology_.former_cells(), names) ||
          (topology_.has_backbone_table() && names(RollCall::bridges_of(cell))) ||
          (topology_.options().sequencer && names(RollCall::sequencer(topology_.cell().name())))))
       direct.reply(from, as_bytes(encode_fields(RollCallAck{ping->id, ping->index, ping->cell})));

@@ -44,7 +44,7 @@ constexpr std::uint32_t repairs_per_tick = 16;
 // It resolves and dials a missing seed about as often as a flat cluster does.
 constexpr std::uint32_t seed_lookups_per_tick = 2;
 constexpr std::size_t successors_max = 8, candidates_max = 31, random_contacts_max = 6,
-                      seed_dials_max = 8;
+                      seed_dials_max = 8, former_cells_max = 8;
 // Multiplied by the backbone's size, this limits it to about 17 changed summaries per second.
 constexpr Duration summary_interval_per_member = std::chrono::milliseconds(20);
 
@@ -189,7 +189,8 @@ Topology::~Topology() {
 }
 
 void Topology::assign_cell(std::string cell) {
-  if (has_cell() && cell != options_.cell && former_cell_.empty()) former_cell_ = options_.cell;
+  if (former_cells_.size() == former_cells_max) former_cells_.erase(former_cells_.begin());
+  if (has_cell() && cell != options_.cell) former_cells_.push_back(options_.cell);
   options_.cell = std::move(cell);
   started_ = now();
   if (delayed_until_ != Instant{}) delayed_until_ = started_ + start_delay;
@@ -431,7 +432,7 @@ void Topology::rank_bridges() {
     bridges_[rank.second] = gossip;
     last_rank_ = rank;
   }
-  if (!bridges_.empty()) former_cell_.clear();
+  if (!bridges_.empty()) former_cells_.clear();
 }
 
 void Topology::on_backbone_member(std::string_view name) {
@@ -468,6 +469,7 @@ void Topology::on_backbone_member(std::string_view name) {
 
 CellSummary Topology::summarize() {
   CellSummary summary{.serf = options_.serf, .alive = cell_.mirror().living()};
+  summary.deserted = is_deserting();
   has_serf_members_ = false;
   std::map<NameHash, Endpoint> successors;
   member::MembersMirror::Walk walk;
@@ -516,6 +518,7 @@ std::vector<CellInfo> Topology::cells() {
     }
     CellInfo& info = all.back();
     info.summary.has_decliners |= summary.has_decliners;
+    info.summary.deserted &= failed || summary.deserted;
     const auto contact = contact_of(row);
     if (!contact) continue;
     if (!failed && info.bridges.size() < bridges_per_cell) info.bridges.push_back(contact->gossip);
@@ -785,10 +788,10 @@ member::Tags Topology::backbone_tags() {
 
 void Topology::publish_tags() {
   const CellSummary summary = summarize();
-  // Key requests depend on that flag.
+  // Key requests and placements depend on these flags.
+  const auto earlier = read_message<CellSummary>(as_bytes(summary_)).value_or(CellSummary{});
   const bool is_urgent =
-      summary.has_decliners &&
-      !read_message<CellSummary>(as_bytes(summary_)).value_or(CellSummary{}).has_decliners;
+      summary.has_decliners > earlier.has_decliners || summary.deserted != earlier.deserted;
   if ((is_urgent || (is_first_bridge() && now() >= next_summary_)) &&
       std::exchange(summary_, encode_fields(summary)) != encode_fields(summary)) {
     next_summary_ = now() + std::ssize(backbone_->mirror()) * summary_interval_per_member;

@@ -68,8 +68,8 @@ class Topology final : member::Service {
   // Replaces unassigned_cell, in which the agent takes no role, or a cell that lacks_bridge(). The
   // caller sets the label and tag.
   void assign_cell(std::string cell);
-  // Returns the cell from which the member is moving, until it lists a bridge. Otherwise "".
-  const std::string& former_cell() const { return former_cell_; }
+  // Returns the cells from which the member has moved since it last listed a bridge.
+  const std::vector<std::string>& former_cells() const { return former_cells_; }
   bool has_cell() const { return options_.cell != unassigned_cell; }
 
   // Adds the gossip addresses of any agents of the fleet. If they are those of a join target, the
@@ -118,6 +118,8 @@ class Topology final : member::Service {
   // Returns true if every live member of the cell declines with bridge_never, or none is listed
   // yet.
   bool lacks_bridge() const { return bridges_.empty() && declines(); }
+  // Returns true if the agent leaves its cell, and no member remains to be a bridge.
+  bool is_deserting() const { return bridges_.empty() && !declines(); }
   // Returns true while lacks_bridge() is recent enough for a move to end it without a warning.
   bool is_moving() const;
   // Returns true if a member that could be a bridge has failed or left, or is leaving.
@@ -258,7 +260,7 @@ class Topology final : member::Service {
 
   member::Member& cell_;
   FleetOptions options_;
-  std::string former_cell_;
+  std::vector<std::string> former_cells_;
   const std::unique_ptr<const EngineOptions> backbone_options_;  // without keys and tags
   Instant started_;                                              // when the agent got its cell
   Instant delayed_until_ = started_ + start_delay;

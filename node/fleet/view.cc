@@ -198,6 +198,10 @@ FeedRow View::exported(const member::MemberView& row, bool merged) const {
     result.retained = majority_.retains();
     if (!result.retained) result.status = MemberStatus::alive;
     result.age_ms = FeedRow::age_unknown;
+  } else if (!merged && row.status == MemberStatus::failed && declines_bridge(row) &&
+             topology_.is_deserting()) {
+    result.status = MemberStatus::alive;  // it has probably moved; a roll call will tell
+    result.age_ms = FeedRow::age_unknown;
   } else if (index) {
     result.retained = row.status == MemberStatus::failed && retains(*index);
   }
@@ -1117,10 +1121,9 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
     sources_[*rows_->row_of(row.name)].attempt = feed.attempts;
     return;
   }
-  // The agent prefers its own row of a member of its cell. One that has just moved here may have
+  // The agent prefers its own row of a member of its cell. After a move of either, it may have
   // none.
-  const bool arrives =
-      row.status == MemberStatus::alive && is_remote(row.name) && !hidden_.contains(row.name);
+  const bool arrives = is_remote(row.name) && !hidden_.contains(row.name);
   if (feed.cell.empty() && !arrives && find_tag(row.tags, cell_tag) == topology_.options().cell) {
     if (row.status == MemberStatus::failed) apply_directory_verdict(row);
     return apply({&feed, feed.attempts}, {.name = row.name});

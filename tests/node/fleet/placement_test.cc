@@ -239,6 +239,38 @@ TEST(StrandedMembers, StayWithADirectoryThatDeclinesToBeABridge) {
   EXPECT_EQ(fleet.cell_of(3), "z-1");
 }
 
+TEST(StrandedMembers, KeepTheSubscribedMembersThatHaveLeftTheirNewCell) {
+  StrandedFleet fleet(0, true);
+  fleet.host(6)->node.tags.generate({{"svc.web", "80"}}, [](const Error&) {});
+  fleet.host(6)->member().commands().flush();
+  fleet.run_for(5s);
+  for (const std::size_t agent : {6, 1, 2}) fleet.exit(agent);
+  fleet.run_for(20s);
+  ASSERT_EQ(fleet.cell_of(3), fleet.cell_of(5));
+  EXPECT_EQ(fleet.host(3)->members().find("n006").value_or(member::MemberView{}).status,
+            MemberStatus::left);
+}
+
+TEST(StrandedMembers, DoNotFailWhileTheLastBridgeOfAnotherCellLeavesToo) {
+  for (int step = 0; step < 16; ++step) {
+    SCOPED_TRACE(step);
+    StrandedFleet fleet(static_cast<std::uint64_t>(2 * step), true);
+    fleet.start(7, {.options = {.zone = "z", .retry_join = {"n000"}},
+                    .cell = FleetOptions{.cell = "z-99"}});
+    fleet.run_for(5s);
+    for (const std::size_t mover : {3, 4}) fleet.count_departures(0, mover);
+    fleet.exit(1);
+    fleet.begin_exit(5, sim::Exit::leave, [](const Error&) {});
+    const bool own_first = step % 2 == 0;
+    fleet.begin_exit(own_first ? 2 : 6, sim::Exit::leave, [](const Error&) {});
+    fleet.run_for(step / 2 * 100ms);
+    fleet.begin_exit(own_first ? 6 : 2, sim::Exit::leave, [](const Error&) {});
+    EXPECT_TRUE(fleet.within(2s, [&] { return fleet.host(7)->mirror.living() == 3; }));
+    fleet.run_for(20s);
+    EXPECT_EQ(fleet.departures, 0u);
+  }
+}
+
 TEST(StrandedMembers, WaitForTheNextAgentOfTheZoneIfItHasNoOtherCell) {
   StrandedFleet fleet(0, true);
   for (const std::size_t agent : {5, 6, 1, 2}) fleet.exit(agent);
