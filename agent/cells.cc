@@ -65,7 +65,7 @@ std::unique_ptr<ChunkSource> Cells::remote_members(const MembersFilteredRequest&
 }
 
 void Cells::list(Backend::CellsDone done) {
-  node_.cells.fetch([this, done = std::move(done)](const fleet::CellList::Result& cells) {
+  node_.cells.fetch_counts([this, done = std::move(done)](const fleet::CellList::Result& cells) {
     CellsResponse response{.cell = parts_.config.cell};
     if (!cells) return done(response, cells.error());
     for (const fleet::CellInfo& cell : *cells) {

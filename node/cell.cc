@@ -15,10 +15,10 @@ namespace {
 constexpr Duration seed_roll_call_interval = std::chrono::milliseconds(50);
 // The backbone may detect the failure of a bridge a second later than its cell. A large cell ends
 // up with 50 requests per second.
-constexpr Duration bridge_request_pause_min = std::chrono::milliseconds(250),
+constexpr Duration bridge_request_pause_min = std::chrono::milliseconds(125),
                    bridge_request_pause_max = std::chrono::seconds(4),
                    bridge_request_pause_per_member = std::chrono::milliseconds(20);
-// Longer than the coalescing of member events, in which a leave would replace the failure.
+// Longer than the coalescing of member events, in which a reap would replace the failure.
 constexpr Duration failed_peers_time = std::chrono::seconds(10);
 
 }  // namespace
@@ -297,12 +297,25 @@ void Cell::join_bridge(std::vector<Endpoint> bridges) {
     if (row.status != MemberStatus::left && fleet.topology.can_bridge(row))
       std::erase(bridges, row.endpoint);
   });
-  if (bridges.empty()) return seek_bridge_later({});
-  const auto on_done = [this](const events::Done& answer) {
-    if (answer.result == CommandResult::ok) context_.commands.send(commands::Announce{}, {});
-    seek_bridge_later(member::command_error(answer, "its bridge does not respond"));
+  const std::size_t attempt = *bridge_requests_;
+  seek_bridge_later({});  // a dial of a failed bridge takes much longer than its detection
+  std::erase_if(bridges, [this](const Endpoint& bridge) { return dialing_.contains(bridge); });
+  if (bridges.empty()) return;
+  const Endpoint bridge = *dialing_.insert(bridges[attempt % bridges.size()]).first;
+  const auto on_done = [this, bridge,
+                        cell = fleet.topology.options().cell](const events::Done& done) {
+    dialing_.erase(bridge);
+    if (done.result != CommandResult::ok)
+      return context_.log.refused("cell move")
+          .warn("fleet: Failed to join a bridge, will retry: {}", to_text(done.result));
+    if (cell == fleet.topology.options().cell)
+      return void(context_.commands.send(commands::Announce{}, {}));
+    end_peers([&](const member::MemberView& row) {  // the member has moved on meanwhile
+      return member::is_live_status(row.status) &&
+             fleet::find_tag(row.tags, fleet::cell_tag) == cell;
+    });
   };
-  node_.member().joiner().dial(bridges[*bridge_requests_ % bridges.size()], true, on_done);
+  node_.member().joiner().dial(bridge, true, on_done);
 }
 
 // The pauses have no jitter, because a member that stays behind would fail the peers that have
@@ -322,7 +335,7 @@ void Cell::seek_bridge_later(const Error& error) {
 void Cell::move_to(const std::string& cell) {
   fleet.topology.assign_cell(cell);
   fleet.view.on_cell_changed();
-  bridge_requests_ = 0;
+  bridge_requests_ = 1;  // the rows of an earlier stay say nothing about this cell
   enter_cell(cell, [this](const Error& error) {
     error.empty() ? seek_bridge_.after({}) : seek_bridge_later(error);
   });

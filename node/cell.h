@@ -75,7 +75,7 @@ class Cell final : private Fleet {
   void join_bridge(std::vector<Endpoint> bridges);
   void seek_bridge_later(const Error& error);  // logs the error, if any
   void move_to(const std::string& cell);
-  // Lists these members as left, and tells no peer.
+  // Lists these members as left, or reaps those that have failed, and tells no peer.
   void end_peers(const std::function<bool(const member::MemberView&)>& ends);
   void resume_joins(const Error& error);
   void save_contacts();
@@ -97,6 +97,7 @@ class Cell final : private Fleet {
   member::Timer seek_bridge_{context_, [this] { seek_bridge(); }};
   std::optional<std::uint32_t> bridge_requests_;  // since the member is stranded; see seek_bridge()
   member::Timer save_contacts_{context_, [this] { save_contacts(); }};
+  std::set<Endpoint> dialing_;  // see join_bridge()
   std::vector<Endpoint> saved_contacts_;
   std::size_t cells_saved_ = 0;
   Instant contacts_saved_at_{};

@@ -117,14 +117,20 @@ void mark_as_left(MembershipState& membership, Instant now, const commands::Forc
   const std::string_view name = command.name;
   const std::optional<Slot> slot = shard.members.find(hash_name(name), name);
   if (!slot || shard.is_self(*slot)) return;
-  const Dead dead{.incarnation = shard.members.incarnation(*slot), .node = name, .from = name};
-  apply_leave_intent(
-      membership, now,
-      {.time = LamportTime{to_number(shard.serf.status_time(*slot)) + 1}, .node = name});
-  apply_unconfirmed_death(membership, now, dead);
-  if (!command.prune || !shard.members.listed(*slot)) return;
-  shard.peers.erase(*slot);
-  unlist_member(membership, now, *slot);
+  // Peers would take a leave for evidence that the member had not crashed.
+  const bool reaps = command.prune && shard.serf.status(*slot) == MemberStatus::failed;
+  if (!reaps) {
+    const Dead dead{.incarnation = shard.members.incarnation(*slot), .node = name, .from = name};
+    apply_leave_intent(
+        membership, now,
+        {.time = LamportTime{to_number(shard.serf.status_time(*slot)) + 1}, .node = name});
+    apply_unconfirmed_death(membership, now, dead);
+  }
+  if (command.prune && shard.members.listed(*slot)) {
+    shard.peers.erase(*slot);
+    unlist_member(membership, now, *slot);
+  }
+  if (reaps) erase_member(membership, now, *slot);
 }
 
 }  // namespace

@@ -4,15 +4,25 @@
 
 namespace starling::fleet {
 
-CellList::CellList(Topology& topology, Channels& channels)
+namespace {
+
+constexpr Duration recount_timeout = std::chrono::seconds(2);
+
+}  // namespace
+
+CellList::CellList(Topology& topology, Channels& channels, const Roster& roster, const View& view)
     : topology_(topology),
       channels_(channels),
+      roster_(roster),
+      view_(view),
       server_(channels, {.kind = ChannelKind::cells,
                          .calls_max = 64,
                          .available = [this] { return topology_.connected(); },
                          .handler =
-                             [this](Bytes, const std::shared_ptr<Reply>& reply) {
-                               for (const CellInfo& cell : topology_.cells())
+                             [this](Bytes recounts, const std::shared_ptr<Reply>& reply) {
+                               for (const CellInfo& cell : recounts.empty()
+                                                               ? topology_.cells()
+                                                               : recount(topology_.cells()))
                                  reply->send(encode_fields(cell));
                                reply->finish();
                              }}),
@@ -26,6 +36,45 @@ CellList::CellList(Topology& topology, Channels& channels)
 void CellList::fetch(Done done) {
   if (waiting_.empty()) start_.after({});
   waiting_.push_back(std::move(done));
+}
+
+std::vector<CellInfo> CellList::recount(std::vector<CellInfo> cells) const {
+  for (CellInfo& cell : cells) {
+    const std::uint64_t remaining = view_.remaining_in(cell.name);
+    cell.summary.failed = std::min(cell.summary.failed, remaining);
+    cell.summary.alive = std::min(cell.summary.alive, remaining - cell.summary.failed);
+  }
+  return cells;
+}
+
+void CellList::fetch_counts(Done done) {
+  fetch([this, done = std::move(done)](const Result& cells) {
+    if (!cells ||
+        std::ranges::none_of(*cells, [](const auto& cell) { return cell.bridges.empty(); }))
+      return done(cells);
+    if (topology_.options().directory || roster_.directories().empty())
+      return done(recount(*cells));
+    const auto all = std::make_shared<std::vector<CellInfo>>(*cells);
+    // The directory may see another side of the backbone.
+    const auto add = [all](Bytes response) {
+      const auto theirs = read_message<CellInfo>(response);
+      if (!theirs || !theirs->bridges.empty()) return;
+      const auto own = std::ranges::find(*all, theirs->name, &CellInfo::name);
+      if (own != all->end() && own->bridges.empty()) own->summary = theirs->summary;
+    };
+    const auto call = recounts_.emplace(recounts_.end());
+    const auto end = [=, this](std::string_view) {
+      done(*all);
+      recounts_.erase(call);
+    };
+    call->emplace(channels_, Call::Options{.kind = ChannelKind::cells,
+                                           .servers = roster_.directories(),
+                                           .request = "recount",
+                                           .accept_timeout = recount_timeout,
+                                           .response_timeout = recount_timeout,
+                                           .on_response = add,
+                                           .on_end = end});
+  });
 }
 
 bool CellList::is_outdated() const {

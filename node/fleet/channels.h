@@ -54,6 +54,7 @@ enum class ChannelKind : std::uint32_t {
   fleet_vote = 32,
   silent_members = 33,
   departed_rows = 34,
+  decliners = 35,
 };
 
 class Channels;

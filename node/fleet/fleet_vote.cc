@@ -44,10 +44,18 @@ FleetVote::FleetVote(Topology& topology, Channels& channels, const Roster& roste
                          .calls_max = 4096,
                          .available = [this] { return serves(); },
                          .handler = std::bind_front(&FleetVote::serve, this)}) {
-  topology.cell().attach(*this);
+  backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
+    on_backbone_.reset();
+    if (backbone != nullptr) on_backbone_.emplace(*this, *backbone);
+  });
 }
 
-bool FleetVote::supports(std::string_view name) const {
+FleetVote::Observer::Observer(FleetVote& fleet, member::Member& cluster)
+    : fleet_(fleet), cluster_(cluster) {
+  cluster.attach(*this);
+}
+
+bool FleetVote::Observer::supports(std::string_view name) const {
   const auto is_supported = [this](const auto& entry) {
     const Vote& vote = entry.second;
     return vote.supported_at > refused_at_ &&
@@ -68,12 +76,12 @@ Call::Options FleetVote::majority_call() const {
           .on_end = {}};
 }
 
-void FleetVote::on_member(const events::Member& event) {
+void FleetVote::Observer::on_member(const events::Member& event) {
   const auto vote = votes_.find(event.name);
   if (vote != votes_.end() && event.change == MemberEventKind::join) votes_.erase(vote);
 }
 
-void FleetVote::on_trace(const events::Trace& trace) {
+void FleetVote::Observer::on_trace(const events::Trace& trace) {
   if (trace.kind == TraceKind::quorum_short)
     return ask(std::string(trace.name), Duration(static_cast<std::int64_t>(trace.number)));
   if ((trace.kind == TraceKind::path_degraded && trace.text == to_text(PathState::unreachable)) ||
@@ -81,13 +89,13 @@ void FleetVote::on_trace(const events::Trace& trace) {
     ask(std::string(trace.name), {});
 }
 
-void FleetVote::ask(const std::string& name, Duration round) {
+void FleetVote::Observer::ask(const std::string& name, Duration round) {
   std::erase_if(votes_, [this](const auto& entry) {
     return !entry.second.call && now() >= entry.second.supported_at + entry.second.lifetime;
   });
-  const auto row = topology_.cell().mirror().find(name);
+  const auto row = cluster_.mirror().find(name);
   if (!row || row->status != MemberStatus::alive || incidents::is_hosted(row->versions) ||
-      !topology_.knows_other_cells() || now() < refused_at_ + vote_retry_delay ||
+      !fleet_.topology_.knows_other_cells() || now() < refused_at_ + vote_retry_delay ||
       std::ranges::count_if(
           votes_, [](const auto& entry) { return entry.second.call != nullptr; }) == open_votes_max)
     return;
@@ -95,19 +103,20 @@ void FleetVote::ask(const std::string& name, Duration round) {
   vote.lifetime = support_lifetime + round;
   if (vote.call) return;
   // Serf members ignore roll calls. They have no bridge, so their side cannot replace this one.
-  const bool judges = topology_.can_bridge(*row);
-  Call::Options options = majority_call();
-  if (judges) options.request = encode_fields(VoteRequest{topology_.cell().name(), name});
+  const bool in_cell = &cluster_ == &fleet_.topology_.cell();
+  const bool judges = !in_cell || fleet_.topology_.can_bridge(*row);
+  Call::Options options = fleet_.majority_call();
+  if (judges) options.request = encode_fields(VoteRequest{cluster_.name(), name, !in_cell});
   options.on_response = [this, &vote](Bytes) { vote.supported_at = now(); };
-  options.on_end = [this, name, judges, &vote](std::string_view error) {
+  options.on_end = [this, name, judges, in_cell, &vote](std::string_view error) {
     const auto ended = std::move(vote.call);
     if (!error.empty()) return void(refused_at_ = now());
     vote.supported_at = now();
     if (!judges) return;
-    topology_.cell().commands().send(commands::ConfirmFailure{.name = name}, {});
-    request_census(*ended->server());
+    cluster_.commands().send(commands::ConfirmFailure{.name = name}, {});
+    if (in_cell) fleet_.request_census(*ended->server());
   };
-  vote.call = std::make_unique<Call>(channels_, std::move(options));
+  vote.call = std::make_unique<Call>(fleet_.channels_, std::move(options));
 }
 
 // A survivor observes only a few members at a time, and would need minutes for a large cell.
@@ -183,8 +192,11 @@ void FleetVote::serve(Bytes message, const std::shared_ptr<Reply>& reply) {
   const auto observer = view_.members().find(request->observer);
   const auto member = view_.members().find(request->member);
   if (!observer || !member) return reply->finish("unknown member");
+  const auto cell = find_tag(observer->tags, cell_tag);
+  // A member that has restarted in another cell must fail in its former one.
+  const bool shares_cell = !request->on_backbone || cell == find_tag(member->tags, cell_tag);
   start_pass(reply, {member->endpoint, observer->endpoint,
-                     std::string(find_tag(observer->tags, cell_tag).value_or(""))});
+                     std::string(shares_cell ? cell.value_or("") : "")});
 }
 
 // The roll calls need not outlast a pause of the member, because the observer's quorum probe does.

@@ -128,16 +128,25 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
             .source = Source::backbone,
             .seed = topology_.options().seed + 1,
             .hold_min = has_time ? Duration{} : tolerated_pause,
-            .cell_size = [](const member::MemberView& row) { return summary_of(row).alive; }});
+            .cell_size = [this](const member::MemberView& row) {
+              return std::min(summary_of(row).alive,
+                              view_.remaining_in(find_tag(row.tags, cell_tag).value_or("")));
+            }});
+    locator_->is_supported = [this](std::string_view name) {
+      return vote_.on_backbone() && vote_.on_backbone()->supports(name);
+    };
     publish_.after(incident_timeout);
     share_.after(incident_timeout);
   });
   if (topology.options().directory) {
     racks_.emplace(view.members(), [this] { merge_.after(merge_pause_); });
-    expired_ = view.cell_expired.add([this] { merge_.after(merge_pause_); });
+    expired_ = view.cell_expired.add([this] {
+      merge_.after(merge_pause_);
+      if (locator_) locator_->on_cell_size();
+    });
     list.judge = std::bind_front(&incidents::Racks::judge, &*racks_);
   }
-  cell_locator.is_supported = std::bind_front(&FleetVote::supports, &vote);
+  cell_locator.is_supported = std::bind_front(&FleetVote::Observer::supports, &vote.in_cell());
   cell_locator.on_cut_off = std::bind_front(&IncidentExchange::on_cut_off, this);
   changes_ = list.changes.add([this](const Incident& incident) {
     if (locator_ && is_cut_off(incident)) share_.after({});
@@ -154,6 +163,7 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
         walk, 1, [this](const member::MemberView& row) { cell_locator_.on_response(row.name); });
   });
   failures_ = view.remote_changes.add([this](const events::Member& row, MemberStatus before) {
+    if (racks_ && locator_) locator_->on_cell_size();
     if (racks_ && (row.status == MemberStatus::failed || before == MemberStatus::failed))
       merge_.after(incident_timeout);
     if (row.change == MemberEventKind::failed && member::is_live_status(before))

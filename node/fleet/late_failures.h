@@ -2,7 +2,8 @@
 //
 // After a partition, a directory lists the subscriber's side as failed until each cell has seen its
 // members return. In a flat cluster, such a verdict from the other side is only a suspicion. The
-// subscriber likewise holds the row while the member acks a roll call. Control thread only.
+// subscriber likewise holds the row while the member acks a roll call. A directory does so for a
+// member that may be moving to another cell. Control thread only.
 #pragma once
 
 #include "node/fleet/roll_call.h"

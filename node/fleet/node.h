@@ -42,7 +42,7 @@ class Node final : member::FleetLink {
   View view{topology, channels, roster, roll_calls, majority};
   EventRoutes routes{topology, roll_calls};
   Events events{topology};
-  CellList cells{topology, channels};
+  CellList cells{topology, channels, roster, view};
   Requests requests{topology, channels, cells, roll_calls, roster};
   RequestServer request_server{topology, channels, majority, view};
   FleetVote vote{topology, channels, roster, roll_calls, view};

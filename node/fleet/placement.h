@@ -20,7 +20,7 @@ namespace starling::fleet {
 enum class BridgeNeed : std::uint8_t {
   none = 0,
   any_cell = 1,    // it keeps the cell that it names, if that has one
-  other_cell = 2,  // that cell has lost its last bridge, which the backbone may not show yet
+  other_cell = 2,  // the requester lists no live bridge of that cell; the backbone may lag
 };
 
 struct PlacementRequest {

@@ -188,18 +188,15 @@ void RequestServer::serve(CellQuery query, const std::shared_ptr<Reply>& reply) 
 
 void RequestServer::serve(const CellKeyRequest& request, const std::shared_ptr<Reply>& reply) {
   ++key_requests_;
-  // Without a bridge, a member that departs during the request has probably moved.
-  const std::uint64_t expected = topology_.lacks_bridge() ? topology_.cell().mirror().living() : 0;
-  const auto done = [this, expected, weak = std::weak_ptr(reply)](const member::KeyOutcome& outcome,
-                                                                  const std::string& error) {
-    --key_requests_;
-    const auto open = weak.lock();
-    if (!open) return;
-    open->send(encode_fields(result_of(outcome)));
-    if (!error.empty()) return open->finish(error);
-    open->finish(outcome.num_resp < expected ? std::string(members_move) : split_error());
-  };
-  request_keys(topology_.cell(), request, member::KeyManager::Origin::other_cell, done);
+  request_keys(topology_.cell(), request, member::KeyManager::Origin::other_cell,
+               [this, weak = std::weak_ptr(reply)](const member::KeyOutcome& outcome,
+                                                   const std::string& error) {
+                 --key_requests_;
+                 const auto open = weak.lock();
+                 if (!open) return;
+                 open->send(encode_fields(result_of(outcome)));
+                 open->finish(error.empty() ? split_error() : error);
+               });
 }
 
 // Responds with each name that it removes.

@@ -105,9 +105,6 @@ constexpr bool collects_replies(ChannelKind kind) {
   return kind == ChannelKind::query || kind == ChannelKind::keys;
 }
 
-// The error of a key request that such a member may have missed.
-inline constexpr std::string_view members_move = "its members may be moving to other cells; retry";
-
 // Executes `request` in the cell of `member`.
 void request_keys(member::Member& member, const CellKeyRequest& request,
                   member::KeyManager::Origin origin, member::KeyManager::Done done);

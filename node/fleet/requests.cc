@@ -3,11 +3,14 @@
 #include <algorithm>
 
 #include "core/swim/scaling.h"
+#include "node/fleet/placement.h"
 #include "node/member/base/go_text.h"
 
 namespace starling::fleet {
 
 namespace {
+
+constexpr Duration decliners_timeout = std::chrono::seconds(2);
 
 void add_key_result(const CellKeyResult& result, const Keyring& own, member::KeyOutcome& total) {
   total.num_nodes += result.members;
@@ -97,7 +100,7 @@ void Requests::call_without_bridges(Id id, const CellInfo& cell, std::string req
                                        cell_name_prefix, cell.name));
   }
   find_survivors(id, cell, [=, this, request = std::move(request)](const auto& present) {
-    call(id, {.name = cell.name, .summary = cell.summary, .bridges = present}, request);
+    call(id, {.name = cell.name, .bridges = present}, request);
   });
 }
 
@@ -279,43 +282,19 @@ void Requests::forget(member::QueryTicket ticket) {
 }
 
 void Requests::request_keys(const CellKeyRequest& request, member::KeyManager::Done done) {
-  cells_.fetch([this, request, done](const CellList::Result& cells) {
+  cells_.fetch([=, this, began = channels_.context().host.now()](const CellList::Result& cells) {
     if (!cells) return done({}, cells.error());
-    find_movers(*cells, [=, this](const std::vector<CellInfo>& all) {
-      const auto go_on = [=, this](const member::KeyOutcome& local, const Error& error) {
-        // No member of this cell has accepted the request, so it is invalid or denied.
-        if (local.num_err == local.num_resp) return done(local, error);
-        request_remote_keys(request, all, local, error, done);
-      };
-      fleet::request_keys(topology_.cell(), request, member::KeyManager::Origin::client, go_on);
-    });
+    const auto go_on = [=, this, all = *cells](const member::KeyOutcome& local,
+                                               const Error& error) {
+      // No member of this cell has accepted the request, so it is invalid or denied.
+      if (local.num_err == local.num_resp) return done(local, error);
+      request_remote_keys(request, began, all, local, error, done);
+    };
+    fleet::request_keys(topology_.cell(), request, member::KeyManager::Origin::client, go_on);
   });
 }
 
-// A member that moves would miss the request in both cells if the new one responded first. After
-// these roll calls, it has either joined that cell, or serves its former one as a bridge would.
-void Requests::find_movers(const std::vector<CellInfo>& cells,
-                           std::function<void(const std::vector<CellInfo>&)> done) {
-  const Id id = ++last_id_;
-  const auto all = std::make_shared<std::vector<CellInfo>>(cells);
-  FanOut& fan_out = open_[id] = {.on_done = [all, done] { done(*all); }};
-  for (CellInfo& cell : *all) {
-    if (!cell.summary.has_decliners || !cell.bridges.empty()) continue;
-    ++fan_out.pending;
-    const auto end = [this, id, &cell](const std::vector<Endpoint>& present) {
-      cell.bridges = present;
-      finish_step(id);
-    };
-    fan_out.roll_calls.emplace_back(roll_calls_,
-                                    RollCall::Options{.cell = cell.name,
-                                                      .agents = cell.candidates,
-                                                      .enough = cell.candidates.size() + 1,
-                                                      .done = end});
-  }
-  finish_step(id);
-}
-
-void Requests::request_remote_keys(const CellKeyRequest& request,
+void Requests::request_remote_keys(const CellKeyRequest& request, Instant began,
                                    const std::vector<CellInfo>& cells, member::KeyOutcome local,
                                    const std::string& local_error, member::KeyManager::Done done) {
   const auto total = std::make_shared<member::KeyOutcome>(std::move(local));
@@ -330,18 +309,62 @@ void Requests::request_remote_keys(const CellKeyRequest& request,
     total->messages[std::string(cell_name_prefix).append(cell)] = error;
     ++*failed_cells;
   };
-  const auto finish = [=, this, count = cells.size()] {
+  const auto finish = [=, this, count = cells.size()](const Decliners& decliners) {
+    for (const auto& [cell, expected] : decliners) {
+      const auto result = results->find(cell);
+      if (cell != topology_.options().cell &&
+          (result == results->end() || result->second.responses < expected))
+        fail(cell,
+             member::format_text("members may have missed the request while they moved; retry, or "
+                                 "if the cell will not return, run 'starling force-leave {}{}'",
+                                 cell_name_prefix, cell));
+    }
     for (const auto& [cell, result] : *results)
       add_key_result(result, topology_.cell().keys().keyring(), *total);
     done(*total, *failed_cells == 0
                      ? ""
                      : member::format_text("{}/{} cells reported failure", *failed_cells, count));
   };
+  const auto check = [=, this] {
+    *failed_cells > 0 ? finish({}) : count_decliners(began, cells, finish);
+  };
   if (!local_error.empty()) fail(topology_.options().cell, local_error);
   const Id id = ++last_id_;
-  open_[id] = {ChannelKind::keys, add, fail, finish};
+  open_[id] = {ChannelKind::keys, add, fail, check};
   call_other_cells(id, cells, encode_fields(request));
   finish_step(id);
+}
+
+// A member that moves can miss a request in both cells, and the backbone may list neither. Only a
+// directory knows all such members. Without one, each cell that has published any needs a bridge.
+void Requests::count_decliners(Instant began, const std::vector<CellInfo>& cells,
+                               std::function<void(const Decliners&)> done) {
+  Decliners published;
+  for (const CellInfo& cell : cells) {
+    if (cell.summary.has_decliners && is_assigned_in(cell.name, cell.zone))
+      published[cell.name] = cell.bridges.empty() ? UINT64_MAX : 1;
+  }
+  if (roster_.directories().empty()) return done(published);
+  const auto counted = std::make_shared<Decliners>();
+  const auto add = [=, this](Bytes response) {
+    using Count = std::pair<std::string, std::pair<std::uint64_t, Duration::rep>>;
+    const auto decoded = read_message<Count>(response);
+    if (!decoded) return;
+    const auto [members, move_age] = decoded->second;
+    const bool has_moved = Duration(move_age) <= channels_.context().host.now() - began;
+    if (has_moved || members > 0) (*counted)[decoded->first] = has_moved ? UINT64_MAX : members;
+  };
+  const Id id = ++last_id_;
+  const auto end = [=, this](std::string_view error) {
+    open_.at(id).on_done = [done, all = error.empty() ? *counted : published] { done(all); };
+    finish_step(id);
+  };
+  open_[id].calls.emplace_back(channels_, Call::Options{.kind = ChannelKind::decliners,
+                                                        .servers = roster_.directories(),
+                                                        .accept_timeout = decliners_timeout,
+                                                        .response_timeout = decliners_timeout,
+                                                        .on_response = add,
+                                                        .on_end = end});
 }
 
 // In a large fleet, some bridge fails during most requests. A cell that has meanwhile left or
@@ -356,14 +379,9 @@ void Requests::review_cell(Id id, const CellInfo& called, const std::string& req
     const bool is_query = open_.at(id).kind == ChannelKind::query;
     if (!cells) {
       fail();
-      return finish_step(id);
-    }
-    const auto cell = std::ranges::find(*cells, called.name, &CellInfo::name);
-    const bool has_left = cell == cells->end();
-    if (!is_query && called.summary.has_decliners && (has_left || cell->bridges.empty())) {
-      open_.at(id).on_failure(called.name, members_move);
-    } else if (has_left) {
-      // It no longer counts.
+    } else if (const auto cell = std::ranges::find(*cells, called.name, &CellInfo::name);
+               cell == cells->end()) {
+      // It has left the fleet.
     } else if (is_query && error == Call::lost) {
       cell->bridges.empty() ? find_survivors(id, *cell, fail) : fail();
     } else {

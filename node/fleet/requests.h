@@ -79,12 +79,13 @@ class Requests {
   void locate_in(const std::vector<CellInfo>& servers, const LocateRequest& request, Located done);
   void query_other_cells(Id id, const member::QueryParams& params, std::size_t ack_bytes_max,
                          const CellList::Result& cells);
-  // Passes on `cells`. The members that may yet move out of one take the place of its bridges.
-  void find_movers(const std::vector<CellInfo>& cells,
-                   std::function<void(const std::vector<CellInfo>&)> done);
-  void request_remote_keys(const CellKeyRequest& request, const std::vector<CellInfo>& cells,
-                           member::KeyOutcome local, const std::string& local_error,
-                           member::KeyManager::Done done);
+  // By cell, the responses that a key request needs on behalf of members that are never bridges.
+  using Decliners = std::map<std::string, std::uint64_t>;
+  void count_decliners(Instant began, const std::vector<CellInfo>& cells,
+                       std::function<void(const Decliners&)> done);
+  void request_remote_keys(const CellKeyRequest& request, Instant began,
+                           const std::vector<CellInfo>& cells, member::KeyOutcome local,
+                           const std::string& local_error, member::KeyManager::Done done);
 
   Topology& topology_;
   Channels& channels_;

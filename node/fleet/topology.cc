@@ -32,7 +32,7 @@ constexpr std::array bridge_ping{static_cast<std::byte>(DirectMessageKind::backb
 constexpr Duration founding_time = 4 * topology_tick;
 // Outlasts a call of TableCheck that times out at every requester.
 constexpr Duration other_cells_wait = 4 * founding_time;
-// The ack of an agent that leaves or stops.
+// The ack of an agent that leaves or stops. Followed by its name, it is a warning of its leave.
 constexpr std::array departing_ack{bridge_ack[0], std::byte{1}};
 constexpr Duration relief_ping_interval = std::chrono::milliseconds(100);
 constexpr Duration contacts_refresh_interval = std::chrono::seconds(30);
@@ -167,8 +167,11 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
     cell_.direct().reply(from, cell_.stays() ? Bytes(bridge_ack) : Bytes(departing_ack));
   });
   cell_.direct().read({DirectMessageKind::backbone_ack}, [this](const ReplyTo& from, Bytes ack) {
+    if (ack.size() > departing_ack.size())
+      return on_leave_warning(as_text(ack.subspan(departing_ack.size())));
     if (!from.proven) return;
     cell_ticks_ = 0;
+    if (ack.size() == 1 && std::ranges::count(bridges(), from.at) > 0) former_cells_.clear();
     if (cell_.stays() || ack.size() > 1 || std::ranges::count(serving_bridges(), from.at) == 0)
       return;
     relieved_ = true;
@@ -194,7 +197,8 @@ void Topology::assign_cell(std::string cell) {
   options_.cell = std::move(cell);
   started_ = now();
   if (delayed_until_ != Instant{}) delayed_until_ = started_ + start_delay;
-  if (!declines()) bridges_ = {{hash_name(cell_.name()), options_.advertise}};
+  rank_bridges();  // former peers may have found the member since it got the label
+  if (bridges_.empty() && !declines()) bridges_ = {{hash_name(cell_.name()), options_.advertise}};
   update_role_.after({});
 }
 
@@ -390,6 +394,7 @@ void Topology::remove_if_left(std::string_view name) {
 void Topology::on_member(const events::Member& event) {
   track_seed(event.endpoint, event.status, Seeds::State::lost_in_cell);
   if (event.name == cell_.name()) update_role_.after({});
+  if (event.name == cell_.name() && event.status == MemberStatus::leaving) warn_decliners();
   if (event.change == MemberEventKind::leave) {
     remove_if_left(event.name);
     forget_agent(event.endpoint);
@@ -408,6 +413,22 @@ void Topology::on_member(const events::Member& event) {
     acked_at_ = now();
   bridge_changes.notify();
   update_role_.after({});
+}
+
+// Gossip would reach them at different times, and the later ones would fail those that have moved.
+void Topology::warn_decliners() {
+  if (declines()) return;
+  const std::string warning = std::string(as_text(departing_ack)).append(cell_.name());
+  cell_.mirror().any_of({.statuses = {MemberStatus::alive}}, [&](const member::MemberView& row) {
+    if (can_bridge(row) && find_tag(row.tags, bridge_tag) == bridge_never)
+      cell_.direct().reply({.at = row.endpoint}, as_bytes(warning));
+    return false;
+  });
+}
+
+void Topology::on_leave_warning(std::string_view name) {
+  if (options_.automatic && declines() && lists_alive(cell_, name))
+    cell_.commands().send(commands::ForceLeave{.name = name, .ended = true}, {});
 }
 
 std::optional<Topology::Rank> Topology::rank_of(const member::MemberView& row) const {
@@ -432,7 +453,6 @@ void Topology::rank_bridges() {
     bridges_[rank.second] = gossip;
     last_rank_ = rank;
   }
-  if (!bridges_.empty()) former_cells_.clear();
 }
 
 void Topology::on_backbone_member(std::string_view name) {
@@ -553,6 +573,9 @@ void Topology::tick() {
   }
   if (!cell_.has_ended()) {
     ping_cell();
+    // A bridge that has outlived this member's join has passed its row to the directories.
+    if (!former_cells_.empty() && !bridges_.empty())
+      cell_.direct().reply({.at = bridges().front()}, bridge_ping);
     review_resignation();
   }
   for (const Seeds::Seed& seed : seeds_.all()) {

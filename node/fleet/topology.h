@@ -68,7 +68,8 @@ class Topology final : member::Service {
   // Replaces unassigned_cell, in which the agent takes no role, or a cell that lacks_bridge(). The
   // caller sets the label and tag.
   void assign_cell(std::string cell);
-  // Returns the cells from which the member has moved since it last listed a bridge.
+  // Returns the last cells, at most eight, from which the member has moved, until a bridge of its
+  // new cell has acked a ping.
   const std::vector<std::string>& former_cells() const { return former_cells_; }
   bool has_cell() const { return options_.cell != unassigned_cell; }
 
@@ -228,6 +229,8 @@ class Topology final : member::Service {
   void on_keyring(const Keyring& keyring) override;
   std::optional<Rank> rank_of(const member::MemberView& row) const;  // nullopt: no candidate
   void rank_bridges();
+  void warn_decliners();
+  void on_leave_warning(std::string_view name);
   void forget_agent(const Endpoint& gossip);
   void remove_if_left(std::string_view name);
   void on_backbone_member(std::string_view name);

@@ -133,10 +133,12 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   cell_rows_ = topology.cell().mirror().changes().add(
       [this](const auto& change) { apply_own_row(change.event.name); });
   connect_.after({});
+  late_.emplace(context_, roll_calls, [this](const FeedRow& row) {
+    const Source& source = sources_[*rows_->row_of(row.name)];
+    accept_row(*source.feed, source.attempt, row);
+  });
   if (!options.directory) {
-    late_.emplace(context_, roll_calls, [this, &feed = feeds_[""]](const FeedRow& row) {
-      accept_row(feed, sources_[*rows_->row_of(row.name)].attempt, row);
-    });
+    feeds_.try_emplace("");
     return;
   }
   directory_server_ = std::make_unique<FeedServer>(
@@ -167,6 +169,11 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   const auto name = [this](Bytes cell, const auto& reply) { serve_failures(cell, *reply); };
   failures_server_.emplace(
       channels, CallServer::Options{.kind = ChannelKind::confirmed_failures, .handler = name});
+  decliners_server_.emplace(
+      channels, CallServer::Options{
+                    .kind = ChannelKind::decliners,
+                    .available = [this] { return complete(); },
+                    .handler = [this](Bytes, const auto& reply) { serve_decliners(*reply); }});
   departed_.state = CellState::left;
   departed_server_.emplace(
       channels,
@@ -198,13 +205,13 @@ FeedRow View::exported(const member::MemberView& row, bool merged) const {
     result.retained = majority_.retains();
     if (!result.retained) result.status = MemberStatus::alive;
     result.age_ms = FeedRow::age_unknown;
-  } else if (!merged && row.status == MemberStatus::failed && declines_bridge(row) &&
-             topology_.is_deserting()) {
-    result.status = MemberStatus::alive;  // it has probably moved; a roll call will tell
-    result.age_ms = FeedRow::age_unknown;
   } else if (index) {
     result.retained = row.status == MemberStatus::failed && retains(*index);
   }
+  // Without a bridge, such a member may have moved; see is_late_failure().
+  if (!merged && result.status == MemberStatus::failed && declines_bridge(row) &&
+      topology_.ranked_bridges().empty())
+    result.age_ms = FeedRow::age_unknown;
   // Subscribers would report each brief retention as stale.
   if (merged && failures_->verdict(row.name) == FleetMajority::Verdict::pending) {
     result.status = MemberStatus::alive;
@@ -508,7 +515,7 @@ bool View::force_leave(std::string_view name, bool prune) {
 
 void View::on_cell_changed() {
   cell_server_.disconnect_all();
-  if (!late_) return;
+  if (!rows_) return;
   Feed& feed = feeds_.at("");
   member::MembersMirror::Walk walk;
   topology_.cell().mirror().visit_more(walk, SIZE_MAX, [&](const member::MemberView& row) {
@@ -528,7 +535,7 @@ void View::on_backbone_member(const events::Member& event) {
     Feed& feed = feeds_[earlier.mapped()];
     const auto bridge = feed.bridges.extract(name);
     const bool forced = bridge && !bridge.mapped().live && event.status == MemberStatus::left &&
-                        !(has_left(name) && is_vacant(feed));
+                        !has_vacated(feed, name);
     feed.last_bridge = is_inherited(event.versions) ? BridgeEnd::forgotten
                        : forced                     ? BridgeEnd::forced
                                                     : BridgeEnd::departed;
@@ -673,23 +680,40 @@ void View::repeat_forced_leaves(Feed& feed) {
 
 // A bridge that exits before its successor has joined fails on the backbone; see Topology.
 void View::remove_left_bridges(const Feed& feed) {
+  const auto status_of = [this](std::string_view name) {
+    return rows_->find(name).value_or(member::MemberView{}).status;
+  };
+  // Of bridges that exit together, each directory may see another one fail first.
+  const auto stays = [&](const auto& bridge) {
+    return bridge.second.live && status_of(bridge.first) == MemberStatus::alive;
+  };
   for (const auto& [name, bridge] : feed.bridges) {
-    if (!bridge.live && has_left(name) && topology_.connected() &&
-        !is_inherited(
-            topology_.backbone()->mirror().find(name).value_or(member::MemberView{}).versions) &&
-        (!feed.live_bridges().empty() || is_vacant(feed)))
+    if (bridge.live || !topology_.connected()) continue;
+    const auto listed = topology_.backbone()->mirror().find(name).value_or(member::MemberView{});
+    const bool is_replaced =
+        status_of(name) == MemberStatus::left && std::ranges::any_of(feed.bridges, stays);
+    if (!is_inherited(listed.versions) && (is_replaced || has_vacated(feed, name)))
       topology_.backbone()->commands().send(commands::ForceLeave{.name = name}, {});
   }
 }
 
-// A member that failed with its cell may merely lack a bridge.
-bool View::is_vacant(const Feed& feed) const {
-  return feed.loaded && feed.weight == 0 &&
+bool View::has_vacated(const Feed& feed, std::string_view bridge) const {
+  const auto index = rows_->row_of(bridge);
+  if (!index || !feed.loaded || feed.weight > 0) return false;
+  const MemberStatus status = row_at(*index).status;
+  const bool has_moved = sources_[*index].feed != &feed && status == MemberStatus::alive &&
+                         !is_moving_sequencer(bridge);
+  // A member that failed with its cell may merely lack a bridge.
+  return (status == MemberStatus::left || has_moved) &&
          std::ranges::all_of(feed.failed, [this](auto row) { return sources_[row].asks_fleet; });
 }
 
-bool View::has_left(std::string_view name) const {
-  return rows_->find(name).value_or(member::MemberView{}).status == MemberStatus::left;
+std::uint64_t View::remaining_in(std::string_view cell) const {
+  const auto found = topology_.options().directory ? feeds_.find(cell) : feeds_.end();
+  if (found == feeds_.end()) return UINT64_MAX;
+  const Feed& feed = found->second;
+  if (!feed.loaded || feed.state < CellState::retained) return UINT64_MAX;
+  return feed.failed.size() + feed.weight - feed.retained;
 }
 
 // A sample would miss the few survivors of a large cell. They need long to detect all failures, so
@@ -915,6 +939,17 @@ void View::serve_failures(Bytes cell, Reply& reply) {
   reply.finish();
 }
 
+void View::serve_decliners(Reply& reply) {
+  for (const auto& [cell, feed] : feeds_) {
+    const bool has_moves = feed.moved_at != Instant::min();
+    const Duration age = has_moves ? context_.host.now() - feed.moved_at : Duration::max();
+    if (has_moves || feed.decliners > 0)
+      reply.send(
+          encode_fields(std::pair(cell, std::pair(std::uint64_t{feed.decliners}, age.count()))));
+  }
+  reply.finish();
+}
+
 void View::serve_rows(Bytes cell, Reply& reply) {
   const auto feed = feeds_.find(as_text(cell));
   if (feed == feeds_.end() || !feed->second.loaded) return reply.finish(cell_unknown);
@@ -1064,7 +1099,7 @@ void View::hear(Feed& feed) {
 }
 
 void View::on_message(Feed& feed, Bytes message) {
-  if (late_) hear(feed);  // on_frame follows the messages
+  if (feed.cell.empty()) hear(feed);  // on_frame follows the messages
   apply_.after({});
   if (++applied_rows_ >= applied_rows_max) {
     feed.channel->pause();
@@ -1178,8 +1213,12 @@ bool View::is_outdated(const Feed& feed, const FeedRow& row) const {
 }
 
 bool View::is_late_failure(const Feed& feed, const FeedRow& row) const {
-  if (!late_ || row.status != MemberStatus::failed || !is_remote(row.name)) return false;
+  if (row.status != MemberStatus::failed || !is_remote(row.name)) return false;
   const member::MemberView listed = *rows_->find(row.name);
+  if (!feed.cell.empty()) {
+    return row.age_ms == FeedRow::age_unknown && declines_bridge(row) &&
+           listed.status == MemberStatus::alive && sources_[*rows_->row_of(row.name)].feed == &feed;
+  }
   const bool has_waited =
       !feed.current || context_.host.now() < feed.resumed_at + Channels::keepalive_interval;
   return listed.status == MemberStatus::alive && listed.endpoint == row.endpoint &&
@@ -1339,6 +1378,10 @@ void View::depart(std::uint32_t index, RowKind kind) {
   if (member::is_live_status(row.status))
     row.status =
         kind == RowKind::left || is_leaving(row) ? MemberStatus::left : MemberStatus::failed;
+  const FeedRow doubted{row, false, FeedRow::age_unknown};
+  if (topology_.options().directory && is_late_failure(*source.feed, doubted) &&
+      late_->hold(doubted))
+    return;
   apply(
       {source.feed, source.attempt, kind == RowKind::cut_off && row.status == MemberStatus::failed},
       row);
@@ -1459,7 +1502,7 @@ void View::list_rival(const NameConflict& conflict, const Endpoint& loser) {
 void View::store(Source source, member::MemberView row, std::optional<std::uint32_t> index) {
   const member::MemberView old = index ? *rows_->find(row.name) : member::MemberView{};
   const bool was_remote = index && sources_[*index].feed != nullptr;
-  if (late_) late_->drop(row.name);
+  late_->drop(row.name);
   bool ends_withholding = false;  // see exported()
   if (!source.asks_fleet || row.status != MemberStatus::failed) {
     ends_withholding = failures_->verdict(row.name) == FleetMajority::Verdict::pending;
@@ -1472,6 +1515,10 @@ void View::store(Source source, member::MemberView row, std::optional<std::uint3
   source.departed_s = index && !member::is_live_status(old.status)
                           ? sources_[*index].departed_s
                           : seconds_of(context_.host.now());
+  source.declines = row.status == MemberStatus::alive && declines_bridge(row);
+  if (was_remote && source.declines && sources_[*index].declines &&
+      source.feed != sources_[*index].feed)
+    sources_[*index].feed->moved_at = context_.host.now();
   source.votes = source.listed && !incidents::is_hosted(row.versions);
   const bool same = old.status == row.status && old.endpoint == row.endpoint &&
                     old.versions == row.versions && old.tags == row.tags;
@@ -1518,6 +1565,8 @@ void View::set_source(std::uint32_t index, Source source, MemberStatus status) {
   after.retained += source.votes && source.retained;
   before.weight -= std::exchange(current.votes, source.votes);
   after.weight += source.votes;
+  before.decliners -= std::exchange(current.declines, source.declines);
+  after.decliners += source.declines;
   retained_rows_ += source.retained;
   retained_rows_ -= std::exchange(current.retained, source.retained);
   if (current.feed == source.feed) return;

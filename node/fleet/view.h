@@ -56,6 +56,9 @@ class View {
   std::vector<Endpoint> starling_members(std::string_view cell) const;
   // On a directory, returns the cells that have no live bridge.
   std::vector<std::string> unreachable_cells() const;
+  // On a directory, returns the members of a silent cell that have neither left nor moved.
+  // Otherwise returns UINT64_MAX.
+  std::uint64_t remaining_in(std::string_view cell) const;
   // On a directory, returns the failed agents of a cell that has ignored its roll call.
   std::vector<std::string> failed_in_silent_cell(std::string_view cell) const;
   struct FailedHost {  // valid until a row changes
@@ -117,6 +120,7 @@ class View {
   struct Votes {
     std::size_t weight = 0;  // the live and retained hosts
     std::size_t retained = 0;
+    std::size_t decliners = 0;  // the live members with bridge_never
   };
   // A live row that may precede its member's listed departure.
   struct HeldRow {
@@ -140,6 +144,7 @@ class View {
     Instant resumed_at = Instant::min();              // the last frame that ended a silence
     Instant loaded_at{}, review_at = Instant::max();  // see review_missing_rows(), expire_cell()
     Instant row_at{}, earlier_row_at{};  // the last row, and the last one of an earlier attempt
+    Instant moved_at = Instant::min();   // when a live member with bridge_never last went elsewhere
     Instant joined_at{};  // of its latest bridge; earlier rows may precede a return of the cell
     CellState state = CellState::live;
     BridgeEnd last_bridge = BridgeEnd::departed;
@@ -172,6 +177,7 @@ class View {
     bool unconfirmed = false;      // it had FeedRow::age_unknown
     bool listed = false;           // it is live or retained
     bool votes = false;            // it counts in Votes::weight
+    bool declines = false;         // it counts in Votes::decliners
     bool cell_only = false;        // the member has no channels, so it sends no leave notice
     bool asks_fleet = false;       // only its cell vouches for a failure; see FleetMajority
     std::uint32_t position = 0;    // in Feed::rows
@@ -205,7 +211,8 @@ class View {
   void export_verdict(std::string_view name);
   // Returns true if `row` would overrule a member's departure with evidence that may precede it.
   bool is_outdated(const Feed& feed, const FeedRow& row) const;
-  // On a subscriber, returns true if `row` fails a live member, and may have waited for the feed.
+  // Returns true if `row` fails a live member, and has perhaps waited for a subscriber's feed, or
+  // on a directory, if the member has perhaps moved.
   bool is_late_failure(const Feed& feed, const FeedRow& row) const;
   void request_outdated_rows(Feed& feed);
   void set_source(std::uint32_t index, Source source, MemberStatus status);
@@ -220,9 +227,9 @@ class View {
   // leave in its former cell would remove that row, and a standby would take over.
   bool is_moving_sequencer(std::string_view name) const;
   void remove_left_bridges(const Feed& feed);
-  // Returns true if no host of the cell is listed, and none of its orphans may return.
-  bool is_vacant(const Feed& feed) const;
-  bool has_left(std::string_view name) const;  // by its row in members()
+  // Returns true if the bridge has left or moved, and so has each member whose failure its cell has
+  // not reported.
+  bool has_vacated(const Feed& feed, std::string_view bridge) const;
   // Calls all members if there are at most `called_max`, and otherwise a sample.
   void call_roll(Feed& feed, std::size_t called_max);
   // Calls Feed::present, and a sample of at most `orphans_max` orphans.
@@ -233,6 +240,7 @@ class View {
   void reap_departed();
   void serve_leaves(Bytes cell, Reply& reply);
   void serve_failures(Bytes cell, Reply& reply);
+  void serve_decliners(Reply& reply);
   void serve_rows(Bytes cell, Reply& reply);
   std::size_t missing_hosts(const Feed& feed) const;
   std::size_t live_hosts() const;
@@ -307,7 +315,7 @@ class View {
   std::list<Call> duplicate_checks_;         // since check_duplicates()
   std::optional<BridgeExits> exits_;         // on a directory
   std::optional<LeaveNotices> notices_;      // on a directory
-  std::optional<LateFailures> late_;         // on a subscriber
+  std::optional<LateFailures> late_;         // unless `rows_` is null
   std::unique_ptr<FleetMajority> failures_;  // unless `rows_` is null
   FeedServer cell_server_;
   std::unique_ptr<FeedServer> directory_server_;
@@ -318,6 +326,9 @@ class View {
   // A call names a cell, and receives its rows and Feed::forced. It fails if the directory has
   // never loaded them.
   std::optional<CallServer> rows_server_, leaves_server_, failures_server_;
+  // A call receives the name, Votes::decliners and the nanoseconds since Feed::moved_at of each
+  // other cell that has had such members.
+  std::optional<CallServer> decliners_server_;
   std::optional<CallServer> departed_server_;  // a call receives all DepartedRows
   member::Timer connect_, apply_, probe_, recheck_;
   member::CallbackHandle cell_rows_, backbone_, backbone_rows_, confirmations_, yielded_;

@@ -18,7 +18,7 @@ class Locator final : member::Service {
     std::uint64_t seed = 0;
     Duration hold_min{};  // of any finding
     // On the backbone, returns the members of a cell according to one of its bridges.
-    std::uint64_t (*cell_size)(const member::MemberView&) = nullptr;
+    std::function<std::uint64_t(const member::MemberView&)> cell_size = {};
   };
   // The references must outlive the locator. Create it before the first poll of the member.
   Locator(member::Member& member, List& list, Options options);
@@ -39,6 +39,8 @@ class Locator final : member::Service {
   void share_cut_off(bool cut_off) {
     gossip_.report(member_.name(), cut_off ? PathState::unreachable : PathState::healthy, false);
   }
+  // Reports that a result of Options::cell_size may have changed.
+  void on_cell_size() { has_findings_ ? schedule() : void(); }
   // Reports that a silent peer has responded, or that a majority or its own kernel has confirmed
   // its failure.
   void on_response(std::string_view name);

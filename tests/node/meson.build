@@ -16,6 +16,7 @@ node_tests = files(
   'fleet/mailbox_test.cc',
   'fleet/messages_test.cc',
   'fleet/missed_leaves_test.cc',
+  'fleet/moves_test.cc',
   'fleet/name_conflicts_test.cc',
   'fleet/node_test.cc',
   'fleet/placement_test.cc',

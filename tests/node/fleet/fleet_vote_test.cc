@@ -37,6 +37,32 @@ TEST_F(FleetVoteTest, HalfOfACellFailsFastAndIsolatesNoSurvivor) {
   }
 }
 
+struct BackboneVoteTest : WholeFleetTest {
+  BackboneVoteTest()
+      : WholeFleetTest({.nodes = 24,
+                        .backbones = true,
+                        .log_store_bytes = 256u << 10,
+                        .stats_interval = {},
+                        .checked = false}) {}
+};
+
+TEST_F(BackboneVoteTest, MostBridgesFailFastIfTheyStandForAMinorityOfTheFleet) {
+  detect = "1s";
+  ASSERT_TRUE(form("Aaaaaaaaaaaaaaabbbcccddd"));
+  for (std::size_t victim = 15; victim < cells.size(); ++victim) cut_power(victim);
+  EXPECT_TRUE(within(4s, [&] {
+    return std::ranges::all_of(std::views::iota(15uz, cells.size()), [&](std::size_t victim) {
+      return status_at(1, victim) == MemberStatus::failed && !retains(1, victim);
+    });
+  }));
+  run_for(1min);
+  for (const sim::NodeId node : world.running_nodes()) {
+    EXPECT_EQ(std::ranges::count(world.host(node)->node.incident_list.report().open, "cut-off",
+                                 &incidents::Incident::kind),
+              0);
+  }
+}
+
 TEST_F(FleetVoteTest, MembersThatRestartInAnotherCellFailFastInTheirFormerOne) {
   ASSERT_TRUE(form_with_fast_detection("Aaaaabbb"));
   for (const std::size_t mover : {6, 7}) {
