@@ -299,7 +299,8 @@ void Agent::start_components(const EngineOptions& options) {
       .backlogs = backend_->backlogs(),
       .node = *node_,
       .tags = [this]() -> const Tags& { return backend_->tags(); },
-      .has_moved = [this](std::string_view name) { return cells_ && cells_->reports(name); }});
+      .has_moved = [this](std::string_view name) { return cells_ && cells_->reports(name); },
+      .is_moving = [this] { return cells_ && cells_->is_moving(); }});
   router_->restore_handlers(std::exchange(files_.handlers, {}));
   stats_poller_ = std::make_unique<StatsPoller>(
       StatsPoller::Parts{.config = config_,

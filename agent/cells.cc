@@ -55,7 +55,7 @@ void Cells::on_remote_change(const events::Member& event, MemberStatus before) {
 }
 
 bool Cells::reports(std::string_view name) const {
-  return node_.view.is_remote(name) &&
+  return (node_.view.is_remote(name) || node_.view.has_just_arrived(name)) &&
          (!node_.topology.options().directory || subscribed_.contains(hash_name(name)));
 }
 

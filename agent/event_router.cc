@@ -386,9 +386,11 @@ void EventRouter::on_member(const events::Member& event, bool was_failed) {
       parts_.metrics.count("serf.member.update");
       break;
     case MemberEventKind::reap:
+      if (parts_.is_moving()) return;  // coalescing would drop the departure just before it
       break;
   }
-  if (!is_live_status(event.status) && parts_.has_moved && parts_.has_moved(event.name)) return;
+  if (event.change != MemberEventKind::update && parts_.has_moved && parts_.has_moved(event.name))
+    return;
   pipeline_.member(*event.change, member_of(event), coalesce_delay(event, was_failed));
 }
 

@@ -18,8 +18,6 @@ constexpr Duration seed_roll_call_interval = std::chrono::milliseconds(50);
 constexpr Duration bridge_request_pause_min = std::chrono::milliseconds(125),
                    bridge_request_pause_max = std::chrono::seconds(4),
                    bridge_request_pause_per_member = std::chrono::milliseconds(20);
-// Longer than the coalescing of member events, in which a reap would replace the failure.
-constexpr Duration failed_peers_time = std::chrono::seconds(10);
 
 }  // namespace
 
@@ -310,10 +308,8 @@ void Cell::join_bridge(std::vector<Endpoint> bridges) {
           .warn("fleet: Failed to join a bridge, will retry: {}", to_text(done.result));
     if (cell == fleet.topology.options().cell)
       return void(context_.commands.send(commands::Announce{}, {}));
-    end_peers([&](const member::MemberView& row) {  // the member has moved on meanwhile
-      return member::is_live_status(row.status) &&
-             fleet::find_tag(row.tags, fleet::cell_tag) == cell;
-    });
+    // The member has moved on meanwhile.
+    end_peers([&](const auto& row) { return fleet::find_tag(row.tags, fleet::cell_tag) == cell; });
   };
   node_.member().joiner().dial(bridge, true, on_done);
 }
@@ -331,7 +327,8 @@ void Cell::seek_bridge_later(const Error& error) {
   seek_bridge_.after(backoff.delay((*bridge_requests_)++));
 }
 
-// The new cell would report the failure of any live peer that this member passed on.
+// The new cell would fail the live peers that this member passed on, and take the rows of the
+// others for evidence about their later runs.
 void Cell::move_to(const std::string& cell) {
   fleet.topology.assign_cell(cell);
   fleet.view.on_cell_changed();
@@ -339,14 +336,7 @@ void Cell::move_to(const std::string& cell) {
   enter_cell(cell, [this](const Error& error) {
     error.empty() ? seek_bridge_.after({}) : seek_bridge_later(error);
   });
-  end_peers([](const member::MemberView& row) { return member::is_live_status(row.status); });
-  // The member would not see the others return.
-  context_.timers.after(failed_peers_time, [this] {
-    end_peers([this](const member::MemberView& row) {
-      return row.status == MemberStatus::failed && fleet::find_tag(row.tags, fleet::cell_tag) &&
-             !fleet.topology.can_bridge(row);
-    });
-  });
+  end_peers([](const member::MemberView&) { return true; });
 }
 
 void Cell::end_peers(const std::function<bool(const member::MemberView&)>& ends) {

@@ -75,7 +75,7 @@ class Cell final : private Fleet {
   void join_bridge(std::vector<Endpoint> bridges);
   void seek_bridge_later(const Error& error);  // logs the error, if any
   void move_to(const std::string& cell);
-  // Lists these members as left, or reaps those that have failed, and tells no peer.
+  // Reaps these members, the live ones after a leave event, and tells no peer.
   void end_peers(const std::function<bool(const member::MemberView&)>& ends);
   void resume_joins(const Error& error);
   void save_contacts();

@@ -51,7 +51,7 @@ struct ForceLeave {
   std::string_view name;
   bool prune = false;  // also remove the member from the member list
   // The caller knows that the process has left. Also applies to a live member, and sends nothing.
-  // `prune` then reaps a failed member, and only keeps any other out of later push/pulls.
+  // With `prune`, a failed member is reaped without a leave.
   bool ended = false;
   static constexpr auto views = std::tuple(&ForceLeave::name);
 };

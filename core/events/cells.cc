@@ -69,7 +69,9 @@ bool has_peers(const LogState& state, const LogId& log) {
 
 void note_origin(LogState& state, SenderLog& log, const LogOrigin& origin) {
   if (!log.id.is_fleet()) return;
-  if (origin.at.port != 0) log.origin.at = origin.at;
+  // A peer that skips the log as old passes on only its head, and other cells then need the sender.
+  if (origin.at.port != 0 && std::exchange(log.origin.at, origin.at) != origin.at)
+    state.comparison.publish(log, log.checksum);
   log.origin.clock = std::max(log.origin.clock, origin.clock);
   // These pair with the exchange in begin_append(). The next packet makes up for a lost race.
   if (origin.clock > state.shared().fleet_clock.load(std::memory_order_relaxed))

@@ -117,20 +117,20 @@ void mark_as_left(MembershipState& membership, Instant now, const commands::Forc
   const std::string_view name = command.name;
   const std::optional<Slot> slot = shard.members.find(hash_name(name), name);
   if (!slot || shard.is_self(*slot)) return;
-  // Peers would take a leave for evidence that the member had not crashed.
-  const bool reaps = command.prune && shard.serf.status(*slot) == MemberStatus::failed;
-  if (!reaps) {
+  if (!command.prune || shard.serf.status(*slot) != MemberStatus::failed) {
     const Dead dead{.incarnation = shard.members.incarnation(*slot), .node = name, .from = name};
     apply_leave_intent(
         membership, now,
         {.time = LamportTime{to_number(shard.serf.status_time(*slot)) + 1}, .node = name});
     apply_unconfirmed_death(membership, now, dead);
   }
-  if (command.prune && shard.members.listed(*slot)) {
+  if (!command.prune) return;
+  const bool is_known = shard.serf.contains(*slot);
+  if (shard.members.listed(*slot)) {  // a push/pull would spread the leave
     shard.peers.erase(*slot);
     unlist_member(membership, now, *slot);
   }
-  if (reaps) erase_member(membership, now, *slot);
+  if (is_known) erase_member(membership, now, *slot);
 }
 
 }  // namespace

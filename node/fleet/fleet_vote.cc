@@ -84,6 +84,8 @@ void FleetVote::Observer::on_member(const events::Member& event) {
 void FleetVote::Observer::on_trace(const events::Trace& trace) {
   if (trace.kind == TraceKind::quorum_short)
     return ask(std::string(trace.name), Duration(static_cast<std::int64_t>(trace.number)));
+  // Each member traces each expired suspect, which on the backbone would flood the directories.
+  if (trace.kind == TraceKind::quorum_result && &cluster_ != &fleet_.topology_.cell()) return;
   if ((trace.kind == TraceKind::path_degraded && trace.text == to_text(PathState::unreachable)) ||
       (trace.kind == TraceKind::quorum_result && trace.text == to_text(QuorumResult::no_majority)))
     ask(std::string(trace.name), {});

@@ -23,6 +23,12 @@ bool LateFailures::hold(const FeedRow& row) {
   return true;
 }
 
+std::set<std::string> LateFailures::cells() const {
+  std::set<std::string> all;
+  for (const auto& [name, row] : rows_) all.insert(row.cell);
+  return all;
+}
+
 void LateFailures::drop(std::string_view name) {
   if (const auto row = rows_.find(name); row != rows_.end()) rows_.erase(row);
 }
@@ -42,7 +48,7 @@ void LateFailures::call_rolls() {
       finish(names, {present.begin(), present.end()});
     };
     calls_.try_emplace(cell, roll_calls_,
-                       RollCall::Options{.cell = cell,
+                       RollCall::Options{.cell = RollCall::ever_in(cell),
                                          .agents = agents,
                                          .called_max = static_cast<std::uint16_t>(agents.size()),
                                          .enough = agents.size() + 1,

@@ -24,6 +24,8 @@ class LateFailures {
   // Holds a failed row, in place of an earlier one. Returns false, and logs a warning, at rows_max.
   bool hold(const FeedRow& row);
   bool holds(std::string_view name) const { return rows_.contains(name); }
+  // Returns the cells of the held rows.
+  std::set<std::string> cells() const;
   // Discards a row without a release.
   void drop(std::string_view name);
 

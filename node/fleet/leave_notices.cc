@@ -164,6 +164,7 @@ void LeaveWitnesses::serve_leave(Bytes name, const std::shared_ptr<Reply>& reply
   if (const auto row = cell_.mirror().find(as_text(name)))
     return reply->finish(row->status == MemberStatus::left ? "" : unknown);
   if (std::ranges::count(reaped_, hash_name(as_text(name))) > 0) return reply->finish();
+  if (has_moved_) return reply->finish(unknown);
   const auto respond = [=, call = std::weak_ptr(reply)](const events::Done& done) {
     const std::optional<Explanation> known = decode_explanation(done.payload);
     const bool left = known && known->has_intent && known->intent == IntentKind::leave;
@@ -175,7 +176,8 @@ void LeaveWitnesses::serve_leave(Bytes name, const std::shared_ptr<Reply>& reply
 void LeaveWitnesses::on_reap(const events::Member& row) {
   const NameHash name = hash_name(row.name);
   std::erase(reaped_, name);
-  if (row.status != MemberStatus::left) return;
+  // A member that moves reaps all rows; see Cell::move_to().
+  if (row.status != MemberStatus::left || is_moving()) return;
   if (reaped_.size() == reaped_max) reaped_.erase(reaped_.begin());
   reaped_.push_back(name);
 }

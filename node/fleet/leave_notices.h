@@ -92,6 +92,12 @@ class LeaveWitnesses {
   // requests for one name share a call. If too many are open, it logs that limit and reports
   // false at once.
   void ask(std::string_view name, std::vector<Endpoint> peers, std::function<void(bool left)> done);
+  // Call when the member has moved. Its leaves from the former cell prove nothing in the new one.
+  void forget_leaves() {
+    reaped_.clear();
+    has_moved_ = true;
+  }
+  std::function<bool()> is_moving = [] { return false; };  // then no leave is remembered
 
  private:
   struct Inquiry {
@@ -114,6 +120,7 @@ class LeaveWitnesses {
   // The calls that wait for a member's ack, by its name. Each name is queued or has one open ping.
   std::map<std::string, std::vector<std::weak_ptr<Reply>>> awaited_;
   std::deque<std::string> unpinged_;
+  bool has_moved_ = false;    // its engine may still have the intents of a former cell
   bool stream_open_ = false;  // one of the open pings uses a stream
   member::Timer send_pings_;
   member::CallbackHandle rows_;

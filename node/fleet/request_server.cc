@@ -194,7 +194,9 @@ void RequestServer::serve(const CellKeyRequest& request, const std::shared_ptr<R
                  --key_requests_;
                  const auto open = weak.lock();
                  if (!open) return;
-                 open->send(encode_fields(result_of(outcome)));
+                 CellKeyResult result = result_of(outcome);
+                 if (!topology_.connected()) result.decliners = topology_.decliners().size();
+                 open->send(encode_fields(result));
                  open->finish(error.empty() ? split_error() : error);
                });
 }

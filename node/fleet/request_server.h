@@ -56,6 +56,8 @@ struct CellKeyResult {
   std::uint32_t members = 0, responses = 0, failures = 0;
   std::map<std::string, std::uint32_t> keys;  // only fingerprints leave a cell
   member::Tags messages;                      // of the first few members
+  // Unless the server is a bridge, the live members with bridge_never that it lists.
+  std::uint64_t decliners = UINT32_MAX;
 
   static constexpr const char* label = "cell_key_result";
   static void fields(auto& self, auto&& field) {
@@ -64,6 +66,7 @@ struct CellKeyResult {
     field("failures", self.failures);
     field("keys", self.keys);
     field("messages", self.messages);
+    field("decliners", self.decliners, field::Varint{});
   }
 };
 

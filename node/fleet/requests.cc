@@ -1,6 +1,7 @@
 #include "node/fleet/requests.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "core/swim/scaling.h"
 #include "node/fleet/placement.h"
@@ -11,6 +12,10 @@ namespace starling::fleet {
 namespace {
 
 constexpr Duration decliners_timeout = std::chrono::seconds(2);
+
+bool has_movers(const CellInfo& cell) {
+  return cell.summary.has_decliners && is_assigned_in(cell.name, cell.zone);
+}
 
 void add_key_result(const CellKeyResult& result, const Keyring& own, member::KeyOutcome& total) {
   total.num_nodes += result.members;
@@ -77,6 +82,7 @@ void Requests::call(Id id, const CellInfo& cell, std::string request) {
     } else if (!error.empty()) {
       fan_out.on_failure(cell.name, error);
     }
+    if (!departed) fan_out.reached.insert(cell.name);
     finish_step(id);
   };
   fan_out.calls.emplace_back(
@@ -171,6 +177,10 @@ void Requests::call_other_cells(Id id, const std::vector<CellInfo>& cells,
 
 void Requests::finish_step(Id id) {
   if (--open_.at(id).pending > 0) return;
+  if (const auto last_step = std::exchange(open_.at(id).last_step, nullptr)) {
+    open_.at(id).pending = 1;
+    return last_step();
+  }
   const auto finished = open_.extract(id);
   if (finished.mapped().on_done) finished.mapped().on_done();
 }
@@ -270,10 +280,30 @@ void Requests::query_other_cells(Id id, const member::QueryParams& params,
                     static_cast<std::uint16_t>(params.end_delay / std::chrono::milliseconds(1))};
     query.params.sender = topology_.cell().name();
     call_other_cells(id, *cells, encode_fields(query));
+    if (std::ranges::any_of(*cells, has_movers))
+      open_.at(id).last_step = std::bind_front(&Requests::report_moves, this, id,
+                                               channels_.context().host.now(), *cells);
   } else {
     open_.at(id).on_failure("*", cells.error());
   }
   finish_step(id);
+}
+
+// Most queries need no directory, because each cell has responded at the first attempt.
+void Requests::report_moves(Id id, Instant began, std::vector<CellInfo> cells) {
+  const auto was_lost = [](const CellInfo& cell) {
+    return has_movers(cell) && cell.bridges.empty();
+  };
+  if (std::erase_if(cells, was_lost) == 0 && open_.at(id).reviewed.empty()) return finish_step(id);
+  count_decliners(began, cells, [this, id](const Decliners& decliners) {
+    for (const auto& [cell, count] : decliners) {
+      if (open_.contains(id) && cell != topology_.options().cell &&
+          (count == UINT64_MAX || !open_.at(id).reached.contains(cell)))
+        open_.at(id).on_failure(
+            cell, "members may have missed the query while they moved to another cell");
+    }
+    if (open_.contains(id)) finish_step(id);
+  });
 }
 
 void Requests::forget(member::QueryTicket ticket) {
@@ -313,11 +343,12 @@ void Requests::request_remote_keys(const CellKeyRequest& request, Instant began,
     for (const auto& [cell, expected] : decliners) {
       const auto result = results->find(cell);
       if (cell != topology_.options().cell &&
-          (result == results->end() || result->second.responses < expected))
+          (result == results->end() || result->second.decliners < expected))
         fail(cell,
-             member::format_text("members may have missed the request while they moved; retry, or "
-                                 "if the cell will not return, run 'starling force-leave {}{}'",
-                                 cell_name_prefix, cell));
+             member::format_text(
+                 "members may have missed the request while they lacked a bridge; retry, start an "
+                 "agent in that cell, or if it will not return, run 'starling force-leave {}{}'",
+                 cell_name_prefix, cell));
     }
     for (const auto& [cell, result] : *results)
       add_key_result(result, topology_.cell().keys().keyring(), *total);
@@ -339,12 +370,21 @@ void Requests::request_remote_keys(const CellKeyRequest& request, Instant began,
 // directory knows all such members. Without one, each cell that has published any needs a bridge.
 void Requests::count_decliners(Instant began, const std::vector<CellInfo>& cells,
                                std::function<void(const Decliners&)> done) {
-  Decliners published;
-  for (const CellInfo& cell : cells) {
-    if (cell.summary.has_decliners && is_assigned_in(cell.name, cell.zone))
-      published[cell.name] = cell.bridges.empty() ? UINT64_MAX : 1;
-  }
-  if (roster_.directories().empty()) return done(published);
+  const auto judge_by_bridges = [=, this] {
+    if (std::ranges::none_of(cells, has_movers)) return done({});
+    cells_.fetch([=](const CellList::Result& listed) {
+      Decliners lost;
+      for (const CellInfo& cell : cells | std::views::filter(has_movers)) {
+        const auto keeps_bridge = [&](const CellInfo& now) {
+          return now.name == cell.name &&
+                 std::ranges::find_first_of(now.bridges, cell.bridges) != now.bridges.end();
+        };
+        if (!listed || std::ranges::none_of(*listed, keeps_bridge)) lost[cell.name] = UINT64_MAX;
+      }
+      done(lost);
+    });
+  };
+  if (roster_.directories().empty()) return judge_by_bridges();
   const auto counted = std::make_shared<Decliners>();
   const auto add = [=, this](Bytes response) {
     using Count = std::pair<std::string, std::pair<std::uint64_t, Duration::rep>>;
@@ -356,7 +396,9 @@ void Requests::count_decliners(Instant began, const std::vector<CellInfo>& cells
   };
   const Id id = ++last_id_;
   const auto end = [=, this](std::string_view error) {
-    open_.at(id).on_done = [done, all = error.empty() ? *counted : published] { done(all); };
+    open_.at(id).on_done = [=, has_counts = error.empty()] {
+      has_counts ? done(*counted) : judge_by_bridges();
+    };
     finish_step(id);
   };
   open_[id].calls.emplace_back(channels_, Call::Options{.kind = ChannelKind::decliners,
@@ -424,7 +466,7 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
                         : outcome->by_cell    ? ""
                                               : outcome->cell_error);
                  }};
-    if (!names_cell || prune) remove_copies(id, roster_.directories(), name, prune);
+    remove_copies(id, roster_.directories(), name, prune);
     for (const CellInfo& cell : *cells) {
       if (!names_cell) call(id, cell, encode_fields(CellForceLeave{name, prune}));
       // A failed sequencer keeps its topics in each cell whose bridges have inherited its row.

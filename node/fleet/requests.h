@@ -51,9 +51,11 @@ class Requests {
     std::function<void(std::string_view cell, Bytes)> on_response;
     std::function<void(std::string_view cell, std::string_view error)> on_failure;
     std::function<void()> on_done;
+    std::function<void()> last_step = {};  // runs after all others, and calls finish_step()
     std::list<Call> calls = {};
     std::list<RollCall> roll_calls = {};
     std::set<std::string> reviewed = {};  // see review_cell()
+    std::set<std::string> reached = {};   // the cells that have ended a call
     std::size_t pending = 1;              // the calls, and the caller's own steps
     member::QueryTicket local_query = 0;
     Duration timeout = std::chrono::minutes(1);  // see Call::Options::response_timeout
@@ -79,7 +81,8 @@ class Requests {
   void locate_in(const std::vector<CellInfo>& servers, const LocateRequest& request, Located done);
   void query_other_cells(Id id, const member::QueryParams& params, std::size_t ack_bytes_max,
                          const CellList::Result& cells);
-  // By cell, the responses that a key request needs on behalf of members that are never bridges.
+  void report_moves(Id id, Instant began, std::vector<CellInfo> cells);
+  // By cell, the live members that are never bridges, or UINT64_MAX if one may have moved away.
   using Decliners = std::map<std::string, std::uint64_t>;
   void count_decliners(Instant began, const std::vector<CellInfo>& cells,
                        std::function<void(const Decliners&)> done);

@@ -12,9 +12,10 @@ RollCalls::RollCalls(Topology& topology) : topology_(topology), rng_(topology.op
       return ping->cell == to_number(hash_name(cell));
     };
     const std::string& cell = topology_.options().cell;
-    // A member that moves counts in its former cell until the new one lists it.
+    const auto was_in = [&](const std::string& each) { return names(RollCall::ever_in(each)); };
     if (ping &&
-        (names(cell) || names("") || std::ranges::any_of(topology_.former_cells(), names) ||
+        (names(cell) || names("") || was_in(cell) ||
+         std::ranges::any_of(topology_.former_cells(), was_in) ||
          (topology_.has_backbone_table() && names(RollCall::bridges_of(cell))) ||
          (topology_.options().sequencer && names(RollCall::sequencer(topology_.cell().name())))))
       direct.reply(from, as_bytes(encode_fields(RollCallAck{ping->id, ping->index, ping->cell})));

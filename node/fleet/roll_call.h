@@ -37,6 +37,8 @@ class RollCall {
                             slow_interval = std::chrono::seconds(1);
   // Returns the interval that outlasts the pauses that a member with these tags may have.
   static Duration interval_for(std::string_view tags);
+  // As Options::cell, also selects the members that have moved out of a cell in their present run.
+  static std::string ever_in(std::string_view cell) { return std::string(cell) + " ever"; }
   // Returns the Options::cell to which only the cell's members on the backbone respond.
   static std::string bridges_of(const std::string& cell) { return cell + "/bridges"; }
   // Returns the Options::cell to which only the sequencer with this name responds.

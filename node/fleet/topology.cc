@@ -171,7 +171,6 @@ Topology::Topology(member::Member& cell, const EngineOptions& engine, FleetOptio
       return on_leave_warning(as_text(ack.subspan(departing_ack.size())));
     if (!from.proven) return;
     cell_ticks_ = 0;
-    if (ack.size() == 1 && std::ranges::count(bridges(), from.at) > 0) former_cells_.clear();
     if (cell_.stays() || ack.size() > 1 || std::ranges::count(serving_bridges(), from.at) == 0)
       return;
     relieved_ = true;
@@ -192,8 +191,11 @@ Topology::~Topology() {
 }
 
 void Topology::assign_cell(std::string cell) {
-  if (former_cells_.size() == former_cells_max) former_cells_.erase(former_cells_.begin());
-  if (has_cell() && cell != options_.cell) former_cells_.push_back(options_.cell);
+  if (has_cell() && cell != options_.cell) {
+    std::erase(former_cells_, options_.cell);
+    if (former_cells_.size() == former_cells_max) former_cells_.erase(former_cells_.begin());
+    former_cells_.push_back(options_.cell);
+  }
   options_.cell = std::move(cell);
   started_ = now();
   if (delayed_until_ != Instant{}) delayed_until_ = started_ + start_delay;
@@ -419,11 +421,17 @@ void Topology::on_member(const events::Member& event) {
 void Topology::warn_decliners() {
   if (declines()) return;
   const std::string warning = std::string(as_text(departing_ack)).append(cell_.name());
+  for (const Endpoint& at : decliners()) cell_.direct().reply({.at = at}, as_bytes(warning));
+}
+
+std::vector<Endpoint> Topology::decliners() const {
+  std::vector<Endpoint> all;
   cell_.mirror().any_of({.statuses = {MemberStatus::alive}}, [&](const member::MemberView& row) {
     if (can_bridge(row) && find_tag(row.tags, bridge_tag) == bridge_never)
-      cell_.direct().reply({.at = row.endpoint}, as_bytes(warning));
+      all.push_back(row.endpoint);
     return false;
   });
+  return all;
 }
 
 void Topology::on_leave_warning(std::string_view name) {
@@ -573,9 +581,6 @@ void Topology::tick() {
   }
   if (!cell_.has_ended()) {
     ping_cell();
-    // A bridge that has outlived this member's join has passed its row to the directories.
-    if (!former_cells_.empty() && !bridges_.empty())
-      cell_.direct().reply({.at = bridges().front()}, bridge_ping);
     review_resignation();
   }
   for (const Seeds::Seed& seed : seeds_.all()) {

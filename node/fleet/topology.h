@@ -68,9 +68,10 @@ class Topology final : member::Service {
   // Replaces unassigned_cell, in which the agent takes no role, or a cell that lacks_bridge(). The
   // caller sets the label and tag.
   void assign_cell(std::string cell);
-  // Returns the last cells, at most eight, from which the member has moved, until a bridge of its
-  // new cell has acked a ping.
+  // Returns the last cells, at most eight, from which the member has moved.
   const std::vector<std::string>& former_cells() const { return former_cells_; }
+  // Returns true if it has moved, and lists no bridge. It reaps its former peers meanwhile.
+  bool is_between_cells() const { return !former_cells_.empty() && lacks_bridge(); }
   bool has_cell() const { return options_.cell != unassigned_cell; }
 
   // Adds the gossip addresses of any agents of the fleet. If they are those of a join target, the
@@ -129,7 +130,9 @@ class Topology final : member::Service {
   std::string loading() const override;
   // Returns the gossip addresses of the cell's bridges, in random order.
   std::vector<Endpoint> bridges();
-  // Returns them by the hashes of their names, which is the order of bridge_rank().
+  // Returns those of its live members with bridge_never. Scans the cell.
+  std::vector<Endpoint> decliners() const;
+  // Returns the bridges by the hashes of their names, which is the order of bridge_rank().
   const std::map<NameHash, Endpoint>& ranked_bridges() const { return bridges_; }
   // Returns the gossip addresses of the other live members that the cell has on the backbone.
   std::vector<Endpoint> siblings() const;

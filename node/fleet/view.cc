@@ -88,6 +88,13 @@ std::vector<Endpoint> View::Feed::live_bridges() const {
   return live;
 }
 
+void View::Feed::forget(const Endpoint& member) {
+  orphans.erase(member);
+  if (state == CellState::live) return;
+  std::erase(present, member);
+  if (state > CellState::silent) roll_call = nullptr;  // it may have acked already
+}
+
 // A member that has exited is on neither side, so it breaks a tie.
 bool View::Feed::is_loss_confirmed() const {
   return loaded && (loss == Loss::by_majority || (loss == Loss::by_exit && tied));
@@ -111,6 +118,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
     cell_server_.send_row(name);
     if (directory_server_) export_verdict(name);
   });
+  witnesses_.is_moving = [&topology] { return topology.is_between_cells(); };
   yielded_ = majority.yielded.add([this] {
     cell_server_.disconnect_all();
     if (directory_server_) directory_server_->disconnect_all();
@@ -491,7 +499,14 @@ void View::visit_agents(std::string_view cell,
 bool View::force_leave(std::string_view name, bool prune) {
   if (name.starts_with(cell_name_prefix)) {
     const auto feed = feeds_.find(name.substr(cell_name_prefix.size()));
-    if (!prune || feed == feeds_.end() || feed->second.state < CellState::retained) return false;
+    if (feed == feeds_.end() || feed->second.state < CellState::retained) return false;
+    // The backbone does not show this if the bridges had left by themselves.
+    for (const std::uint32_t index : prune ? std::set<std::uint32_t>() : feed->second.failed) {
+      member::MemberView row = row_at(index);
+      row.status = MemberStatus::left;
+      apply({&feed->second, sources_[index].attempt}, row);
+    }
+    if (!prune) return false;
     ++feed->second.attempts;
     expire_rows(feed->second, CellState::removed, true);
     return false;
@@ -515,6 +530,7 @@ bool View::force_leave(std::string_view name, bool prune) {
 
 void View::on_cell_changed() {
   cell_server_.disconnect_all();
+  witnesses_.forget_leaves();
   if (!rows_) return;
   Feed& feed = feeds_.at("");
   member::MembersMirror::Walk walk;
@@ -535,7 +551,7 @@ void View::on_backbone_member(const events::Member& event) {
     Feed& feed = feeds_[earlier.mapped()];
     const auto bridge = feed.bridges.extract(name);
     const bool forced = bridge && !bridge.mapped().live && event.status == MemberStatus::left &&
-                        !has_vacated(feed, name);
+                        !has_departed(feed, name);
     feed.last_bridge = is_inherited(event.versions) ? BridgeEnd::forgotten
                        : forced                     ? BridgeEnd::forced
                                                     : BridgeEnd::departed;
@@ -587,6 +603,7 @@ void View::connect_feeds() {
     context_.commands.send(commands::ForceLeave{.name = name}, {});
     return true;
   });
+  if (directory) list_moved_members();
   if (!departed_.rows.empty() && (now >= departed_.review_at || is_full())) reap_departed();
   if (directory && retained_rows_ > 0) {
     if (compare_with_half(now - Channels::timeout, true) <= 0) minority_at_ = now;
@@ -683,6 +700,11 @@ void View::remove_left_bridges(const Feed& feed) {
   const auto status_of = [this](std::string_view name) {
     return rows_->find(name).value_or(member::MemberView{}).status;
   };
+  // A member that failed with its cell may merely lack a bridge.
+  const auto is_vacant = [&] {
+    return feed.loaded && feed.weight == 0 &&
+           std::ranges::all_of(feed.failed, [this](auto row) { return sources_[row].asks_fleet; });
+  };
   // Of bridges that exit together, each directory may see another one fail first.
   const auto stays = [&](const auto& bridge) {
     return bridge.second.live && status_of(bridge.first) == MemberStatus::alive;
@@ -692,20 +714,19 @@ void View::remove_left_bridges(const Feed& feed) {
     const auto listed = topology_.backbone()->mirror().find(name).value_or(member::MemberView{});
     const bool is_replaced =
         status_of(name) == MemberStatus::left && std::ranges::any_of(feed.bridges, stays);
-    if (!is_inherited(listed.versions) && (is_replaced || has_vacated(feed, name)))
+    if (!is_inherited(listed.versions) &&
+        (is_replaced || (has_departed(feed, name) && is_vacant())))
       topology_.backbone()->commands().send(commands::ForceLeave{.name = name}, {});
   }
 }
 
-bool View::has_vacated(const Feed& feed, std::string_view bridge) const {
+bool View::has_departed(const Feed& feed, std::string_view bridge) const {
   const auto index = rows_->row_of(bridge);
-  if (!index || !feed.loaded || feed.weight > 0) return false;
+  if (!index) return false;
   const MemberStatus status = row_at(*index).status;
-  const bool has_moved = sources_[*index].feed != &feed && status == MemberStatus::alive &&
-                         !is_moving_sequencer(bridge);
-  // A member that failed with its cell may merely lack a bridge.
-  return (status == MemberStatus::left || has_moved) &&
-         std::ranges::all_of(feed.failed, [this](auto row) { return sources_[row].asks_fleet; });
+  return status == MemberStatus::left ||
+         (sources_[*index].feed != &feed && status == MemberStatus::alive &&
+          !is_moving_sequencer(bridge));
 }
 
 std::uint64_t View::remaining_in(std::string_view cell) const {
@@ -719,8 +740,14 @@ std::uint64_t View::remaining_in(std::string_view cell) const {
 // A sample would miss the few survivors of a large cell. They need long to detect all failures, so
 // the directory fails the other members itself.
 void View::call_roll(Feed& feed, std::size_t called_max) {
-  RollCall::Options options{.cell = std::string(feed.cell), .agents = {}, .done = {}};
-  if (feed.channel) options.agents = {feed.server};
+  // A member that moves is alive here until another cell lists it.
+  RollCall::Options options{
+      .cell = feed.loaded ? RollCall::ever_in(feed.cell) : std::string(feed.cell),
+      .agents = {},
+      .done = {}};
+  const auto is_server = [&](std::uint32_t row) { return row_at(row).endpoint == feed.server; };
+  if (feed.channel && (!feed.loaded || std::ranges::any_of(feed.rows, is_server)))
+    options.agents = {feed.server};
   options.preferred = options.agents.size();
   for (const auto& [name, bridge] : feed.bridges) {
     options.agents.push_back(bridge.gossip);
@@ -788,7 +815,7 @@ void View::call_survivors(Feed& feed, std::size_t orphans_max) {
   const std::size_t called = std::min(agents.size(), feed.present.size() + orphans_max);
   feed.roll_call = std::make_unique<RollCall>(
       roll_calls_,
-      RollCall::Options{.cell = std::string(feed.cell),
+      RollCall::Options{.cell = feed.loaded ? RollCall::ever_in(feed.cell) : std::string(feed.cell),
                         .agents = std::move(agents),
                         .preferred = feed.present.size(),
                         .called_max = static_cast<std::uint16_t>(called),
@@ -940,12 +967,15 @@ void View::serve_failures(Bytes cell, Reply& reply) {
 }
 
 void View::serve_decliners(Reply& reply) {
+  const std::set<std::string> moving = late_->cells();
   for (const auto& [cell, feed] : feeds_) {
-    const bool has_moves = feed.moved_at != Instant::min();
-    const Duration age = has_moves ? context_.host.now() - feed.moved_at : Duration::max();
-    if (has_moves || feed.decliners > 0)
-      reply.send(
-          encode_fields(std::pair(cell, std::pair(std::uint64_t{feed.decliners}, age.count()))));
+    const Instant moved_at = moving.contains(cell) ? context_.host.now() : feed.moved_at;
+    const Duration age =
+        moved_at == Instant::min() ? Duration::max() : context_.host.now() - moved_at;
+    const bool is_forced_out = feed.bridges.empty() && feed.last_bridge == BridgeEnd::forced;
+    const std::uint64_t members = is_forced_out ? 0 : feed.decliners;
+    if (members > 0 || age != Duration::max())
+      reply.send(encode_fields(std::pair(cell, std::pair(members, age.count()))));
   }
   reply.finish();
 }
@@ -1195,12 +1225,24 @@ void View::accept_row(Feed& feed, std::uint16_t attempt, const FeedRow& row) {
 }
 
 void View::apply_own_row(std::string_view name) {
+  const auto listed = is_remote(name) ? rows_->find(name) : std::nullopt;
+  const bool was_alive = listed && listed->status == MemberStatus::alive;
   const auto row = topology_.cell().mirror().find(name).value_or(member::MemberView{.name = name});
   const FleetOptions& options = topology_.options();
+  // Such a peer may have moved just before this member, so the directory decides.
+  const auto index = rows_->row_of(name);
+  if (row.status == MemberStatus::failed && declines_bridge(row) && options.automatic &&
+      !options.directory && index && !listed && sources_[*index].asks_fleet &&
+      row_at(*index).status == MemberStatus::alive && feeds_.at("").current) {
+    store({&feeds_.at(""), feeds_.at("").attempts}, row_at(*index), index);
+    outdated_.emplace(name);
+    return connect_soon();
+  }
   apply({.asks_fleet = options.directory ||
                        std::ranges::any_of(options.subscriptions,
                                            std::bind_front(has_subscribed_tag, row.tags))},
         row);
+  arrival_ = was_alive && !is_remote(name) ? name : "";
 }
 
 bool View::is_outdated(const Feed& feed, const FeedRow& row) const {
@@ -1487,6 +1529,25 @@ void View::check_duplicates() {
   }
 }
 
+// A member that has returned to a cell can be hidden there by the row of the one between. Without a
+// bridge, that cell would never withdraw its row.
+void View::list_moved_members() {
+  const auto has_bridge = [](const Feed* feed) {
+    return feed == nullptr || !feed->live_bridges().empty();
+  };
+  for (auto& [name, hidden] : hidden_) {
+    const auto index = rows_->row_of(name);
+    if (!index || !sources_[*index].declines || has_bridge(sources_[*index].feed) ||
+        !has_bridge(hidden.source.feed))
+      continue;
+    const HiddenRow rival = hidden;
+    const auto row = read_message<FeedRow>(as_bytes(rival.row));
+    if (!row || row->endpoint != row_at(*index).endpoint) continue;
+    hidden = {sources_[*index], encode_row(row_at(*index))};
+    store(rival.source, *row, index);
+  }
+}
+
 void View::list_rival(const NameConflict& conflict, const Endpoint& loser) {
   const auto index = rows_->row_of(conflict.name);
   if (!index || row_at(*index).endpoint != loser) return;
@@ -1519,6 +1580,8 @@ void View::store(Source source, member::MemberView row, std::optional<std::uint3
   if (was_remote && source.declines && sources_[*index].declines &&
       source.feed != sources_[*index].feed)
     sources_[*index].feed->moved_at = context_.host.now();
+  if (was_remote && source.feed != sources_[*index].feed)
+    sources_[*index].feed->forget(old.endpoint);
   source.votes = source.listed && !incidents::is_hosted(row.versions);
   const bool same = old.status == row.status && old.endpoint == row.endpoint &&
                     old.versions == row.versions && old.tags == row.tags;

@@ -49,6 +49,8 @@ class View {
   bool retains(std::uint32_t row) const { return row < sources_.size() && sources_[row].retained; }
   // Returns true if members() has this member's row from another cell.
   bool is_remote(std::string_view name) const;
+  // Returns true if the cell's latest change has replaced such a row of this live member.
+  bool has_just_arrived(std::string_view name) const { return name == arrival_; }
   // Returns true if members() has such a row, which the current feed lacks.
   bool remembers(std::string_view name) const;
   // On a directory, returns the gossip addresses of the live starling members of another cell.
@@ -76,7 +78,7 @@ class View {
   void poll_majority(FleetMajority::Polled done) { failures_->poll(std::move(done)); }
   // Marks or removes a member that the feeds no longer list. Otherwise returns false. A directory
   // repeats this in a lost cell once it returns. It passes an unknown name to its subscribers, and
-  // prunes a lost cell named with cell_name_prefix.
+  // marks or prunes the members of a lost cell named with cell_name_prefix.
   bool force_leave(std::string_view name, bool prune);
 
   // Call when the agent has moved, before it removes its former peers. It keeps listing those that
@@ -168,6 +170,7 @@ class View {
 
     std::vector<Endpoint> live_bridges() const;
     bool is_loss_confirmed() const;
+    void forget(const Endpoint& member);  // it is in another cell now
   };
   // The feed that last supplied a row, and its attempt. A null feed is the agent's own cell.
   struct Source {
@@ -227,9 +230,8 @@ class View {
   // leave in its former cell would remove that row, and a standby would take over.
   bool is_moving_sequencer(std::string_view name) const;
   void remove_left_bridges(const Feed& feed);
-  // Returns true if the bridge has left or moved, and so has each member whose failure its cell has
-  // not reported.
-  bool has_vacated(const Feed& feed, std::string_view bridge) const;
+  // Returns true if a bridge of that feed has left, or runs in another cell.
+  bool has_departed(const Feed& feed, std::string_view bridge) const;
   // Calls all members if there are at most `called_max`, and otherwise a sample.
   void call_roll(Feed& feed, std::size_t called_max);
   // Calls Feed::present, and a sample of at most `orphans_max` orphans.
@@ -281,6 +283,7 @@ class View {
   void end_failure(const Source& former, const member::MemberView& row);
   void check_duplicate(const member::MemberView& listed, const member::MemberView& rival);
   void check_duplicates();
+  void list_moved_members();
   // Exchanges the row at `loser` with the hidden row of its rival.
   void list_rival(const NameConflict& conflict, const Endpoint& loser);
 
@@ -302,7 +305,7 @@ class View {
   std::size_t applied_rows_ = 0;                               // since resume_feeds()
   std::multimap<std::string, HiddenRow, std::less<>> hidden_;  // by name
   std::set<std::string> outdated_;  // on a subscriber, the rows to request again
-  std::string last_requested_;
+  std::string last_requested_, arrival_;
   std::set<std::string>
       moved_away_;  // the failed members of this cell that await end_failure()'s leave
   bool complete_ = true, loading_ = false, stale_ = false;

@@ -49,7 +49,7 @@ class MovingFleet : node::NodeCluster {
     run_for(downtime_min);
     if (std::ranges::none_of(running(first_agent, first_mover), [](auto) { return true; }))
       boot(first_agent);
-    run_for(1min);
+    run_for(has_partitions_ ? 2min : 1min);  // a member seeks a missing event for a minute
     check_members();
     check_events();
     check_counts();
@@ -73,6 +73,7 @@ class MovingFleet : node::NodeCluster {
   struct Run {
     Instant started{}, ready = Instant::max(), ended{};
     End end = End::none;
+    bool was_listed = false;  // by a directory, which otherwise still lists an earlier run
     std::map<std::string, int> received = {};
     std::map<std::string, Instant> entered = {};  // the cells that it has had
     std::size_t gaps = 0;
@@ -143,12 +144,15 @@ class MovingFleet : node::NodeCluster {
   }
 
   void on_row(std::size_t observer, const events::Member& row) {
-    const Run& subject = *runs_[index_of(*sim::node_with_name(row.name, machines))];
-    if (runs_[observer]->end != End::none || !row.change) return;
+    Run& subject = *runs_[index_of(*sim::node_with_name(row.name, machines))];
+    subject.was_listed |= observer == 0 && row.status == MemberStatus::alive;
+    if (runs_[observer]->end != End::none || runs_[observer]->ready == Instant::max() ||
+        !row.change)
+      return;
     EXPECT_NE(row.change, MemberEventKind::reap) << name_of(observer) << " drops " << row.name
                                                  << " at " << world.now().time_since_epoch() / 1ms;
     EXPECT_FALSE(row.change == MemberEventKind::leave && subject.end == End::crash &&
-                 !has_partitions_ && world.now() > subject.ended + 5s)
+                 subject.was_listed && !has_partitions_ && world.now() > subject.ended + 5s)
         << name_of(observer) << " takes the crash of " << row.name << " for a leave at "
         << world.now().time_since_epoch() / 1ms;
     const bool departs =
@@ -192,11 +196,11 @@ class MovingFleet : node::NodeCluster {
         if (host(machine) == nullptr && world.now() > runs_[machine]->ended + downtime_min)
           return boot(machine);
       }
-    } else if (choice < 19) {
+    } else if (choice < 18) {
       send(*one_of(running(choice < 14 || running(first_agent).empty() ? 0 : first_agent)),
-           choice >= 17);
+           choice >= 16);
     } else {
-      install_key();
+      random_.chance(0.5) ? install_key() : query();
     }
   }
 
@@ -243,6 +247,30 @@ class MovingFleet : node::NodeCluster {
     host(subscriber)->member().commands().flush();
   }
 
+  void query() {
+    if (has_partitions_) return;
+    note("sends a query", subscriber);
+    const auto acks = std::make_shared<std::set<std::string>>();
+    const auto is_complete = std::make_shared<bool>(true);
+    const auto done = [=, this, began = world.now()] {
+      for (const std::size_t machine : *is_complete ? running() : std::vector<std::size_t>()) {
+        EXPECT_TRUE(began - spread_time < runs_[machine]->ready || acks->contains(name_of(machine)))
+            << name_of(machine) << " has missed the query of " << began.time_since_epoch() / 1ms;
+      }
+    };
+    member::QueryCallbacks callbacks;
+    callbacks.on_ack = [acks](std::string_view from) { acks->emplace(from); };
+    callbacks.on_incomplete = [is_complete](std::string_view, std::string_view) {
+      *is_complete = false;
+    };
+    callbacks.on_done = done;
+    member::QueryParams params{.name = "ping"};
+    params.want_acks = true;
+    params.timeout = 2s;
+    host(subscriber)->node.send_query(params, node::Scope::fleet, callbacks, [](const Error&) {});
+    host(subscriber)->member().commands().flush();
+  }
+
   void check_members() {
     for (const std::size_t observer : running()) {
       EXPECT_EQ(host(observer)->node.status().not_ready, "") << name_of(observer);
@@ -260,9 +288,9 @@ class MovingFleet : node::NodeCluster {
       Run& run = *runs_[machine];
       for (const Sent& sent : sent_) {
         const int copies = run.received[sent.name];
-        const bool may_be_lost = sent.sender->end == End::crash ||
-                                 (has_partitions_ && sent.sender->end != End::none) ||
-                                 sent.at - spread_time < run.ready;
+        const bool may_be_lost =
+            sent.sender->end == End::crash || (has_partitions_ && run.gaps > 0) ||
+            (has_partitions_ && sent.sender->end != End::none) || sent.at - spread_time < run.ready;
         const bool is_due = sent.cell.empty() && !may_be_lost;
         const auto entered = run.entered.find(sent.cell);
         const bool is_allowed = sent.cell.empty() || (entered != run.entered.end());
@@ -284,8 +312,15 @@ class MovingFleet : node::NodeCluster {
       (cell.bridges.empty() ? unreachable : alive) += cell.summary.alive;
     // A directory may have missed a run that was short, or a leave.
     for (std::size_t machine = 0; machine < machines; ++machine) {
-      const auto row = host(0)->members().find(name_of(machine)).value_or(member::MemberView{});
-      failed += runs_[machine]->end == End::crash || row.status == MemberStatus::failed;
+      const auto lists_failed = [&](std::size_t directory) {
+        return host(directory)
+                   ->members()
+                   .find(name_of(machine))
+                   .value_or(member::MemberView{})
+                   .status == MemberStatus::failed;
+      };
+      failed += runs_[machine]->end == End::crash ||
+                std::ranges::any_of(std::views::iota(0uz, directories), lists_failed);
     }
     for (const incidents::Incident& open : host(0)->node.incident_list.report().open)
       affected += open.affected;
@@ -301,7 +336,7 @@ class MovingFleet : node::NodeCluster {
   std::uint64_t keys_ = 0;
 };
 
-TEST(RandomMoves, KeepMembersEventsKeysAndCounts) {
+TEST(RandomMoves, KeepMembersEventsQueriesKeysAndCounts) {
   constexpr std::uint64_t batch_size = 8;
   const auto batch = static_cast<std::uint64_t>(GTEST_FLAG_GET(random_seed));
   std::size_t moves = 0;
