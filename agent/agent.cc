@@ -300,7 +300,10 @@ void Agent::start_components(const EngineOptions& options) {
       .node = *node_,
       .tags = [this]() -> const Tags& { return backend_->tags(); },
       .has_moved = [this](std::string_view name) { return cells_ && cells_->reports(name); },
-      .is_moving = [this] { return cells_ && cells_->is_moving(); }});
+      .is_former_peer =
+          [this](const events::Member& row) {
+            return cells_ && cells_->fleet_node().topology.is_former_peer(row);
+          }});
   router_->restore_handlers(std::exchange(files_.handlers, {}));
   stats_poller_ = std::make_unique<StatsPoller>(
       StatsPoller::Parts{.config = config_,

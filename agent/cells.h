@@ -36,7 +36,6 @@ class Cells {
   // Returns true if Parts::on_subscribed receives the changes of this member, or has just reported
   // its move here.
   bool reports(std::string_view name) const;
-  bool is_moving() const { return node_.topology.is_between_cells(); }
 
   // See Backend.
   std::unique_ptr<ChunkSource> remote_members(const MembersFilteredRequest& request);

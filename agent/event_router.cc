@@ -386,7 +386,8 @@ void EventRouter::on_member(const events::Member& event, bool was_failed) {
       parts_.metrics.count("serf.member.update");
       break;
     case MemberEventKind::reap:
-      if (parts_.is_moving()) return;  // coalescing would drop the departure just before it
+      if (parts_.is_former_peer(event))
+        return;  // coalescing would drop the departure just before it
       break;
   }
   if (event.change != MemberEventKind::update && parts_.has_moved && parts_.has_moved(event.name))

@@ -56,8 +56,8 @@ class EventRouter {
     // Returns true for a member that has moved to another cell, and whose events
     // on_remote_member() now receives. May be empty.
     std::function<bool(std::string_view name)> has_moved = {};
-    // Returns true while the agent reaps the members of a former cell.
-    std::function<bool()> is_moving = [] { return false; };
+    // Returns true for a row from a cell out of which this agent has moved.
+    std::function<bool(const events::Member&)> is_former_peer = [](const auto&) { return false; };
   };
   explicit EventRouter(Parts parts);
   EventRouter(const EventRouter&) = delete;

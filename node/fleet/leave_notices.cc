@@ -177,7 +177,7 @@ void LeaveWitnesses::on_reap(const events::Member& row) {
   const NameHash name = hash_name(row.name);
   std::erase(reaped_, name);
   // A member that moves reaps all rows; see Cell::move_to().
-  if (row.status != MemberStatus::left || is_moving()) return;
+  if (row.status != MemberStatus::left || is_former_peer(row)) return;
   if (reaped_.size() == reaped_max) reaped_.erase(reaped_.begin());
   reaped_.push_back(name);
 }

@@ -97,7 +97,8 @@ class LeaveWitnesses {
     reaped_.clear();
     has_moved_ = true;
   }
-  std::function<bool()> is_moving = [] { return false; };  // then no leave is remembered
+  // Returns true for a reaped row that proves no leave.
+  std::function<bool(const events::Member&)> is_former_peer = [](const auto&) { return false; };
 
  private:
   struct Inquiry {

@@ -279,6 +279,10 @@ void Requests::query_other_cells(Id id, const member::QueryParams& params,
     CellQuery query{params, params.timeout.count(), share(ack_bytes_max), share(response_bytes_max),
                     static_cast<std::uint16_t>(params.end_delay / std::chrono::milliseconds(1))};
     query.params.sender = topology_.cell().name();
+    FanOut& fan_out = open_.at(id);
+    fan_out.on_failure = [&fan_out, report = fan_out.on_failure](auto cell, auto error) {
+      if (fan_out.failed.emplace(cell).second) report(cell, error);
+    };
     call_other_cells(id, *cells, encode_fields(query));
     if (std::ranges::any_of(*cells, has_movers))
       open_.at(id).last_step = std::bind_front(&Requests::report_moves, this, id,

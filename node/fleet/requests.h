@@ -56,6 +56,7 @@ class Requests {
     std::list<RollCall> roll_calls = {};
     std::set<std::string> reviewed = {};  // see review_cell()
     std::set<std::string> reached = {};   // the cells that have ended a call
+    std::set<std::string> failed = {};    // those that a query has reported as incomplete
     std::size_t pending = 1;              // the calls, and the caller's own steps
     member::QueryTicket local_query = 0;
     Duration timeout = std::chrono::minutes(1);  // see Call::Options::response_timeout

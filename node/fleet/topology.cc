@@ -347,6 +347,13 @@ bool Topology::declines() const {
   return !cell_.mirror().row_of(cell_.name()) || own_bridge_tag() == bridge_never;
 }
 
+bool Topology::is_former_peer(const events::Member& row) const {
+  if (former_cells_.empty()) return false;
+  const auto cell =
+      row.meta.empty() ? std::nullopt : find_tag(as_text(row.meta.subspan(1)), cell_tag);
+  return cell ? cell != options_.cell : lacks_bridge();  // a hosted member has no such tag
+}
+
 bool Topology::is_moving() const {
   return options_.automatic && lacks_bridge() && cell_.join_monitor().has_table() &&
          silent_ticks_ < warning_ticks;

@@ -70,8 +70,8 @@ class Topology final : member::Service {
   void assign_cell(std::string cell);
   // Returns the last cells, at most eight, from which the member has moved.
   const std::vector<std::string>& former_cells() const { return former_cells_; }
-  // Returns true if it has moved, and lists no bridge. It reaps its former peers meanwhile.
-  bool is_between_cells() const { return !former_cells_.empty() && lacks_bridge(); }
+  // Returns true if this row of the cell is left over from one of those.
+  bool is_former_peer(const events::Member& row) const;
   bool has_cell() const { return options_.cell != unassigned_cell; }
 
   // Adds the gossip addresses of any agents of the fleet. If they are those of a join target, the
@@ -117,6 +117,8 @@ class Topology final : member::Service {
   member::Member* backbone() { return backbone_; }  // null unless it runs
   // Returns the agent's position among the bridges of its cell, if it is one.
   std::optional<unsigned> bridge_rank() const;
+  // Returns true if the own row has bridge_never, or is missing.
+  bool declines() const;
   // Returns true if every live member of the cell declines with bridge_never, or none is listed
   // yet.
   bool lacks_bridge() const { return bridges_.empty() && declines(); }
@@ -223,7 +225,6 @@ class Topology final : member::Service {
 
   bool is_leaving() const { return link_ >= Link::leaving; }
   bool merge_has_failed() const { return merge_ >= Merge::failed; }
-  bool declines() const;                          // the own row has bridge_never, or is missing
   std::vector<Endpoint> serving_bridges() const;  // the gossip addresses of those on the backbone
   bool delays_leave();
   Instant now() const { return cell_.context().host.now(); }

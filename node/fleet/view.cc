@@ -118,7 +118,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
     cell_server_.send_row(name);
     if (directory_server_) export_verdict(name);
   });
-  witnesses_.is_moving = [&topology] { return topology.is_between_cells(); };
+  witnesses_.is_former_peer = std::bind_front(&Topology::is_former_peer, &topology);
   yielded_ = majority.yielded.add([this] {
     cell_server_.disconnect_all();
     if (directory_server_) directory_server_->disconnect_all();
@@ -499,6 +499,7 @@ void View::visit_agents(std::string_view cell,
 bool View::force_leave(std::string_view name, bool prune) {
   if (name.starts_with(cell_name_prefix)) {
     const auto feed = feeds_.find(name.substr(cell_name_prefix.size()));
+    if (feed != feeds_.end()) feed->second.is_forced_out = true;
     if (feed == feeds_.end() || feed->second.state < CellState::retained) return false;
     // The backbone does not show this if the bridges had left by themselves.
     for (const std::uint32_t index : prune ? std::set<std::uint32_t>() : feed->second.failed) {
@@ -616,6 +617,7 @@ void View::connect_feeds() {
     if (!directory || !servers.empty()) {
       feed.state = CellState::live;
       feed.loss = Loss::unconfirmed;
+      feed.is_forced_out = false;
       feed.roll_call = nullptr;
       feed.copy = nullptr;
       feed.present = {feed.server};
@@ -778,6 +780,12 @@ void View::call_roll(Feed& feed, std::size_t called_max) {
   options.done = [=, this, &feed, enough = options.enough](const std::vector<Endpoint>& present) {
     feed.roll_call = nullptr;
     feed.present = present;
+    if (feed.loaded) {  // some may have been listed in another cell meanwhile
+      std::set<Endpoint> members;
+      for (const std::uint32_t index : feed.rows) members.insert(row_at(index).endpoint);
+      for (const auto& [name, bridge] : feed.bridges) members.insert(bridge.gossip);
+      std::erase_if(feed.present, [&](const Endpoint& at) { return !members.contains(at); });
+    }
     const bool repeats = std::exchange(feed.answers, present.size() >= enough) && is_large;
     if (!feed.answers && !repeats) {
       feed.state = feed.loaded ? CellState::silent : CellState::copying;
@@ -972,8 +980,7 @@ void View::serve_decliners(Reply& reply) {
     const Instant moved_at = moving.contains(cell) ? context_.host.now() : feed.moved_at;
     const Duration age =
         moved_at == Instant::min() ? Duration::max() : context_.host.now() - moved_at;
-    const bool is_forced_out = feed.bridges.empty() && feed.last_bridge == BridgeEnd::forced;
-    const std::uint64_t members = is_forced_out ? 0 : feed.decliners;
+    const std::uint64_t members = feed.is_forced_out ? 0 : feed.decliners;
     if (members > 0 || age != Duration::max())
       reply.send(encode_fields(std::pair(cell, std::pair(members, age.count()))));
   }
@@ -1116,6 +1123,7 @@ void View::disconnect(Feed& feed, Duration retry_delay) {
   feed.channel = nullptr;
   feed.held.clear();
   if (feed.cell.empty()) failures_->forget_directory();
+  if (feed.cell.empty() && feed.current && topology_.declines()) report_deferred_failures(feed);
   std::erase(waiting_, &feed);
   if (std::exchange(feed.current, false)) accept_notices(feed);
   stale_ = true;
@@ -1232,8 +1240,9 @@ void View::apply_own_row(std::string_view name) {
   // Such a peer may have moved just before this member, so the directory decides.
   const auto index = rows_->row_of(name);
   if (row.status == MemberStatus::failed && declines_bridge(row) && options.automatic &&
-      !options.directory && index && !listed && sources_[*index].asks_fleet &&
-      row_at(*index).status == MemberStatus::alive && feeds_.at("").current) {
+      !options.directory && topology_.declines() && index && !listed &&
+      sources_[*index].asks_fleet && row_at(*index).status == MemberStatus::alive &&
+      feeds_.at("").current) {
     store({&feeds_.at(""), feeds_.at("").attempts}, row_at(*index), index);
     outdated_.emplace(name);
     return connect_soon();
@@ -1243,6 +1252,17 @@ void View::apply_own_row(std::string_view name) {
                                            std::bind_front(has_subscribed_tag, row.tags))},
         row);
   arrival_ = was_alive && !is_remote(name) ? name : "";
+}
+
+void View::report_deferred_failures(Feed& feed) {
+  topology_.cell().mirror().any_of({.statuses = {MemberStatus::failed}}, [&](const auto& row) {
+    const auto listed = is_remote(row.name) ? rows_->find(row.name) : std::nullopt;
+    if (listed && listed->status == MemberStatus::alive && topology_.can_bridge(*listed) &&
+        topology_.can_bridge(row))
+      store({.feed = &feed, .attempt = feed.attempts, .asks_fleet = true}, row,
+            rows_->row_of(row.name));
+    return false;
+  });
 }
 
 bool View::is_outdated(const Feed& feed, const FeedRow& row) const {

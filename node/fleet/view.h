@@ -158,6 +158,7 @@ class View {
     std::set<Endpoint> orphans;     // the members of a lost cell that cannot become bridges
     Duration interval{};            // of its roll calls
     bool answers = false;           // enough members have, so that a sample suffices for the next
+    bool is_forced_out = false;     // by a force-leave of the whole cell, until it has a bridge
     bool tied = false;              // exactly half of the fleet responded when it failed
     bool loaded = false;            // a snapshot has ended at some time
     bool current = false;           // the snapshot of `channel` has ended
@@ -206,6 +207,7 @@ class View {
   void apply_row(Feed& feed, const FeedRow& row);
   void accept_row(Feed& feed, std::uint16_t attempt, const FeedRow& row);
   void apply_own_row(std::string_view name);
+  void report_deferred_failures(Feed& feed);  // those that apply_own_row() left to the directory
   FleetMajority::Voters sample_voters();
   void on_verdict(const std::string& name, FleetMajority::Verdict verdict);
   void apply_verdict(std::uint32_t index);
