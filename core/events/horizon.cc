@@ -91,7 +91,9 @@ Instant Horizon::report(LogState& state, Instant now) {
   const log_records::Skipped gap{.log = {events::Gap::any_sender, 0}, .events = 1};
   if (!LogRecords::send(state.ring, now, gap)) return now + horizon_retry_interval;
   state.ring_written = true;
-  ++state.shard.counters.log_events_missed;
+  // The downtime of a move is no sign of a limit.
+  if (!state.shard.options.events.downtime_lost || lost_at_ != state.shard.created)
+    ++state.shard.counters.log_events_missed;
   reported_at_ = now;
   return Instant::max();
 }

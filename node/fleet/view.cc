@@ -707,19 +707,24 @@ void View::remove_left_bridges(const Feed& feed) {
     return feed.loaded && feed.weight == 0 &&
            std::ranges::all_of(feed.failed, [this](auto row) { return sources_[row].asks_fleet; });
   };
-  // Of bridges that exit together, each directory may see another one fail first.
-  const auto stays = [&](const auto& bridge) {
-    return bridge.second.live && status_of(bridge.first) == MemberStatus::alive;
-  };
   for (const auto& [name, bridge] : feed.bridges) {
     if (bridge.live || !topology_.connected()) continue;
     const auto listed = topology_.backbone()->mirror().find(name).value_or(member::MemberView{});
-    const bool is_replaced =
-        status_of(name) == MemberStatus::left && std::ranges::any_of(feed.bridges, stays);
+    // The leave of an earlier run, if no row has arrived since.
+    const bool is_outdated = status_of(name) == MemberStatus::left && feed.row_at <= feed.joined_at;
+    const bool is_replaced = status_of(name) == MemberStatus::left && has_staying_bridge(feed);
     if (!is_inherited(listed.versions) &&
-        (is_replaced || (has_departed(feed, name) && is_vacant())))
+        (is_replaced || (has_departed(feed, name) && !is_outdated && is_vacant())))
       topology_.backbone()->commands().send(commands::ForceLeave{.name = name}, {});
   }
+}
+
+// Of bridges that exit together, each directory may see another one fail first.
+bool View::has_staying_bridge(const Feed& feed) const {
+  return std::ranges::any_of(feed.bridges, [this](const auto& bridge) {
+    return bridge.second.live &&
+           rows_->find(bridge.first).value_or(member::MemberView{}).status == MemberStatus::alive;
+  });
 }
 
 bool View::has_departed(const Feed& feed, std::string_view bridge) const {
@@ -1486,8 +1491,10 @@ void View::apply_competing(Source source, const member::MemberView& row, std::ui
   // A move ends with a leave, or with end_failure(), so a failure is the later of the two.
   if (listed.status == MemberStatus::left && row.status == MemberStatus::failed)
     return store(source, row, index);
-  if (!member::is_live_status(row.status) ||
-      (row.status == MemberStatus::leaving && listed.status == MemberStatus::alive))
+  if (!member::is_live_status(row.status)) return;
+  // When this member moves, all of its former peers leave, whichever cell they have reached.
+  if (row.status == MemberStatus::leaving &&
+      (listed.status == MemberStatus::alive || source.feed == nullptr))
     return;
   if (source.feed == nullptr && find_tag(listed.tags, cell_tag) == topology_.options().cell)
     return store(source, row, index);  // see apply_row()
@@ -1552,8 +1559,8 @@ void View::check_duplicates() {
 // A member that has returned to a cell can be hidden there by the row of the one between. Without a
 // bridge, that cell would never withdraw its row.
 void View::list_moved_members() {
-  const auto has_bridge = [](const Feed* feed) {
-    return feed == nullptr || !feed->live_bridges().empty();
+  const auto has_bridge = [this](const Feed* feed) {
+    return feed == nullptr || has_staying_bridge(*feed);
   };
   for (auto& [name, hidden] : hidden_) {
     const auto index = rows_->row_of(name);

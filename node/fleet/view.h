@@ -232,6 +232,7 @@ class View {
   // leave in its former cell would remove that row, and a standby would take over.
   bool is_moving_sequencer(std::string_view name) const;
   void remove_left_bridges(const Feed& feed);
+  bool has_staying_bridge(const Feed& feed) const;
   // Returns true if a bridge of that feed has left, or runs in another cell.
   bool has_departed(const Feed& feed, std::string_view bridge) const;
   // Calls all members if there are at most `called_max`, and otherwise a sample.
