@@ -325,15 +325,6 @@ class MovingFleet : node::NodeCluster {
     for (const incidents::Incident& open : host(0)->node.incident_list.report().open)
       affected += open.affected;
     EXPECT_EQ(alive, running().size());
-    // Only a directory that has loaded a cell knows its members.
-    for (const CellInfo& cell : *cells) {
-      const auto is_unloaded = [&](std::size_t directory) {
-        return host(directory)->cell->fleet.view.remaining_in(cell.name) == UINT64_MAX;
-      };
-      if (has_partitions_ && cell.bridges.empty() &&
-          std::ranges::any_of(std::views::iota(0uz, directories), is_unloaded))
-        failed += cell.summary.alive;
-    }
     EXPECT_LE(unreachable, failed);
     EXPECT_LE(affected, failed);
   }
