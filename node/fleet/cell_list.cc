@@ -39,11 +39,7 @@ void CellList::fetch(Done done) {
 }
 
 std::vector<CellInfo> CellList::recount(std::vector<CellInfo> cells) const {
-  for (CellInfo& cell : cells) {
-    const std::uint64_t remaining = view_.remaining_in(cell.name);
-    cell.summary.failed = std::min(cell.summary.failed, remaining);
-    cell.summary.alive = std::min(cell.summary.alive, remaining - cell.summary.failed);
-  }
+  for (CellInfo& cell : cells) cell.summary = view_.recount(cell.name, cell.summary);
   return cells;
 }
 

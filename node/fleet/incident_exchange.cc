@@ -129,8 +129,8 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
             .seed = topology_.options().seed + 1,
             .hold_min = has_time ? Duration{} : tolerated_pause,
             .cell_size = [this](const member::MemberView& row) {
-              return std::min(summary_of(row).alive,
-                              view_.remaining_in(find_tag(row.tags, cell_tag).value_or("")));
+              const std::string_view name = find_tag(row.tags, cell_tag).value_or("");
+              return view_.recount(name, {.alive = summary_of(row).alive}).alive;
             }});
     locator_->is_supported = [this](std::string_view name) {
       return vote_.on_backbone() && vote_.on_backbone()->supports(name);

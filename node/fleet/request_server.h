@@ -56,7 +56,8 @@ struct CellKeyResult {
   std::uint32_t members = 0, responses = 0, failures = 0;
   std::map<std::string, std::uint32_t> keys;  // only fingerprints leave a cell
   member::Tags messages;                      // of the first few members
-  // Unless the server is a bridge, the live members with bridge_never that it lists.
+  // The live members with bridge_never that the server lists. A connected bridge has reached all
+  // of its cell, and keeps the default, which exceeds any directory's count.
   std::uint64_t decliners = UINT32_MAX;
 
   static constexpr const char* label = "cell_key_result";

@@ -49,6 +49,8 @@ constexpr std::size_t row_requests_max = 1024;
 constexpr std::size_t departed_requests_max = 64;
 // About a quarter of a millisecond with a million rows.
 constexpr std::size_t applied_rows_max = 64;
+// Per feed_retry_delay, so that a search of a million rows takes about a minute.
+constexpr std::size_t searched_rows_max = 8192;
 
 // Such a member ignores roll calls.
 bool is_serf_member(const member::MemberView& row) {
@@ -86,6 +88,15 @@ std::vector<Endpoint> View::Feed::live_bridges() const {
     if (bridge.live) live.push_back(bridge.gossip);
   }
   return live;
+}
+
+std::set<Endpoint> View::Feed::published_members() const {
+  std::set<Endpoint> all;
+  for (const auto& [name, bridge] : bridges) {
+    all.insert(bridge.gossip);
+    all.insert_range(bridge.summary.successors);
+  }
+  return all;
 }
 
 void View::Feed::forget(const Endpoint& member) {
@@ -359,7 +370,7 @@ std::size_t View::missing_hosts(const Feed& feed) const {
       feed.state >= CellState::retained && context_.host.now() >= feed.state_at + minority_time;
   if (feed.loaded || expired || feed.loss != Loss::unconfirmed) return 0;
   std::size_t size = std::max(feed.weight, feed.bridges.size());
-  for (const auto& [name, bridge] : feed.bridges) size = std::max(size, bridge.hosts);
+  for (const auto& [name, bridge] : feed.bridges) size = std::max(size, bridge.summary.hosts);
   return size - feed.weight;
 }
 
@@ -570,8 +581,7 @@ void View::on_backbone_member(const events::Member& event) {
   // A server that has restarted resets its earlier channel, which would idle until a keepalive.
   if (feed.channel && feed.server == contact->gossip) feed.channel->send({});
   stale_ |= feed.attempts == 0;
-  feed.bridges[name] = {contact->gossip, member::is_live_status(row->status),
-                        summary_of(*row).hosts};
+  feed.bridges[name] = {contact->gossip, member::is_live_status(row->status), summary_of(*row)};
 }
 
 // Each pass visits all cells, so the changes of many cells share one.
@@ -605,6 +615,7 @@ void View::connect_feeds() {
     return true;
   });
   if (directory) list_moved_members();
+  if (directory) find_moved_members();
   if (!departed_.rows.empty() && (now >= departed_.review_at || is_full())) reap_departed();
   if (directory && retained_rows_ > 0) {
     if (compare_with_half(now - Channels::timeout, true) <= 0) minority_at_ = now;
@@ -623,6 +634,7 @@ void View::connect_feeds() {
       feed.present = {feed.server};
       feed.answers = false;
       feed.orphans.clear();
+      feed.elsewhere.clear();
     } else if (feed.state == CellState::live) {
       if (!feed.roll_call && now >= feed.state_at + feed_retry_delay) {
         call_roll(feed, called_members_max - std::min(called, called_members_max));
@@ -736,12 +748,48 @@ bool View::has_departed(const Feed& feed, std::string_view bridge) const {
           !is_moving_sequencer(bridge));
 }
 
-std::uint64_t View::remaining_in(std::string_view cell) const {
+CellSummary View::recount(std::string_view cell, CellSummary last) const {
   const auto found = topology_.options().directory ? feeds_.find(cell) : feeds_.end();
-  if (found == feeds_.end()) return UINT64_MAX;
+  if (found == feeds_.end() || found->second.state < CellState::retained) return last;
   const Feed& feed = found->second;
-  if (!feed.loaded || feed.state < CellState::retained) return UINT64_MAX;
-  return feed.failed.size() + feed.weight - feed.retained;
+  if (feed.loaded) {
+    const std::uint64_t remaining = feed.failed.size() + feed.weight - feed.retained;
+    last.failed = std::min(last.failed, remaining);
+    last.alive = std::min(last.alive, remaining - last.failed);
+  } else if (!feed.elsewhere.empty()) {
+    // Successors are chosen by hash, so they stand for the members without a published address.
+    const auto remains = [&](const Endpoint& at) { return !feed.elsewhere.contains(at); };
+    std::set<Endpoint> sample = feed.published_members();
+    const std::uint64_t others = last.alive - std::min<std::uint64_t>(last.alive, sample.size());
+    std::uint64_t remaining = static_cast<std::uint64_t>(std::ranges::count_if(sample, remains));
+    if (sample.size() > feed.bridges.size()) {
+      for (const auto& [name, bridge] : feed.bridges) sample.erase(bridge.gossip);
+    }
+    remaining += others * static_cast<std::uint64_t>(std::ranges::count_if(sample, remains)) /
+                 std::max<std::size_t>(sample.size(), 1);
+    last.alive = std::min(last.alive, remaining);
+  }
+  return last;
+}
+
+void View::find_moved_members() {
+  std::multimap<Endpoint, Feed*> sought;
+  for (auto& [cell, feed] : feeds_) {
+    if (feed.loaded || feed.state < CellState::retained) continue;
+    for (const Endpoint& at : feed.published_members()) {
+      if (!feed.elsewhere.contains(at)) sought.emplace(at, &feed);
+    }
+  }
+  if (sought.empty()) return;
+  bool has_found = false;
+  const auto visit = [&](const member::MemberView& row) {
+    for (auto [entry, last] = sought.equal_range(row.endpoint); entry != last; ++entry) {
+      if (find_tag(row.tags, cell_tag) != entry->second->cell)
+        has_found |= entry->second->elsewhere.insert(row.endpoint).second;
+    }
+  };
+  if (!rows_->visit_more(search_, searched_rows_max, visit)) search_ = {};
+  if (has_found) cell_expired.notify();
 }
 
 // A sample would miss the few survivors of a large cell. They need long to detect all failures, so
@@ -758,9 +806,7 @@ void View::call_roll(Feed& feed, std::size_t called_max) {
   options.preferred = options.agents.size();
   for (const auto& [name, bridge] : feed.bridges) {
     options.agents.push_back(bridge.gossip);
-    if (feed.loaded || topology_.backbone() == nullptr) continue;
-    if (const auto row = topology_.backbone()->mirror().find(name))
-      std::ranges::copy(summary_of(*row).successors, std::back_inserter(options.agents));
+    if (!feed.loaded) options.agents.append_range(bridge.summary.successors);
   }
   if (feed.weight > 0) options.interval = RollCall::slow_interval;
   std::vector<Endpoint> agents;  // the members that ack

@@ -58,9 +58,9 @@ class View {
   std::vector<Endpoint> starling_members(std::string_view cell) const;
   // On a directory, returns the cells that have no live bridge.
   std::vector<std::string> unreachable_cells() const;
-  // On a directory, returns the members of a silent cell that have neither left nor moved.
-  // Otherwise returns UINT64_MAX.
-  std::uint64_t remaining_in(std::string_view cell) const;
+  // On a directory, subtracts the members that have left or moved from the last counts of a silent
+  // cell. If no directory has its rows, the addresses in its summaries serve as a sample.
+  CellSummary recount(std::string_view cell, CellSummary last) const;
   // On a directory, returns the failed agents of a cell that has ignored its roll call.
   std::vector<std::string> failed_in_silent_cell(std::string_view cell) const;
   struct FailedHost {  // valid until a row changes
@@ -91,7 +91,7 @@ class View {
   // Reports a row of members() in this agent's cell whose failure the fleet has confirmed, however
   // little of the cell remains. On a subscriber, the row may fail only afterwards.
   member::CallbackList<std::uint32_t> confirmed_failures;
-  // Reports that failed_in_silent_cell() or failed_hosts() may have grown.
+  // Reports that failed_in_silent_cell() or failed_hosts() may have grown, or recount() shrunk.
   member::CallbackList<> cell_expired;
 
  private:
@@ -116,7 +116,7 @@ class View {
   struct Bridge {
     Endpoint gossip;
     bool live = false;
-    std::uint64_t hosts = 0;  // in its summary
+    CellSummary summary = {};
   };
   // The votes of a cell in a majority. A hosted member has none, because it fails with its host.
   struct Votes {
@@ -156,6 +156,7 @@ class View {
     std::unique_ptr<Call> copy;     // see copy_rows()
     std::vector<Endpoint> present;  // at the last roll call; in a live cell, they replace bridges
     std::set<Endpoint> orphans;     // the members of a lost cell that cannot become bridges
+    std::set<Endpoint> elsewhere;   // see find_moved_members()
     Duration interval{};            // of its roll calls
     bool answers = false;           // enough members have, so that a sample suffices for the next
     bool is_forced_out = false;     // by a force-leave of the whole cell, until it has a bridge
@@ -170,6 +171,8 @@ class View {
     std::set<std::uint32_t> failed;   // among them
 
     std::vector<Endpoint> live_bridges() const;
+    // Returns the gossip addresses of its bridges, and of the successors that they have published.
+    std::set<Endpoint> published_members() const;
     bool is_loss_confirmed() const;
     void forget(const Endpoint& member);  // it is in another cell now
   };
@@ -287,6 +290,9 @@ class View {
   void check_duplicate(const member::MemberView& listed, const member::MemberView& rival);
   void check_duplicates();
   void list_moved_members();
+  // Continues to search the rows of other cells for the published members of lost cells whose own
+  // rows no directory has.
+  void find_moved_members();
   // Exchanges the row at `loser` with the hidden row of its rival.
   void list_rival(const NameConflict& conflict, const Endpoint& loser);
 
@@ -309,6 +315,7 @@ class View {
   std::multimap<std::string, HiddenRow, std::less<>> hidden_;  // by name
   std::set<std::string> outdated_;  // on a subscriber, the rows to request again
   std::string last_requested_, arrival_;
+  member::MembersMirror::Walk search_;  // see find_moved_members()
   std::set<std::string>
       moved_away_;  // the failed members of this cell that await end_failure()'s leave
   bool complete_ = true, loading_ = false, stale_ = false;

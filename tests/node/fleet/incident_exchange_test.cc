@@ -10,6 +10,8 @@ namespace {
 using incidents::Titles;
 
 struct IncidentExchangeTest : WholeFleetTest {
+  using WholeFleetTest::WholeFleetTest;
+
   incidents::Report report_at(std::size_t machine) {
     std::optional<incidents::Report> result;
     host(machine)->node.report_incidents([&](incidents::Report report) { result = report; });
@@ -187,6 +189,81 @@ TEST_F(IncidentExchangeTest, LostCellCountsAllOfItsMembers) {
   run_for(30s);
   ASSERT_EQ(open_at(1), Titles{"cell-down c"});
   EXPECT_EQ(report_at(1).open[0].affected, 4u);
+}
+
+struct UnloadedCellTest : IncidentExchangeTest {
+  UnloadedCellTest()
+      : IncidentExchangeTest({.nodes = 32,
+                              .backbones = true,
+                              .log_store_bytes = 256u << 10,
+                              .stats_interval = {},
+                              .checked = false}) {}
+
+  // Fails cell c, and restarts the only directory that has its rows.
+  void lose_rows() {
+    for (std::size_t machine = cells.find('c'); machine < cells.size(); ++machine)
+      cut_power(machine);
+    run_for(1min);
+    boot(0);
+    run_for(1min);
+  }
+  void move_to_a(const std::vector<std::size_t>& machines) {
+    for (const std::size_t machine : machines) {
+      cells[machine] = 'a';
+      boot(machine);
+    }
+    run_for(1min);
+  }
+  void expect_unreachable(std::uint64_t members) {
+    CellList::Result listed;
+    fleet_at(1).cells.fetch_counts([&](const CellList::Result& result) { listed = result; });
+    run_for(5s);
+    ASSERT_EQ(listed.value().back().name, "c");
+    EXPECT_EQ(listed->back().summary.alive, members);
+    ASSERT_EQ(open_at(0), Titles{"cell-down c"});
+    EXPECT_EQ(report_at(0).open[0].affected, members);
+  }
+};
+
+TEST_F(UnloadedCellTest, SmallCellOmitsEachMemberThatHasMoved) {
+  ASSERT_TRUE(form("Aaaabbbbccccccc"));
+  const std::vector<std::size_t> others = machines_of('c', false);
+  lose_rows();
+  expect_unreachable(7);
+  move_to_a({others[0], others[1]});
+  expect_unreachable(5);
+  EXPECT_EQ(exit(others[0]).text, "");
+  run_for(1min);
+  expect_unreachable(5);
+}
+
+TEST_F(UnloadedCellTest, LargeCellIsJudgedByItsSuccessors) {
+  ASSERT_TRUE(form("A" + std::string(8, 'a') + std::string(8, 'b') + std::string(15, 'c')));
+  const std::vector<std::size_t> others = machines_of('c', false);
+  lose_rows();
+  expect_unreachable(15);
+  move_to_a(others);
+  expect_unreachable(3);
+}
+
+TEST_F(IncidentExchangeTest, DowntimeOfAMoveIsAGapButNoSignOfALimit) {
+  has_disks = true;
+  ASSERT_TRUE(form("Aaaabbbb"));
+  cut_power(7);
+  run_for(1min);
+  cells[7] = 'a';
+  boot(7);
+  std::size_t gaps = 0;
+  std::optional<std::uint64_t> missed;  // the counter of the limit `retained_events`
+  host(7)->event_hook = [&](const Event& event) { gaps += event.as<events::Gap>() != nullptr; };
+  run_for(1min);
+  host(7)->member().commands().request_stats(
+      [&](const Stats* stats) { missed = stats->counters.log_events_missed; });
+  host(7)->member().commands().flush();
+  run_for(1s);
+  cut_power(7);
+  EXPECT_EQ(gaps, 1u);
+  EXPECT_EQ(missed, 0u);
 }
 
 TEST_F(IncidentExchangeTest, PauseOfThreeSecondsCausesNoFailureAndNoIncident) {
