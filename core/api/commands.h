@@ -190,10 +190,10 @@ struct ChangeKeys {
 };
 
 // Moves the node to another cell, by replacing EngineOptions::label with one of the same size. The
-// node stops offering the events of its former cell, and skips the earlier ones of the new cell.
-// Fleet logs continue. The caller removes the former peers before it joins. Completes when all
-// shards use the label. Errors: refused for another size, and no_capacity while a change of keys or
-// of the label is in progress.
+// node stops offering the events and queries of its former cell, and skips the earlier events of
+// the new cell, and the queries that it has already reported. Fleet logs continue. The caller
+// removes the former peers before it joins. Completes when all shards use the label. Errors:
+// refused for another size, and no_capacity while a change of keys or of the label is in progress.
 struct SetLabel {
   std::string_view label;
   static constexpr auto views = std::tuple(&SetLabel::label);
@@ -212,6 +212,7 @@ struct Query {
   std::uint8_t relay_factor = 0;  // members that relay an extra copy of each ack and response
   std::uint32_t flags = 0;        // additional starling::Query::flag_* bits
   std::string_view sender = {};   // the member of another cell for which this bridge sends it
+  std::uint32_t id = 0;           // the same in all cells, and below 2^31; zero draws a random one
   static constexpr auto views =
       std::tuple(&Query::name, &Query::payload, &Query::filters, &Query::sender);
 };

@@ -318,7 +318,6 @@ Instant replace_reverted_run(LogState& state, Instant now) {
 
 // No comparison includes an expired log, also after a restart from its saved place.
 void end_cell_logs(LogState& state, Instant now) {
-  state.cell_entered_at = now;
   OwnLog& own = state.own.front();
   own.event_written = 0;  // a waiting event starts again
   if (close_own_log(state, own) != nullptr)

@@ -152,7 +152,8 @@ ShardId LogState::owner(std::uint64_t sender) const {
 }
 
 Instant LogState::since(const LogId& log) const {
-  return std::max({joined(), evicted_until, log.is_fleet() ? Instant::min() : cell_entered_at});
+  return std::max(
+      {joined(), evicted_until, log.is_fleet() ? Instant::min() : shard.cell_entered_at});
 }
 
 Instant LogState::joined() const {

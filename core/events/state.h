@@ -230,9 +230,8 @@ struct LogState {
   LogTable logs;
   // Busy logs have their own store, so that a burst does not evict the events of other senders.
   PacketStore quiet_store, busy_store;
-  std::span<EvictedLog> evicted_logs;        // a direct-mapped cache
-  Instant evicted_until = Instant::min();    // the last activity of any evicted log
-  Instant cell_entered_at = Instant::min();  // see commands::SetLabel
+  std::span<EvictedLog> evicted_logs;      // a direct-mapped cache
+  Instant evicted_until = Instant::min();  // the last activity of any evicted log
   Horizon horizon;
   Duration downtime_excess{};  // removed by correct_downtime()
   // By how much a slow clock has shortened the downtime. Until a vote shows that, the time of the

@@ -73,6 +73,9 @@ void install_keyring(KeyState& keys, const Keyring& keyring) {
 
 void install_label(KeyState& keys, Instant now, std::string_view label) {
   if (label == keys.shard.policy.label.label) return;  // the request may be repeated
+  keys.shard.cell_entered_at = now;
+  keys.shard.query_queue.prune(0);
+  keys.shard.event_queue.prune(0);
   if (keys.shard.log_listener != nullptr) keys.shard.log_listener->on_cell_changed(now);
   std::ranges::copy(label, keys.label.begin());
   keys.shard.policy.label.label = {keys.label.data(), label.size()};

@@ -52,6 +52,13 @@ AnswerableQuery* AnswerableQueries::find(std::uint64_t number) {
   return number != 0 && query.number == number ? &query : nullptr;
 }
 
+AnswerableQuery* AnswerableQueries::find(std::uint32_t id, std::string_view originator) {
+  const auto found = std::ranges::find_if(queries_, [&](const AnswerableQuery& query) {
+    return query.number != 0 && query.id == id && source(query) == originator;
+  });
+  return found == queries_.end() ? nullptr : &*found;
+}
+
 std::string_view AnswerableQueries::source(const AnswerableQuery& query) const {
   return {names_.data() + index_for(query.number) * name_bytes_max_, query.source_bytes};
 }

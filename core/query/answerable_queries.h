@@ -49,6 +49,9 @@ class AnswerableQueries {
   const AnswerableQuery& add(Instant now, AnswerableQuery query, std::string_view source);
   // Returns nullptr if the number is unknown or a newer query has overwritten the entry.
   AnswerableQuery* find(std::uint64_t number);
+  // Returns the query with this id and originator, even if it has expired, or nullptr. Reads all
+  // entries.
+  AnswerableQuery* find(std::uint32_t id, std::string_view originator);
   // Returns false if the query, which find() lacks, has certainly expired.
   bool may_be_evicted(Instant now, std::uint64_t number) const {
     return number <= evicted_number_ && now <= evicted_deadline_;

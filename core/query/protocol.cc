@@ -31,6 +31,8 @@ constexpr Duration first_repeat_min = std::chrono::milliseconds(10),
 constexpr std::uint32_t whole_repeats = 2;
 // An old query can be replayed, and can name any address.
 constexpr Duration old_query_request_interval = std::chrono::milliseconds(20);
+// Longer than a query needs to reach all cells. It only spares settled members a search per query.
+constexpr Duration moved_time = std::chrono::minutes(1);
 
 Duration timeout_of(std::int64_t nanoseconds) {
   return std::clamp(Duration(nanoseconds), Duration(-1), timeout_max);
@@ -338,9 +340,16 @@ bool apply_query(QueryState& queries, Instant now, const Query& query, bool is_n
   shard.report.trace(now, TraceKind::query_seen, {.name = query.name, .from = query.source_node},
                      shard.counters);
   const Addressees to = acknowledge_all(queries, now, query, originator);
-  // The application evaluates tag filters, so it needs the query even if only another hosted member
-  // may match.
-  if (to.first || to.by_tags) {
+  AnswerableQuery* const in_former_cell = now - moved_time < shard.cell_entered_at
+                                              ? queries.answerable.find(query.id, query.source_node)
+                                              : nullptr;
+  if (in_former_cell != nullptr) {  // a pending response goes to the new cell
+    in_former_cell->time = query.time;
+    in_former_cell->origin = originator.endpoint;
+    in_former_cell->origin_member = originator.member;
+  } else if (to.first || to.by_tags) {
+    // The application evaluates tag filters, so it needs the query even if only another hosted
+    // member may match.
     const AnswerableQuery& stored = queries.answerable.add(now,
                                                            {.time = query.time,
                                                             .id = query.id,
@@ -475,7 +484,7 @@ void apply_query_fetch(QueryState& queries, Instant now, const Endpoint& from, S
     if (!shard.queries.contains(fetch.time, fetch.id)) respond(Stage::request);
   } else if (fetch.stage == Stage::request) {
     const OpenQuery* const own = queries.started.find(fetch.time);
-    if (own == nullptr || own->id != fetch.id ||
+    if (own == nullptr || own->id != fetch.id || own->started_at <= shard.cell_entered_at ||
         std::cmp_greater_equal((now - own->started_at) / std::chrono::milliseconds(1),
                                fetch.uptime_ms))
       return;
@@ -518,7 +527,7 @@ void start_query(QueryState& queries, Instant now, std::uint64_t request_id,
                                                        : default_query_timeout(shard);
   const std::string_view own_name = shard.hosted.name(*self);
   Query query{.time = shard.queries.time(),
-              .id = shard.rng.below(1u << 31),
+              .id = command.id != 0 ? command.id : shard.rng.below(1u << 31),
               .address = self->advertise.address.bytes(),
               .port = self->advertise.port,
               .source_node = command.sender.empty() ? own_name : command.sender,

@@ -146,7 +146,8 @@ struct ShardState {
   }
 
   const EngineOptions options;
-  EnvelopePolicy policy;  // only commands::SetLabel changes it
+  EnvelopePolicy policy;                     // only commands::SetLabel changes it
+  Instant cell_entered_at = Instant::min();  // the last such change
   const ShardId id;
   const std::uint32_t shards;
   const Instant created;

@@ -27,7 +27,9 @@ struct CellQuery {
     field("response_bytes_max", self.response_bytes_max);
     field("end_delay_ms", self.end_delay_ms);
     field("sender", self.params.sender, field::Sized{.max = 1024});
+    field("id", self.params.id);
   }
+  bool valid() const { return params.id < 1u << 31; }
 };
 // An ack without a sender has the number of unnamed acks as its payload, a u32.
 struct CellQueryResult {

@@ -12,6 +12,8 @@ namespace starling::fleet {
 namespace {
 
 constexpr Duration decliners_timeout = std::chrono::seconds(2);
+constexpr std::string_view missed_in_move =
+    "members may have missed the query while they moved to another cell";
 
 bool has_movers(const CellInfo& cell) {
   return cell.summary.has_decliners && is_assigned_in(cell.name, cell.zone);
@@ -185,9 +187,10 @@ void Requests::finish_step(Id id) {
   if (finished.mapped().on_done) finished.mapped().on_done();
 }
 
-member::QueryTicket Requests::send_query(const member::QueryParams& params,
+member::QueryTicket Requests::send_query(member::QueryParams params,
                                          member::QueryCallbacks callbacks, Done asked) {
   const Id id = ++last_id_;
+  params.id = 1 + rng_.below((1u << 31) - 1);
   const std::size_t ack_bytes_max = callbacks.named_ack_bytes_max;
   if (!callbacks.on_incomplete) callbacks.on_incomplete = [](std::string_view, std::string_view) {};
   drop_repeats(callbacks.on_ack);
@@ -195,7 +198,11 @@ member::QueryTicket Requests::send_query(const member::QueryParams& params,
   if (!params.nodes.empty()) await_named_members(id, params, callbacks);
   open_[id] = {ChannelKind::query, std::bind_front(report_query_result, callbacks),
                callbacks.on_incomplete, callbacks.on_done};
-  callbacks.on_done = [this, id] { finish_step(id); };
+  callbacks.on_done = [this, id] {
+    if (FanOut& fan_out = open_.at(id); fan_out.local_cell != topology_.options().cell)
+      fan_out.on_failure(fan_out.local_cell, missed_in_move);
+    finish_step(id);
+  };
   const auto is_local = [this](const std::string& name) {
     const auto row = topology_.cell().mirror().find(name);
     return row && member::is_live_status(row->status);
@@ -204,6 +211,7 @@ member::QueryTicket Requests::send_query(const member::QueryParams& params,
   // The local engine validates the query before other cells receive it.
   const auto start = [=, this](const member::QueryParams& sent,
                                std::optional<CellList::Result> cells) {
+    open_.at(id).local_cell = topology_.options().cell;
     const member::QueryTicket local =
         topology_.cell().queries().send_query(sent, callbacks, [=, this](const Error& error) {
           if (!error.empty()) open_.erase(id);
@@ -283,7 +291,10 @@ void Requests::query_other_cells(Id id, const member::QueryParams& params,
     fan_out.on_failure = [&fan_out, report = fan_out.on_failure](auto cell, auto error) {
       if (fan_out.failed.emplace(cell).second) report(cell, error);
     };
-    call_other_cells(id, *cells, encode_fields(query));
+    const std::string request = encode_fields(query);
+    for (const CellInfo& cell : *cells) {
+      if (cell.name != fan_out.local_cell) call(id, cell, request);
+    }
     if (std::ranges::any_of(*cells, has_movers))
       open_.at(id).last_step = std::bind_front(&Requests::report_moves, this, id,
                                                channels_.context().host.now(), *cells);
@@ -301,10 +312,9 @@ void Requests::report_moves(Id id, Instant began, std::vector<CellInfo> cells) {
   if (std::erase_if(cells, was_lost) == 0 && open_.at(id).reviewed.empty()) return finish_step(id);
   count_decliners(began, cells, [this, id](const Decliners& decliners) {
     for (const auto& [cell, count] : decliners) {
-      if (open_.contains(id) && cell != topology_.options().cell &&
+      if (open_.contains(id) && cell != open_.at(id).local_cell &&
           (count == UINT64_MAX || !open_.at(id).reached.contains(cell)))
-        open_.at(id).on_failure(
-            cell, "members may have missed the query while they moved to another cell");
+        open_.at(id).on_failure(cell, missed_in_move);
     }
     if (open_.contains(id)) finish_step(id);
   });

@@ -24,12 +24,13 @@ class Requests {
         channels_(channels),
         cells_(cells),
         roll_calls_(roll_calls),
-        roster_(roster) {}
+        roster_(roster),
+        rng_(topology.options().seed + 3) {}
 
   // As in member::QueryManager, except that a callback must not call forget(). A query that is
   // forgotten before `asked` may not be sent, and `asked` may not be called.
-  member::QueryTicket send_query(const member::QueryParams& params,
-                                 member::QueryCallbacks callbacks, Done asked);
+  member::QueryTicket send_query(member::QueryParams params, member::QueryCallbacks callbacks,
+                                 Done asked);
   void forget(member::QueryTicket ticket);
   // As in member::KeyManager, which omits failed members. Likewise, this omits failed cells.
   void request_keys(const CellKeyRequest& request, member::KeyManager::Done done);
@@ -59,6 +60,7 @@ class Requests {
     std::set<std::string> failed = {};    // those that a query has reported as incomplete
     std::size_t pending = 1;              // the calls, and the caller's own steps
     member::QueryTicket local_query = 0;
+    std::string local_cell = {};                 // this member's, when it has sent that query
     Duration timeout = std::chrono::minutes(1);  // see Call::Options::response_timeout
   };
   using Id = std::uint64_t;
@@ -96,6 +98,7 @@ class Requests {
   CellList& cells_;
   RollCalls& roll_calls_;
   const Roster& roster_;
+  Rng rng_;
   std::map<Id, FanOut> open_;
   Id last_id_ = Id{1} << 62;  // above the tickets of the QueryManager
 };

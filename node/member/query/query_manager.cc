@@ -120,7 +120,8 @@ QueryTicket QueryManager::send_query(QueryParams params, QueryCallbacks callback
                               .timeout = params.timeout,
                               .want_acks = params.want_acks,
                               .relay_factor = params.relay_factor,
-                              .sender = params.sender};
+                              .sender = params.sender,
+                              .id = params.id};
   const auto ticket = std::make_shared<QueryTicket>();
   *ticket = context_.commands.send(
       query, [this, ticket, asked = std::move(asked)](const events::Done& answer) {

@@ -49,6 +49,7 @@ struct QueryParams {
   // printed if the end follows them at once.
   Duration end_delay = std::chrono::milliseconds(200);
   std::string sender = {};  // see commands::Query::sender
+  std::uint32_t id = 0;     // see commands::Query::id
 };
 
 // Callbacks for the results of a query; each may be empty. on_done is called once and last, when

@@ -83,6 +83,8 @@ struct StrandedFleet : node::NodeCluster {
       if (event.as<events::Gap>() != nullptr) received[machine].insert("gap");
       if (const auto* const user = event.as<events::User>(); user != nullptr && !user->auxiliary)
         received[machine].emplace(user->name);
+      if (const auto* const query = event.as<events::Query>())
+        received[machine].emplace(query->name);
     };
   }
   void send(std::size_t machine, std::string_view name, node::Scope scope, bool gossips = false) {
@@ -149,6 +151,36 @@ TEST(StrandedMembers, MoveToAnotherCellWithoutADepartureWhenTheLastAgentLeavesOr
                                         "shared", "shared gossip"}));
     EXPECT_EQ(node::keys_of(*fleet.host(3)), 1u);
     EXPECT_EQ(fleet.host(0)->cell->fleet.view.unreachable_cells().size(), seed % 3 == 0 ? 1u : 0u);
+  }
+}
+
+TEST(StrandedMembers, CarryNoQueryIntoTheirNewCellAndRunNoneTwice) {
+  for (std::uint64_t seed = 0; seed < 4; ++seed) {
+    SCOPED_TRACE(seed);
+    StrandedFleet fleet(seed, true);
+    ASSERT_TRUE(fleet.all_ready());
+    const auto ask = [&](std::size_t machine, const std::string& name, node::Scope scope) {
+      fleet.host(machine)->node.send_query({.name = name, .timeout = 1s}, scope, {},
+                                           [](const Error&) {});
+      fleet.host(machine)->member().commands().flush();
+    };
+    fleet.exit(1);
+    for (int step = 0; step < 60; ++step) {
+      if (step == 10) fleet.begin_exit(2, sim::Exit::leave, [](const Error&) {});
+      for (const std::size_t machine : {0, 3, 5})
+        ask(machine, member::format_text("fleet {} {}", machine, step), node::Scope::fleet);
+      if (step < 10) ask(4, "cell", node::Scope::cell);
+      fleet.run_for(20ms);
+    }
+    fleet.run_for(10s);
+    ASSERT_EQ(fleet.cell_of(3), fleet.cell_of(5));
+    for (const std::size_t machine : {0, 3, 4, 5, 6}) {
+      auto& received = fleet.received[machine];
+      EXPECT_EQ(received.erase("cell"), machine == 3 || machine == 4 ? 10u : 0u) << machine;
+      EXPECT_GT(received.size(), 120u);
+      const auto repeat = std::ranges::adjacent_find(received);
+      EXPECT_TRUE(repeat == received.end()) << machine << " has run twice: " << *repeat;
+    }
   }
 }
 
