@@ -68,6 +68,8 @@ OrderedEvents::OrderedEvents(Node& node, const EngineOptions& engine, Sequencer 
                 .admit = std::bind_front(&Node::admit, &node)}) {
   if (node.checkpoints() == nullptr) return;
   if (node.snapshot() != nullptr) node.snapshot()->set_cursors({{order_final_key, ""}});
+  // After a crash before the first checkpoint, the engine replays all events since the join.
+  if (!node.checkpoints()->resumed()) node.checkpoints()->store({{order_key, "1"}});
   order::Ordering& ordering = service_.ordering();
   const auto progress = [&ordering] {
     return Checkpoints::Progress{ordering.accepted(), ordering.passed()};

@@ -50,7 +50,7 @@ inline constexpr std::size_t token_bytes_max = 64;
 struct Dependency {
   std::uint64_t run = 0;
   std::uint64_t number = 0;  // 0: the sender has lost track of some causes
-  std::uint64_t age_ms = 0;  // time since the dependent event's sender delivered it
+  std::uint64_t age_ms = 0;  // from its sending to that of the dependent event
   friend bool operator==(const Dependency&, const Dependency&) = default;
 
   static constexpr const char* label = "dependency";

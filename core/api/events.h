@@ -174,6 +174,9 @@ struct User {
   std::uint64_t place = 0;
   // Set for a fleet event without a stamp, because other cells have no row of its sender.
   std::string_view sender_name = {};
+  // When the sender appended it to its log, on this node's clock. It is late by the time in
+  // transit. Instant::max() if the event arrived by gossip.
+  Instant appended_at = Instant::max();
   static constexpr auto views =
       std::tuple(&User::name, &User::payload, &User::stamp, &User::sender_name);
 };

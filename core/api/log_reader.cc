@@ -162,6 +162,7 @@ const Event* LogReader::user(const LogEvent& event) {
   result->auxiliary = event.auxiliary;
   result->log_only = !event.serf_copy;
   result->past = packet_.past;
+  result->appended_at = packet_.place.appended_at;
   result->fleet = packet_.log.is_fleet();
   result->sender = packet_.log.sender;
   result->sender_name = event.sender;

@@ -33,7 +33,7 @@ LocalEventPtr gap_event(std::string_view sender, std::uint64_t missed) {
 }  // namespace
 
 HoldbackQueue::HoldbackQueue(OrderState& state, LocalLog& log)
-    : state_(state), log_(log), joined_at_(state.now.at) {
+    : state_(state), log_(log), started_at_(state.now.at), joined_at_(state.now.at) {
   if (!state.options.resumed) return;
   joined_at_ = state.options.resumed->joined_at.value_or(joined_at_);
   for (const SavedOrder::Run& run : state.options.resumed->runs) {
@@ -129,6 +129,7 @@ void HoldbackQueue::add(const Stamp& stamp, const events::User& event) {
   Held held{.event = std::move(local),
             .number = stamp.number,
             .received_at = state_.now.at,
+            .sent_at = std::min(event.appended_at, state_.now.at),
             .dependencies = std::pmr::vector<Dependency>(&state_.memory)};
   stamp.dependencies.for_each([&](const Dependency& each) { held.dependencies.push_back(each); });
   hold(event.sender, std::move(held));
@@ -228,11 +229,11 @@ Instant HoldbackQueue::wait_for_dependencies(Held& held) {
       continue;
     }
     const Instant sent_before =
-        held.received_at - milliseconds(std::min(dependency.age_ms, dependency_age_max_ms));
+        held.sent_at - milliseconds(std::min(dependency.age_ms, dependency_age_max_ms));
     Run& run = run_for(dependency.run);
     if (dependency.number <= std::max(run.delivered, run.skipped)) continue;
     if (sent_before < joined_at_) {
-      run.skipped = dependency.number;  // the engine may have joined earlier, and still deliver it
+      skip_early(held, dependency);
       continue;
     }
     if (is_lost(dependency, run, sent_before)) {
@@ -261,12 +262,22 @@ Instant HoldbackQueue::wait_for_dependencies(Held& held) {
     if (std::ranges::any_of(queues_, precedes)) return Instant::max();
     // The dependency may be among the postponed events.
     if ((postponed_ || resumes_) && !released_) return state_.now.at;
-    run.skipped = dependency.number;
+    skip_early(held, dependency);
     if (may_precede_join) continue;
     raise_timestamp(after_missing_, held);
     log_.append(gap_event("", 0));
   }
   return Instant::min();
+}
+
+// The engine may still deliver a dependency that seems to precede the join. While it replays the
+// events of a downtime, it may also deliver that one's causes, which have lower timestamps.
+void HoldbackQueue::skip_early(const Held& held, const Dependency& dependency) {
+  run_for(dependency.run).skipped = dependency.number;
+  if (held.sent_at >= started_at_) return;
+  const std::uint64_t effect = std::min(held.event->delivery.timestamp, state_.now.wall_us);
+  after_missing_ =
+      std::max(after_missing_, effect - std::min(effect / 1'000, dependency.age_ms) * 1'000);
 }
 
 void HoldbackQueue::raise_timestamp(std::uint64_t& highest, const Held& held) const {
@@ -306,7 +317,7 @@ void HoldbackQueue::deliver(const Held& held) {
       frontier_.erase(known);
       note_change(covered.run);
     }
-    if (held.event->run != state_.run) frontier_[held.event->run] = {held.number, state_.now.at};
+    if (held.event->run != state_.run) frontier_[held.event->run] = {held.number, held.sent_at};
   }
   log_.append(held.event);
 }

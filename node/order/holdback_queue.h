@@ -28,7 +28,7 @@ class HoldbackQueue {
   HoldbackQueue(OrderState& state, LocalLog& log);
 
   // Call at the first join. The engine delivers no earlier events, so none is awaited.
-  void on_join() { joined_at_ = state_.now.at; }
+  void on_join() { joined_at_ = std::max(started_at_, state_.host.joined_at(state_.now.at)); }
   // Takes a FIFO, causal or time order event.
   void add(const Stamp& stamp, const events::User& event);
   void add_gap(const events::Gap& gap);
@@ -54,6 +54,7 @@ class HoldbackQueue {
     LocalEventPtr event;
     std::uint64_t number = 0;  // 0 for a gap
     Instant received_at{};
+    Instant sent_at{};  // much earlier if this member catches up
     std::pmr::vector<Dependency> dependencies = {};
     std::uint64_t arrival = 0;  // see accepted()
     std::size_t satisfied = 0;  // the leading dependencies that need no further check
@@ -83,6 +84,7 @@ class HoldbackQueue {
   void deliver(const Held& held);
   void pass_earlier(const Held& held);
   void raise_timestamp(std::uint64_t& highest, const Held& held) const;
+  void skip_early(const Held& held, const Dependency& dependency);
   Instant drain(std::pmr::deque<Held>& queue);
   void hold(std::uint64_t sender, Held held);
   Instant release_by_time();
@@ -93,6 +95,7 @@ class HoldbackQueue {
 
   OrderState& state_;
   LocalLog& log_;
+  const Instant started_at_;
   Instant joined_at_;
   std::uint64_t timestamp_ = 0;
   // The causes of a missing event are unknown, but have lower timestamps than the events that
@@ -109,7 +112,7 @@ class HoldbackQueue {
       &state_.memory};  // by sender; none is empty
   std::map<std::uint64_t, Run> runs_;
   std::map<RunSender, Loss> losses_;  // at most runs_max
-  // By run, the newest delivered event that no other one follows, and the time of its delivery.
+  // By run, the newest delivered event that no other one follows, and when it was sent.
   std::pmr::map<std::uint64_t, std::pair<std::uint64_t, Instant>> frontier_{&state_.memory};
 
   using TimeKey = std::pair<std::uint64_t, std::uint64_t>;  // timestamp and run

@@ -29,6 +29,8 @@ class Host : public DirectSender {
   // Returns true if the engine's log with this run has at least `events` events, and only this
   // Ordering has sent ordered ones.
   virtual bool is_own_log(std::uint32_t /*run*/, std::uint64_t /*events*/) { return false; }
+  // Called at the first live peer. Returns the time from which the engine delivers events.
+  virtual Instant joined_at(Instant now) const { return now; }
   // Returns true if broadcast() appends to the fleet log.
   virtual bool in_fleet() const { return false; }
   // Sets `sequencer_tag` to `topics`, and `since_tag` to `since` unless that is 0. Removes both

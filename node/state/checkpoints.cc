@@ -273,7 +273,6 @@ bool Checkpoints::passes(Pending& pending) {
   return true;
 }
 
-// Returns true if a cursor has changed.
 bool Checkpoints::store(const Cursors& changes) {
   if (snapshot_ != nullptr) return snapshot_->set_cursors(changes);
   bool changed = false;

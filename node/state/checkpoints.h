@@ -54,6 +54,8 @@ class Checkpoints {
   void watch(Stage stage, Buffer buffer) {
     buffers_[std::to_underlying(stage)] = std::move(buffer);
   }
+  // Saves cursors at once, outside any checkpoint. Returns true if one has changed.
+  bool store(const Cursors& changes);
   // Writes the checkpoints whose events have passed all buffers, and begins the next.
   void advance();
   // Calls advance() after the current input, because a consumer has taken an event.
@@ -93,7 +95,6 @@ class Checkpoints {
   void write_times();
   bool clocks_have_stepped() const;
   void correct_downtime();
-  bool store(const Cursors& changes);
 
   member::Member& member_;
   Snapshot* const snapshot_;

@@ -91,6 +91,7 @@ class OrderService final : private Service, private order::Host {
   bool is_own_log(std::uint32_t run, std::uint64_t events) override {
     return member_.is_own_log(run, events);
   }
+  Instant joined_at(Instant) const override { return member_.engine().joined_at(); }
   bool in_fleet() const override { return context_.fleet != nullptr; }
   void advertise(std::string_view topics, std::uint64_t since) override;
   void deliver(const order::Delivery& delivery) override;

@@ -55,6 +55,50 @@ TEST_F(Holdback, NewMemberDoesNotWaitForACauseFromBeforeItsJoin) {
   EXPECT_EQ(late.got.names, Texts{"effect"});
 }
 
+TEST_F(Holdback, NewMemberDoesNotWaitForAnOldCauseThatItsSenderHasReceivedLate) {
+  b.holds = {a.number};
+  a.publish({.name = "cause"});
+  run(10s);
+  Node& late = add();
+  run(10s);
+  b.holds = {};
+  run(10ms);
+  b.publish({.order = Order::causal, .name = "effect"});
+  run(10ms);
+  EXPECT_EQ(late.got.names, Texts{"effect"});
+}
+
+TEST_F(Holdback, MemberThatCatchesUpDoesNotWaitForACauseFromBeforeItsJoin) {
+  a.publish({.name = "cause"});
+  run(10s);
+  Node& late = add();
+  late.holds = {b.number};
+  b.publish({.order = Order::causal, .name = "effect"});
+  run(1min);
+  late.holds = {};
+  run(10ms);
+  EXPECT_EQ(late.got.names, Texts{"effect"});
+}
+
+TEST_F(Holdback, ReplayedCauseOfASkippedEventIsLate) {
+  Node& d = add();
+  run(3s);
+  c.holds = {a.number, b.number, d.number};
+  for (const auto& [node, name] :
+       {std::pair(&a, "first"), std::pair(&b, "cause"), std::pair(&d, "effect")}) {
+    node->publish({.order = Order::causal, .name = name});
+    run(10ms);
+  }
+  Node& restarted = add();
+  restarted.inbox = c.inbox;
+  restarted.holds = {a.number, b.number};
+  run(10ms);
+  restarted.holds = {};
+  run(10ms);
+  ASSERT_EQ(restarted.got.names, (Texts{"effect", "first", "cause"}));
+  EXPECT_TRUE(restarted.got.all[1].late && restarted.got.all[2].late);
+}
+
 TEST_F(Holdback, NewMemberWaitsForACauseThatItHolds) {
   Node& d = add();
   c.holds = {a.number, b.number};

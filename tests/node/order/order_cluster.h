@@ -73,6 +73,7 @@ class OrderCluster : public testing::Test {
  public:
   struct Broadcast {
     std::string name, payload, stamp;
+    Instant sent_at = Instant::max();
   };
   struct Node final : Host {
     bool peers_are_cell_only = false;
@@ -124,7 +125,7 @@ class OrderCluster : public testing::Test {
       for (Node& to : cluster.nodes) {
         if (!cluster.connected(*this, to) || to.drops_broadcasts) continue;
         to.inbox[number].push_back({std::string(event.name), std::string(as_text(event.content())),
-                                    std::string(as_text(event.stamp))});
+                                    std::string(as_text(event.stamp)), cluster.time});
       }
       ++incomplete;
     }
@@ -258,7 +259,8 @@ class OrderCluster : public testing::Test {
         node.ordering->on_event(time, {.name = next.name,
                                        .payload = as_bytes(next.payload),
                                        .stamp = as_bytes(next.stamp),
-                                       .sender = sender + 1u});
+                                       .sender = sender + 1u,
+                                       .appended_at = next.sent_at});
       }
     }
     for (; node.incomplete > 0 && !node.is_held_back; --node.incomplete)
