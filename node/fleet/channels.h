@@ -55,6 +55,7 @@ enum class ChannelKind : std::uint32_t {
   silent_members = 33,
   departed_rows = 34,
   decliners = 35,
+  departed_peers = 36,
 };
 
 class Channels;

@@ -142,7 +142,7 @@ IncidentExchange::IncidentExchange(Topology& topology, Channels& channels, Roste
     racks_.emplace(view.members(), [this] { merge_.after(merge_pause_); });
     expired_ = view.cell_expired.add([this] {
       merge_.after(merge_pause_);
-      if (locator_) locator_->on_cell_size();
+      if (locator_) locator_->schedule();  // the cell's bridges may be inherited rows
     });
     list.judge = std::bind_front(&incidents::Racks::judge, &*racks_);
   }

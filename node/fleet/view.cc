@@ -26,6 +26,8 @@ constexpr std::uint32_t copy_attempts = 3;
 constexpr std::size_t directories_max = 256, subscribers_max = 4096, duplicate_checks_max = 1024;
 // Longer than a roll call of a live cell, and much shorter than that of a silent one.
 constexpr Duration feed_probe_delay = std::chrono::milliseconds(300);
+// Per cell. Any member that has run since a departure lists it.
+constexpr std::ptrdiff_t departed_witnesses_max = 4;
 // Before a warning. They take longer than a directory needs to load a million rows.
 constexpr std::uint32_t subscription_attempts = 32;
 // Longer than a bridge's ping by datagram and by stream.
@@ -121,6 +123,11 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
       context_(topology.cell().context()),
       cell_server_(context_, topology.cell().mirror(),
                    [this](const auto& row) { return exported(row, false); }),
+      departed_peers_server_(
+          channels,
+          {.kind = ChannelKind::departed_peers,
+           .calls_max = 16,
+           .handler = [this](Bytes, const auto& reply) { serve_departed_peers(*reply); }}),
       connect_(context_, [this] { connect_feeds(); }),
       apply_(context_, [this] { resume_feeds(); }),
       probe_(context_, [this] { probe_feeds(); }),
@@ -927,35 +934,75 @@ void View::copy_rows(Feed& feed) {
 void View::copy_departed() {
   std::vector<Endpoint> others = roster_.directories();
   std::erase(others, topology_.options().advertise);
-  const auto add = [this](Bytes response) {
-    const auto departed = read_message<DepartedRow>(response);
-    if (!departed || is_full() || rows_->row_of(departed->row.name)) return;
-    // The row shares the fate of its cell, as one that the cell's last snapshot lacks.
-    const auto cell = feeds_.find(find_tag(departed->row.tags, cell_tag).value_or(""));
-    Feed& feed =
-        cell != feeds_.end() && cell->second.state < CellState::left ? cell->second : departed_;
-    apply({&feed, static_cast<std::uint16_t>(feed.attempts - 1)}, departed->row);
-    sources_[*rows_->row_of(departed->row.name)].departed_s -= departed->age_s;
-    feed.review_at = std::min(feed.review_at, context_.host.now() + left_cell_time);
-  };
   // Directories that start together refuse each other. One that has failed leaves the roster.
-  const auto end = [this, is_alone = others.empty()](std::string_view error) {
-    has_departed_ = error.empty() || error == Call::refusal || is_alone;
-    if (!has_departed_) {
+  const auto end = [this, others](std::string_view error) {
+    if (error == Call::refusal || others.empty()) {
+      const auto add_witnesses = [&](std::string_view cell) {
+        std::vector<Endpoint> peers = witnesses_in(cell);
+        std::erase(peers, topology_.options().advertise);
+        std::erase_if(peers, [&](const Endpoint& at) { return std::ranges::contains(others, at); });
+        departed_at_.append_range(peers | std::views::take(departed_witnesses_max));
+      };
+      std::ranges::for_each(std::views::keys(feeds_), add_witnesses);
+      add_witnesses(topology_.options().cell);
+    } else if (!error.empty()) {
       context_.log.refused("departed rows")
           .warn("fleet: Failed to copy the departed members from a directory, retrying: {}", error);
+      cell_expired.notify();
+      return departed_.copy.reset();
     }
-    cell_expired.notify();
-    departed_.copy = nullptr;
+    copy_departed_peers();
   };
-  departed_.copy =
-      std::make_unique<Call>(channels_, Call::Options{.kind = ChannelKind::departed_rows,
-                                                      .servers = std::move(others),
-                                                      .failover = true,
-                                                      .response_timeout = Channels::timeout,
-                                                      .response_bytes_max = SIZE_MAX,
-                                                      .on_response = add,
-                                                      .on_end = end});
+  departed_.copy = std::make_unique<Call>(
+      channels_, Call::Options{.kind = ChannelKind::departed_rows,
+                               .servers = std::move(others),
+                               .failover = true,
+                               .response_timeout = Channels::timeout,
+                               .response_bytes_max = SIZE_MAX,
+                               .on_response = std::bind_front(&View::add_departed, this),
+                               .on_end = end});
+}
+
+// After a restart of all directories, older members of a cell may list more than its bridge.
+void View::copy_departed_peers() {
+  if (departed_at_.empty()) {
+    has_departed_ = true;
+    cell_expired.notify();
+    return departed_.copy.reset();
+  }
+  const Endpoint peer = departed_at_.back();
+  departed_at_.pop_back();
+  departed_.copy = std::make_unique<Call>(
+      channels_, Call::Options{.kind = ChannelKind::departed_peers,
+                               .servers = {peer},
+                               .accept_timeout = 2 * feed_retry_delay,
+                               .response_timeout = Channels::timeout,
+                               .response_bytes_max = cell_rows_bytes_max,
+                               .on_response = std::bind_front(&View::add_departed, this),
+                               .on_end = [this](std::string_view) { copy_departed_peers(); }});
+}
+
+void View::add_departed(Bytes row) {
+  const auto departed = read_message<DepartedRow>(row);
+  if (!departed || is_full() || rows_->row_of(departed->row.name)) return;
+  // The row shares the fate of its cell, as one that the cell's last snapshot lacks.
+  const auto cell = feeds_.find(find_tag(departed->row.tags, cell_tag).value_or(""));
+  Feed& feed =
+      cell != feeds_.end() && cell->second.state < CellState::left ? cell->second : departed_;
+  apply({&feed, static_cast<std::uint16_t>(feed.attempts - 1)}, departed->row);
+  sources_[*rows_->row_of(departed->row.name)].departed_s -= departed->age_s;
+  feed.review_at = std::min(feed.review_at, context_.host.now() + left_cell_time);
+}
+
+// The mirror has no times, so the directory lists these members for another full timeout.
+void View::serve_departed_peers(Reply& reply) {
+  using enum MemberStatus;
+  topology_.cell().mirror().any_of({.statuses = {failed, left}}, [&](const auto& row) {
+    if (const DepartedRow departed{exported(row, false)}; departed.valid())
+      reply.send(encode_fields(departed));
+    return false;
+  });
+  reply.finish();
 }
 
 void View::serve_departed(Reply& reply) {
@@ -1610,7 +1657,7 @@ void View::list_moved_members() {
   };
   for (auto& [name, hidden] : hidden_) {
     const auto index = rows_->row_of(name);
-    if (!index || !sources_[*index].declines || has_bridge(sources_[*index].feed) ||
+    if (!index || !declines_bridge(row_at(*index)) || has_bridge(sources_[*index].feed) ||
         !has_bridge(hidden.source.feed))
       continue;
     const HiddenRow rival = hidden;

@@ -244,6 +244,9 @@ class View {
   void call_survivors(Feed& feed, std::size_t orphans_max);
   void copy_rows(Feed& feed);
   void copy_departed();
+  void copy_departed_peers();
+  void add_departed(Bytes row);
+  void serve_departed_peers(Reply& reply);
   void serve_departed(Reply& reply);
   void reap_departed();
   void serve_leaves(Bytes cell, Reply& reply);
@@ -307,7 +310,8 @@ class View {
   std::map<std::string, Feed, std::less<>> feeds_;  // by cell; a subscriber's has the key ""
   // The source of the rows from copy_departed() whose cell has no feed. They yield to any other.
   Feed departed_;
-  bool has_departed_ = false;  // that copy has ended, or no other directory has such rows
+  bool has_departed_ = false;          // that copy has ended
+  std::vector<Endpoint> departed_at_;  // the members that copy_departed_peers() has yet to call
   std::map<std::string, std::string, std::less<>> bridge_cells_;
   std::deque<Feed*> waiting_;                                  // the paused feeds
   std::shared_ptr<Channel> draining_;                          // see drain()
@@ -343,6 +347,7 @@ class View {
   // other cell that has had such members.
   std::optional<CallServer> decliners_server_;
   std::optional<CallServer> departed_server_;  // a call receives all DepartedRows
+  CallServer departed_peers_server_;           // likewise, those of this agent's cell
   member::Timer connect_, apply_, probe_, recheck_;
   member::CallbackHandle cell_rows_, backbone_, backbone_rows_, confirmations_, yielded_;
 };

@@ -41,6 +41,8 @@ class Locator final : member::Service {
   }
   // Reports that a result of Options::cell_size may have changed.
   void on_cell_size() { has_findings_ ? schedule() : void(); }
+  // Examines the member's rows again soon. Call it for rows that its engine has not reported.
+  void schedule();
   // Reports that a silent peer has responded, or that a majority or its own kernel has confirmed
   // its failure.
   void on_response(std::string_view name);
@@ -60,7 +62,6 @@ class Locator final : member::Service {
   void on_no_majority(std::string_view silent);
   void on_plain_probe(std::string_view name, bool acked);
   void on_verdict(const events::Trace& trace);
-  void schedule();
   void evaluate();
   void conclude(const Census& census);
   void describe(const Census& census, const Finding& finding, std::vector<Incident>& out) const;

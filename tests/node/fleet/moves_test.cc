@@ -131,6 +131,8 @@ class MovingFleet : node::NodeCluster {
       run.gaps += event.as<events::Gap>() != nullptr;
       if (const auto* const user = event.as<events::User>(); user != nullptr && !user->auxiliary)
         ++run.received[std::string(user->name)];
+      if (const auto* const query = event.as<events::Query>(); query && query->name[0] == 'q')
+        EXPECT_EQ(++run.received[std::string(query->name)], 1) << query->name << " has run twice";
     };
     run.watches.push_back(
         process.cell->assigned.add([this, &run, machine](const std::string& cell) {
@@ -200,7 +202,8 @@ class MovingFleet : node::NodeCluster {
       send(*one_of(running(choice < 14 || running(first_agent).empty() ? 0 : first_agent)),
            choice >= 16);
     } else {
-      random_.chance(0.5) ? install_key() : query();
+      random_.chance(0.5) ? install_key()
+                          : query(mover && random_.chance(0.5) ? *mover : subscriber);
     }
   }
 
@@ -247,12 +250,14 @@ class MovingFleet : node::NodeCluster {
     host(subscriber)->member().commands().flush();
   }
 
-  void query() {
-    if (has_partitions_) return;
-    note("sends a query", subscriber);
+  void query(std::size_t sender) {
+    if (!host(sender)->ready()) return;
+    member::QueryParams params{.name = member::format_text("q{}", ++queries_)};
+    note("sends " + params.name, sender);
     const auto acks = std::make_shared<std::set<std::string>>();
-    const auto is_complete = std::make_shared<bool>(true);
-    const auto done = [=, this, began = world.now()] {
+    const auto is_complete = std::make_shared<bool>(!has_partitions_);
+    const auto done = [=, this, began = world.now(), run = runs_[sender]] {
+      *is_complete &= run->end == End::none;
       for (const std::size_t machine : *is_complete ? running() : std::vector<std::size_t>()) {
         EXPECT_TRUE(began - spread_time < runs_[machine]->ready || acks->contains(name_of(machine)))
             << name_of(machine) << " has missed the query of " << began.time_since_epoch() / 1ms;
@@ -264,11 +269,10 @@ class MovingFleet : node::NodeCluster {
       *is_complete = false;
     };
     callbacks.on_done = done;
-    member::QueryParams params{.name = "ping"};
     params.want_acks = true;
     params.timeout = 2s;
-    host(subscriber)->node.send_query(params, node::Scope::fleet, callbacks, [](const Error&) {});
-    host(subscriber)->member().commands().flush();
+    host(sender)->node.send_query(params, node::Scope::fleet, callbacks, [](const Error&) {});
+    host(sender)->member().commands().flush();
   }
 
   void check_members() {
@@ -279,6 +283,10 @@ class MovingFleet : node::NodeCluster {
             host(observer)->members().find(name_of(subject)).value_or(member::MemberView{});
         EXPECT_EQ(member::is_live_status(row.status), runs_[subject]->end == End::none)
             << name_of(observer) << " lists " << name_of(subject) << " as " << to_text(row.status);
+        if (runs_[subject]->end != End::none) continue;
+        EXPECT_TRUE(row.status == MemberStatus::alive &&
+                    find_tag(row.tags, cell_tag) == cell_of(subject))
+            << name_of(observer) << " has an outdated row of " << name_of(subject);
       }
     }
   }
@@ -333,7 +341,7 @@ class MovingFleet : node::NodeCluster {
   const bool has_partitions_;  // then running members may fail, and a leave may lose events
   std::array<std::shared_ptr<Run>, machines> runs_;
   std::vector<Sent> sent_;
-  std::uint64_t keys_ = 0;
+  std::uint64_t keys_ = 0, queries_ = 0;
 };
 
 TEST(RandomMoves, KeepMembersEventsQueriesKeysAndCounts) {

@@ -323,6 +323,7 @@ struct ForgottenFailureTest : WholeFleetTest {
     run_for(30s);
     for (const std::size_t machine : bridges) replace(machine);
     fleet_at(0).channels.listen(ChannelKind::departed_rows, [](const auto&) {});
+    fleet_at(witness).channels.listen(ChannelKind::departed_peers, [](const auto&) {});
     replace(1);
     run_for(3min);
     ASSERT_EQ(status_at(1, victim), MemberStatus::none);

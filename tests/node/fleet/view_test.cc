@@ -153,6 +153,22 @@ TEST_F(WholeFleetTest, DepartedMembersOutliveARollingRestartOfTheDirectoriesUnti
   }
 }
 
+TEST_F(WholeFleetTest, DepartedMembersOfTheirCellsOutliveARestartOfAllDirectories) {
+  ASSERT_TRUE(form("AaaaBbbb"));
+  cut_power(3);
+  exit(7);
+  run_for(1min);
+  for (int restarts = 0; restarts < 2; ++restarts) {
+    for (const std::size_t directory : {0, 4}) cut_power(directory);
+    for (const std::size_t directory : {0, 4}) boot(directory);
+    run_for(1min);
+    for (const std::size_t observer : {0, 4}) {
+      EXPECT_EQ(status_at(observer, 3), MemberStatus::failed) << observer;
+      EXPECT_EQ(status_at(observer, 7), MemberStatus::left) << observer;
+    }
+  }
+}
+
 TEST_F(WholeFleetTest, DirectoryRepeatsAFailedCopyOfTheDepartedMembers) {
   ASSERT_TRUE(form("AaBb"));
   int calls = 0;
