@@ -1299,6 +1299,10 @@ void View::apply_row(Feed& feed, const FeedRow& row) {
     if (row.status == MemberStatus::failed) apply_directory_verdict(row);
     return apply({&feed, feed.attempts}, {.name = row.name});
   }
+  // The directory has yet to learn that this agent has moved.
+  if (feed.cell.empty() && row.endpoint == topology_.options().advertise &&
+      topology_.cell().mirror().row_of(row.name))
+    return;
   if (row.status != MemberStatus::none && is_full() && !rows_->row_of(row.name)) {
     if (std::exchange(feed.refused, true)) return;
     return context_.log.refused("limit:directory_rows")

@@ -148,6 +148,8 @@ class MovingFleet : node::NodeCluster {
   void on_row(std::size_t observer, const events::Member& row) {
     Run& subject = *runs_[index_of(*sim::node_with_name(row.name, machines))];
     subject.was_listed |= observer == 0 && row.status == MemberStatus::alive;
+    EXPECT_FALSE(host(observer)->cell->fleet.view.is_remote(name_of(observer)))
+        << name_of(observer) << " lists itself in another cell";
     if (runs_[observer]->end != End::none || runs_[observer]->ready == Instant::max() ||
         !row.change)
       return;
