@@ -26,8 +26,6 @@ constexpr std::uint32_t copy_attempts = 3;
 constexpr std::size_t directories_max = 256, subscribers_max = 4096, duplicate_checks_max = 1024;
 // Longer than a roll call of a live cell, and much shorter than that of a silent one.
 constexpr Duration feed_probe_delay = std::chrono::milliseconds(300);
-// Per cell. Any member that has run since a departure lists it.
-constexpr std::ptrdiff_t departed_witnesses_max = 4;
 // Before a warning. They take longer than a directory needs to load a million rows.
 constexpr std::uint32_t subscription_attempts = 32;
 // Longer than a bridge's ping by datagram and by stream.
@@ -123,11 +121,12 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
       context_(topology.cell().context()),
       cell_server_(context_, topology.cell().mirror(),
                    [this](const auto& row) { return exported(row, false); }),
-      departed_peers_server_(
-          channels,
-          {.kind = ChannelKind::departed_peers,
-           .calls_max = 16,
-           .handler = [this](Bytes, const auto& reply) { serve_departed_peers(*reply); }}),
+      departed_peers_server_(channels, {.kind = ChannelKind::departed_peers,
+                                        .calls_max = 16,
+                                        .handler =
+                                            [this](Bytes tenure, const auto& reply) {
+                                              serve_departed_peers(tenure, *reply);
+                                            }}),
       connect_(context_, [this] { connect_feeds(); }),
       apply_(context_, [this] { resume_feeds(); }),
       probe_(context_, [this] { probe_feeds(); }),
@@ -790,6 +789,7 @@ void View::find_moved_members() {
   if (sought.empty()) return;
   bool has_found = false;
   const auto visit = [&](const member::MemberView& row) {
+    if (row.status == MemberStatus::left) return;  // it may precede the move to the lost cell
     for (auto [entry, last] = sought.equal_range(row.endpoint); entry != last; ++entry) {
       if (find_tag(row.tags, cell_tag) != entry->second->cell)
         has_found |= entry->second->elsewhere.insert(row.endpoint).second;
@@ -935,16 +935,10 @@ void View::copy_departed() {
   std::vector<Endpoint> others = roster_.directories();
   std::erase(others, topology_.options().advertise);
   // Directories that start together refuse each other. One that has failed leaves the roster.
-  const auto end = [this, others](std::string_view error) {
-    if (error == Call::refusal || others.empty()) {
-      const auto add_witnesses = [&](std::string_view cell) {
-        std::vector<Endpoint> peers = witnesses_in(cell);
-        std::erase(peers, topology_.options().advertise);
-        std::erase_if(peers, [&](const Endpoint& at) { return std::ranges::contains(others, at); });
-        departed_at_.append_range(peers | std::views::take(departed_witnesses_max));
-      };
-      std::ranges::for_each(std::views::keys(feeds_), add_witnesses);
-      add_witnesses(topology_.options().cell);
+  const auto end = [this, is_alone = others.empty()](std::string_view error) {
+    if (error == Call::refusal || is_alone) {
+      unasked_.cells.assign_range(std::views::keys(feeds_));
+      unasked_.cells.push_back(topology_.options().cell);
     } else if (!error.empty()) {
       context_.log.refused("departed rows")
           .warn("fleet: Failed to copy the departed members from a directory, retrying: {}", error);
@@ -963,23 +957,38 @@ void View::copy_departed() {
                                .on_end = end});
 }
 
-// After a restart of all directories, older members of a cell may list more than its bridge.
+// After a restart of all directories, the oldest member of a cell lists the most departures. Only
+// the members know their ages, so they are called one at a time, until one is older than any row.
 void View::copy_departed_peers() {
-  if (departed_at_.empty()) {
+  const SerfOptions& serf = topology_.cell().engine().options().serf;
+  if (unasked_.tenure >= std::max(serf.tombstone_timeout, serf.reconnect_timeout))
+    unasked_.members.clear();
+  for (; unasked_.members.empty() && !unasked_.cells.empty(); unasked_.cells.pop_back()) {
+    unasked_.tenure = {};
+    visit_agents(unasked_.cells.back(), [this](const member::MemberView& row) {
+      if (row.status == MemberStatus::alive && row.endpoint != topology_.options().advertise)
+        unasked_.members.push_back(row.endpoint);
+    });
+  }
+  if (unasked_.members.empty()) {
     has_departed_ = true;
     cell_expired.notify();
     return departed_.copy.reset();
   }
-  const Endpoint peer = departed_at_.back();
-  departed_at_.pop_back();
+  const auto add = [this](Bytes response) {
+    const auto tenure = read_message<Duration::rep>(response);
+    tenure ? void(unasked_.tenure = Duration(*tenure)) : add_departed(response);
+  };
   departed_.copy = std::make_unique<Call>(
       channels_, Call::Options{.kind = ChannelKind::departed_peers,
-                               .servers = {peer},
+                               .servers = {unasked_.members.back()},
+                               .request = encode_fields(unasked_.tenure.count()),
                                .accept_timeout = 2 * feed_retry_delay,
                                .response_timeout = Channels::timeout,
                                .response_bytes_max = cell_rows_bytes_max,
-                               .on_response = std::bind_front(&View::add_departed, this),
+                               .on_response = add,
                                .on_end = [this](std::string_view) { copy_departed_peers(); }});
+  unasked_.members.pop_back();
 }
 
 void View::add_departed(Bytes row) {
@@ -995,8 +1004,11 @@ void View::add_departed(Bytes row) {
 }
 
 // The mirror has no times, so the directory lists these members for another full timeout.
-void View::serve_departed_peers(Reply& reply) {
+void View::serve_departed_peers(Bytes tenure, Reply& reply) {
   using enum MemberStatus;
+  if (topology_.tenure().count() <= read_message<Duration::rep>(tenure).value_or(0))
+    return reply.finish();
+  reply.send(encode_fields(topology_.tenure().count()));
   topology_.cell().mirror().any_of({.statuses = {failed, left}}, [&](const auto& row) {
     if (const DepartedRow departed{exported(row, false)}; departed.valid())
       reply.send(encode_fields(departed));

@@ -246,7 +246,7 @@ class View {
   void copy_departed();
   void copy_departed_peers();
   void add_departed(Bytes row);
-  void serve_departed_peers(Reply& reply);
+  void serve_departed_peers(Bytes tenure, Reply& reply);
   void serve_departed(Reply& reply);
   void reap_departed();
   void serve_leaves(Bytes cell, Reply& reply);
@@ -310,8 +310,12 @@ class View {
   std::map<std::string, Feed, std::less<>> feeds_;  // by cell; a subscriber's has the key ""
   // The source of the rows from copy_departed() whose cell has no feed. They yield to any other.
   Feed departed_;
-  bool has_departed_ = false;          // that copy has ended
-  std::vector<Endpoint> departed_at_;  // the members that copy_departed_peers() has yet to call
+  bool has_departed_ = false;  // that copy has ended
+  struct {
+    std::vector<std::string> cells;
+    std::vector<Endpoint> members;  // of the current cell
+    Duration tenure{};              // the longest among its members that have responded
+  } unasked_;                       // by copy_departed_peers()
   std::map<std::string, std::string, std::less<>> bridge_cells_;
   std::deque<Feed*> waiting_;                                  // the paused feeds
   std::shared_ptr<Channel> draining_;                          // see drain()
@@ -347,7 +351,9 @@ class View {
   // other cell that has had such members.
   std::optional<CallServer> decliners_server_;
   std::optional<CallServer> departed_server_;  // a call receives all DepartedRows
-  CallServer departed_peers_server_;           // likewise, those of this agent's cell
+  // A call has a Topology::tenure() in nanoseconds. If this agent's is longer, the call receives
+  // that, and the DepartedRows of its cell.
+  CallServer departed_peers_server_;
   member::Timer connect_, apply_, probe_, recheck_;
   member::CallbackHandle cell_rows_, backbone_, backbone_rows_, confirmations_, yielded_;
 };

@@ -237,6 +237,16 @@ TEST_F(UnloadedCellTest, SmallCellOmitsEachMemberThatHasMoved) {
   expect_unreachable(5);
 }
 
+TEST_F(UnloadedCellTest, EarlierLeaveOfAnotherCellIsNoMove) {
+  ASSERT_TRUE(form("Aaaabbbbcc"));
+  ASSERT_TRUE(exit(7).empty());
+  cells[7] = 'c';
+  boot(7);
+  run_for(1min);
+  lose_rows();
+  expect_unreachable(3);
+}
+
 TEST_F(UnloadedCellTest, LargeCellIsJudgedByItsSuccessors) {
   ASSERT_TRUE(form("A" + std::string(8, 'a') + std::string(8, 'b') + std::string(15, 'c')));
   const std::vector<std::size_t> others = machines_of('c', false);

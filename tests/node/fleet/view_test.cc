@@ -169,6 +169,22 @@ TEST_F(WholeFleetTest, DepartedMembersOfTheirCellsOutliveARestartOfAllDirectorie
   }
 }
 
+TEST_F(WholeFleetTest, RestartedDirectoryFindsTheOnlyMemberThatListsADeparture) {
+  ASSERT_TRUE(form("Abbbbbbb"));
+  const std::vector<std::size_t> others = machines_of('b', false);
+  cut_power(others[0]);
+  run_for(1min);
+  for (std::size_t machine = 1; machine < size; ++machine) {
+    if (machine == others[0] || machine == others.back()) continue;
+    ASSERT_TRUE(exit(machine).empty());
+    boot(machine);
+    run_for(20s);
+  }
+  boot(0);
+  run_for(1min);
+  EXPECT_EQ(status_at(0, others[0]), MemberStatus::failed);
+}
+
 TEST_F(WholeFleetTest, DirectoryRepeatsAFailedCopyOfTheDepartedMembers) {
   ASSERT_TRUE(form("AaBb"));
   int calls = 0;
