@@ -21,11 +21,11 @@ order::OrderOptions order_options(const Options& shared, const EngineOptions& en
 
 // "run:ID" has the number of a SavedOrder::Run, and its time while it is in the frontier.
 // "group:HIGH" has a GroupId and its position. "order:" shows that the earlier run had ordering.
-// "topic:HASH" is one of SavedOrder::local_topics. "order-final:" shows that the run has delivered
-// nothing after its last checkpoint.
+// "topic:HASH" is one of SavedOrder::local_topics, and "late:" has SavedOrder::late_below.
+// "order-final:" shows that the run has delivered nothing after its last checkpoint.
 constexpr const char *order_topic_prefix = "topic:", *order_run_prefix = "run:",
                      *order_group_prefix = "group:", *order_key = "order:",
-                     *order_final_key = "order-final:";
+                     *order_late_key = "late:", *order_final_key = "order-final:";
 
 std::optional<order::SavedOrder> saved_order(const Checkpoints& checkpoints) {
   if (checkpoints.saved(order_key).empty()) return std::nullopt;
@@ -44,6 +44,9 @@ std::optional<order::SavedOrder> saved_order(const Checkpoints& checkpoints) {
   for (const auto& [key, values] : checkpoints.saved(order_topic_prefix)) {
     if (const auto hash = number_from<std::uint32_t>(key))
       saved.local_topics.push_back(order::TopicHash{*hash});
+  }
+  for (const auto& [key, values] : checkpoints.saved(order_late_key)) {
+    if (values.size() == 2) saved.late_below = {values[0], values[1]};
   }
   return saved;
 }
@@ -98,6 +101,11 @@ void OrderedEvents::save(Cursors& changes) {
   }
   for (const order::TopicHash topic : state.local_topics)
     changes[order_topic_prefix + std::to_string(std::to_underlying(topic))] = "1";
+  // A later causal event matters only up to the first timestamp, so this value rarely changes.
+  if (const auto [after_missing, last_causal] = state.late_below; after_missing > 0) {
+    changes[order_late_key] =
+        member::format_text("{} {}", after_missing, std::min(after_missing, last_causal));
+  }
   changes[order_key] = "1";
   // A host without a snapshot may restore one state several times.
   if (has_ended_ && node_.snapshot() != nullptr) changes[order_final_key] = "1";

@@ -196,13 +196,16 @@ struct SavedOrder {
   struct Run {
     std::uint64_t id = 0;
     std::uint64_t number = 0;  // 0: the member has forgotten the run
-    // Set to the time of its delivery while the member's next causal event depends on it directly.
+    // Set to the time of its sending while the member's next causal event depends on it directly.
     std::optional<Instant> in_frontier = {};
   };
   std::vector<Run> runs = {};
   Cursor cursor = {};  // in the logs of the sequencers
   // The topics that have had FIFO, causal or time order events, one for each mark.
   std::vector<TopicHash> local_topics = {};
+  // The highest timestamps of an event that has followed a missing one, and of a causal event. An
+  // event below both is late.
+  std::pair<std::uint64_t, std::uint64_t> late_below = {};
   // When the earlier run joined, unless it was always alone, and when it saved this state.
   std::optional<Instant> joined_at = {};
   Instant saved_at{};

@@ -36,6 +36,7 @@ HoldbackQueue::HoldbackQueue(OrderState& state, LocalLog& log)
     : state_(state), log_(log), started_at_(state.now.at), joined_at_(state.now.at) {
   if (!state.options.resumed) return;
   joined_at_ = state.options.resumed->joined_at.value_or(joined_at_);
+  std::tie(after_missing_, last_causal_) = state.options.resumed->late_below;
   for (const SavedOrder::Run& run : state.options.resumed->runs) {
     run_for(run.id).delivered = run.number;
     if (run.in_frontier) frontier_[run.id] = {run.number, *run.in_frontier};

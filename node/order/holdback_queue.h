@@ -42,6 +42,7 @@ class HoldbackQueue {
   std::uint64_t passed() const;
   void release() { released_ = true; }
   std::vector<SavedOrder::Run> take_changes();
+  auto late_below() const { return std::pair(after_missing_, last_causal_); }
 
   // Returns a new timestamp of the hybrid logical clock (Kulkarni et al. 2014). It exceeds those of
   // all received events, unless the wall clocks differ by more than ten seconds.

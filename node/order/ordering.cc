@@ -507,7 +507,8 @@ SavedOrder Ordering::take_changes() {
   cursor.erase(GroupId::local);
   return {.runs = impl_->holdback.take_changes(),
           .cursor = std::move(cursor),
-          .local_topics = impl_->log.earlier.take_new()};
+          .local_topics = impl_->log.earlier.take_new(),
+          .late_below = impl_->holdback.late_below()};
 }
 
 SequencerState Ordering::sequencer_state() const {

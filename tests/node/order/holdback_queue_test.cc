@@ -133,6 +133,20 @@ TEST_F(Holdback, EndOfAWaitKeepsTheOrderOfTheHeldEvents) {
   }
 }
 
+TEST_F(Holdback, CauseIsLateIfAnEarlierRunHasReleasedItsEffect) {
+  run(3s);
+  publish_cause_and_effect();
+  c.ordering->release_held();
+  c.request_poll();
+  run(10ms);
+  ASSERT_EQ(c.got.names, (Texts{"gap", "effect", "next"}));
+  Node& restarted = add(nullptr, {.resumed = c.ordering->take_changes()});
+  restarted.inbox = c.inbox;
+  run(10ms);
+  ASSERT_EQ(restarted.got.names, Texts{"cause"});
+  EXPECT_TRUE(restarted.got.all[0].late);
+}
+
 TEST_F(Holdback, CauseThatACrashedSenderHasForgottenIsLate) {
   for (const bool trails : {true, false}) {
     c.holds = {a.number};
