@@ -8,6 +8,8 @@ using namespace starling::capi;
 
 namespace {
 
+constexpr std::size_t error_bytes_max = 1'024;  // further members or cells are not named
+
 constexpr ClusterProtocol serf = ClusterProtocol::serf;
 // Each bounds the time for which a burst holds the lock to about 100 us.
 constexpr std::size_t burst_events_max = 512, signed_burst_events_max = 4,
@@ -42,7 +44,13 @@ member::QueryCallbacks query_callbacks(Node* node, starling_request id) {
   };
   const auto missing = std::make_shared<Error>();
   callbacks.on_incomplete = [=](std::string_view cell, std::string_view reason) {
-    *missing = member::format_text("the results are incomplete: cell={}: {}", cell, reason);
+    if (missing->empty()) {
+      *missing = member::format_text("the results are incomplete: cell={}: {}", cell, reason);
+    } else if (missing->text.size() < error_bytes_max) {
+      missing->text += member::format_text("; cell={}: {}", cell, reason);
+    } else if (!missing->text.ends_with("; ...")) {
+      missing->text += "; ...";
+    }
   };
   callbacks.on_done = [=] {
     node->requests.complete(id, *missing, OwnedEvent{.fields = {.count = *responses}});
@@ -56,7 +64,6 @@ node::Done completion(Node* node, starling_request id) {
 
 member::KeyManager::Done key_completion(Node* node, starling_request id) {
   return [=](const member::KeyOutcome& outcome, Error error) {
-    constexpr std::size_t error_bytes_max = 1'024;
     OwnedEvent event{.fields = {.count = outcome.num_resp}};
     if (outcome.keys) {
       for (const auto& [key, holders] : *outcome.keys) {

@@ -756,10 +756,10 @@ bool View::has_departed(const Feed& feed, std::string_view bridge) const {
 
 CellSummary View::recount(std::string_view cell, CellSummary last) const {
   const auto found = topology_.options().directory ? feeds_.find(cell) : feeds_.end();
-  if (found == feeds_.end() || found->second.state < CellState::retained) return last;
+  if (found == feeds_.end() || !found->second.live_bridges().empty()) return last;
   const Feed& feed = found->second;
   if (feed.loaded) {
-    const std::uint64_t remaining = feed.failed.size() + feed.weight - feed.retained;
+    const std::uint64_t remaining = feed.failed.size() + feed.live;
     last.failed = std::min(last.failed, remaining);
     last.alive = std::min(last.alive, remaining - last.failed);
   } else if (!feed.elsewhere.empty()) {
@@ -1754,12 +1754,13 @@ void View::set_source(std::uint32_t index, Source source, MemberStatus status) {
   current.unconfirmed = source.unconfirmed;
   current.cell_only = source.cell_only;
   current.asks_fleet = source.asks_fleet;
-  current.listed = source.listed;
   if (current.feed != nullptr) current.feed->failed.erase(index);
   if (status == MemberStatus::failed && source.feed != nullptr) source.feed->failed.insert(index);
   current.departed_s = source.departed_s;
   Votes& before = current.feed != nullptr ? *current.feed : own_votes_;
   Votes& after = source.feed != nullptr ? *source.feed : own_votes_;
+  before.live -= std::exchange(current.listed, source.listed) && !current.retained;
+  after.live += source.listed && !source.retained;
   before.retained -= current.votes && current.retained;
   after.retained += source.votes && source.retained;
   before.weight -= std::exchange(current.votes, source.votes);

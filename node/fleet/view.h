@@ -58,8 +58,9 @@ class View {
   std::vector<Endpoint> starling_members(std::string_view cell) const;
   // On a directory, returns the cells that have no live bridge.
   std::vector<std::string> unreachable_cells() const;
-  // On a directory, subtracts the members that have left or moved from the last counts of a silent
-  // cell. If no directory has its rows, the addresses in its summaries serve as a sample.
+  // On a directory, subtracts the members that have left or moved from the last counts of a cell
+  // without bridges. If no directory has its rows, the addresses in its summaries serve as a
+  // sample.
   CellSummary recount(std::string_view cell, CellSummary last) const;
   // On a directory, returns the failed agents of a cell that has ignored its roll call.
   std::vector<std::string> failed_in_silent_cell(std::string_view cell) const;
@@ -122,6 +123,7 @@ class View {
   struct Votes {
     std::size_t weight = 0;  // the live and retained hosts
     std::size_t retained = 0;
+    std::size_t live = 0;       // including hosted members
     std::size_t decliners = 0;  // the live members with bridge_never
   };
   // A live row that may precede its member's listed departure.

@@ -190,6 +190,12 @@ TEST(StrandedMembers, StayInACellThatTheOperatorHasNamed) {
   fleet.run_for(1min);
   EXPECT_EQ(fleet.cell_of(3), "z-1");
   EXPECT_TRUE(fleet.host(3)->node.status().not_ready.contains("can be a bridge"));
+  CellList::Result cells;
+  fleet.host(5)->cell->fleet.cells.fetch_counts([&](const auto& result) { cells = result; });
+  fleet.run_for(5s);
+  const auto stranded = std::ranges::find(cells.value(), "z-1", &CellInfo::name);
+  ASSERT_NE(stranded, cells->end());
+  EXPECT_EQ(stranded->summary.alive, 2u);
 }
 
 TEST(StrandedMembers, StayIfTheyWereCutOffFromAllAgents) {
