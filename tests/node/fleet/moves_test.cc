@@ -131,8 +131,9 @@ class MovingFleet : node::NodeCluster {
       run.gaps += event.as<events::Gap>() != nullptr;
       if (const auto* const user = event.as<events::User>(); user != nullptr && !user->auxiliary)
         ++run.received[std::string(user->name)];
-      if (const auto* const query = event.as<events::Query>(); query && query->name[0] == 'q')
+      if (const auto* const query = event.as<events::Query>(); query && query->name[0] == 'q') {
         EXPECT_EQ(++run.received[std::string(query->name)], 1) << query->name << " has run twice";
+      }
     };
     run.watches.push_back(
         process.cell->assigned.add([this, &run, machine](const std::string& cell) {
