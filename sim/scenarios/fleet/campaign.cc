@@ -206,7 +206,8 @@ class FleetRun {
     report_.figure("independent engines", real(cluster_.running_engines()), "");
     report_.figure("engines on the backbone", real(cluster_.running_engines() - layout_.agents()),
                    "");
-    run_for(5s);  // lets the broadcasts of the joins end
+    // Lets the broadcasts of the joins end, and the new directories' search for departed members.
+    run_for(std::max<Duration>(5s, start + 10s - now()));
     cluster_.world().network().conditions().loss = real(options_.loss_percent) / 100;
   }
 
