@@ -42,6 +42,7 @@ class HoldbackQueue {
   std::uint64_t passed() const;
   void release() { released_ = true; }
   std::vector<SavedOrder::Run> take_changes();
+  // Returns SavedOrder::late_below, in microseconds of the hybrid logical clock.
   auto late_below() const { return std::pair(after_missing_, last_causal_); }
 
   // Returns a new timestamp of the hybrid logical clock (Kulkarni et al. 2014). It exceeds those of
