@@ -93,6 +93,7 @@ Cell::Cell(Node& node, const EngineOptions& engine, const fleet::FleetOptions& o
   node_.tags.fix(fleet::cell_tag);
   node_.tags.fix(std::string(zone_tag));
   if (node_.snapshot() == nullptr) return;
+  if (options.directory) departures_.emplace(node_.member(), fleet.view, *node_.snapshot());
   for (const std::string& address : member::split(node_.snapshot()->recovered().contacts, ' ')) {
     if (const auto contact = member::numeric_endpoint(address))
       fleet.topology.add_seeds({*contact});

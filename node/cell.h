@@ -9,6 +9,7 @@
 #include "node/fleet/incident_exchange.h"
 #include "node/fleet/node.h"
 #include "node/node.h"
+#include "node/saved_departures.h"
 
 namespace starling::node {
 
@@ -89,6 +90,7 @@ class Cell final : private Fleet {
   fleet::IncidentExchange incidents_{fleet.topology,      fleet.channels, fleet.roster,
                                      fleet.roll_calls,    fleet.vote,     fleet.view,
                                      node_.incident_list, node_.locator};
+  std::optional<SavedDepartures> departures_;  // on a directory with a snapshot
   std::list<std::unique_ptr<fleet::Call>> placements_;
   std::optional<fleet::LeaveAnnouncement> leave_;
   std::list<fleet::RollCall> seed_roll_calls_;

@@ -125,6 +125,7 @@ fleet_sources = files(
   'fleet/topology.cc',
   'fleet/view.cc',
   'fleet/voter_sample.cc',
+  'saved_departures.cc',
 )
 fleet_lib = static_library('starling_fleet', fleet_sources, include_directories: root,
   dependencies: [openssl, xxhash], cpp_args: engine_arguments, override_options: simulated_options)

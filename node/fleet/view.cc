@@ -945,6 +945,7 @@ void View::copy_departed() {
       cell_expired.notify();
       return departed_.copy.reset();
     }
+    departed_copied.notify(unasked_.cells.empty());
     copy_departed_peers();
   };
   departed_.copy = std::make_unique<Call>(
@@ -991,15 +992,37 @@ void View::copy_departed_peers() {
   unasked_.members.pop_back();
 }
 
+std::optional<DepartedRow> View::departure_of(std::string_view name) const {
+  const auto index = rows_->row_of(name);
+  if (!index || member::is_live_status(row_at(*index).status)) return std::nullopt;
+  const bool is_new = *index >= sources_.size() || sources_[*index].departed_s == 0;
+  const DepartedRow departed{
+      exported(row_at(*index), true),
+      is_new ? 0 : seconds_of(context_.host.now()) - sources_[*index].departed_s};
+  return departed.valid() ? std::optional(departed) : std::nullopt;
+}
+
 void View::add_departed(Bytes row) {
   const auto departed = read_message<DepartedRow>(row);
-  if (!departed || is_full() || rows_->row_of(departed->row.name)) return;
+  if (!departed || is_full()) return;
+  const std::string_view name = departed->row.name;
+  const std::string_view own_cell = find_tag(departed->row.tags, cell_tag).value_or("");
+  const std::optional<member::MemberView> listed = rows_->find(name);
+  // A forced leave follows a failure in one cell. Between cells, see apply_competing().
+  const auto is_later = [&] {
+    if (find_tag(listed->tags, cell_tag) != own_cell)
+      return listed->status == MemberStatus::left && departed->row.status == MemberStatus::failed;
+    const Source& source = sources_[*rows_->row_of(name)];
+    return listed->status == MemberStatus::failed && departed->row.status == MemberStatus::left &&
+           (source.feed == &departed_ || remembers(name));
+  };
+  if (listed && !is_later()) return;
   // The row shares the fate of its cell, as one that the cell's last snapshot lacks.
-  const auto cell = feeds_.find(find_tag(departed->row.tags, cell_tag).value_or(""));
+  const auto cell = feeds_.find(own_cell);
   Feed& feed =
       cell != feeds_.end() && cell->second.state < CellState::left ? cell->second : departed_;
-  apply({&feed, static_cast<std::uint16_t>(feed.attempts - 1)}, departed->row);
-  sources_[*rows_->row_of(departed->row.name)].departed_s -= departed->age_s;
+  store({&feed, static_cast<std::uint16_t>(feed.attempts - 1)}, departed->row, rows_->row_of(name));
+  sources_[*rows_->row_of(name)].departed_s -= departed->age_s;
   feed.review_at = std::min(feed.review_at, context_.host.now() + left_cell_time);
 }
 

@@ -75,6 +75,11 @@ class View {
   // On a directory, visits the members of any cell that would ack its roll calls.
   void visit_agents(std::string_view cell,
                     const std::function<void(const member::MemberView&)>& visit) const;
+  // On a directory, returns the row of a member that has left, or whose failure is confirmed. It is
+  // valid until a row changes.
+  std::optional<DepartedRow> departure_of(std::string_view name) const;
+  // On a directory, lists an encoded DepartedRow, unless it is invalid or a later row is listed.
+  void add_departed(Bytes row);
   // On a directory, calls FleetMajority::poll().
   void poll_majority(FleetMajority::Polled done) { failures_->poll(std::move(done)); }
   // Marks or removes a member that the feeds no longer list. Otherwise returns false. A directory
@@ -94,6 +99,8 @@ class View {
   member::CallbackList<std::uint32_t> confirmed_failures;
   // Reports that failed_in_silent_cell() or failed_hosts() may have grown, or recount() shrunk.
   member::CallbackList<> cell_expired;
+  // Reports once whether another directory has supplied its departed members.
+  member::CallbackList<bool> departed_copied;
 
  private:
   // A live bridge returns a cell from any state to `live`.
@@ -247,7 +254,6 @@ class View {
   void copy_rows(Feed& feed);
   void copy_departed();
   void copy_departed_peers();
-  void add_departed(Bytes row);
   void serve_departed_peers(Bytes tenure, Reply& reply);
   void serve_departed(Reply& reply);
   void reap_departed();

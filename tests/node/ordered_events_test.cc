@@ -215,6 +215,23 @@ TEST_F(OrderedNodes, EffectFollowsItsCauseAcrossARestartOfItsSender) {
   EXPECT_EQ(delivered[2], (Payloads{"cause", "effect"}));
 }
 
+TEST_F(OrderedNodes, SnapshotShowsOrderingBeforeTheFirstCheckpoint) {
+  start(1);
+  EXPECT_TRUE(host(1)->node.snapshot()->cursors().contains("order:"));
+}
+
+TEST_F(OrderedNodes, RestartedMemberStillKnowsThatCausesMayBeLate) {
+  for (const std::size_t machine : {1, 2}) start(machine);
+  ASSERT_TRUE(all_ready() && publish(1, "before", Order::causal));
+  crash(1);
+  start(1);
+  ASSERT_TRUE(all_ready() && publish(1, "effect of unknown causes", Order::causal));
+  exit(2, Exit::stop);
+  start(2);
+  const auto [after_missing, last_causal] = host(2)->ordering().take_changes().late_below;
+  EXPECT_GT(std::min(after_missing, last_causal), 0U);
+}
+
 // The topics have the names of their orders.
 TEST_F(OrderedNodes, LossInASendersLogIsAGapOnlyForTheTopicsOfTheLostEvents) {
   start(1);

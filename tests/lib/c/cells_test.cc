@@ -186,6 +186,20 @@ TEST_F(LibraryCells, PolledNodeWaitsForABridgeAndThenReachesTheOtherCell) {
   EXPECT_TRUE(eventually([&] { return starling_ready(west.node) == STARLING_ENOTREADY; }));
 }
 
+TEST_F(LibraryCells, QueryNamesEachCellThatLacksABridge) {
+  const Peer& east = managed(config("east", {{"cell", "east"}}));
+  std::vector<const Peer*> bridges;
+  for (const std::string cell : {"north", "west"}) {
+    const Options options{{"cell", cell}, {"retry_join", east.address}};
+    bridges.push_back(&managed(config(cell + "-bridge", options)));
+    ASSERT_TRUE(becomes_ready(*bridges.back()) && becomes_ready(polled(config(cell, options))));
+  }
+  for (const Peer* const bridge : bridges)
+    EXPECT_EQ(finish(*bridge, starling_leave(bridge->node)).result, STARLING_OK);
+  const ReportedEvent end = finish(east, starling_query(east.node, "q", "", 0, nullptr));
+  EXPECT_TRUE(end.text.contains("cell=north") && end.text.contains("cell=west")) << end.text;
+}
+
 class LibraryCellRestart : public LibraryCells {
  protected:
   // Stops a member between its runs, while another cell sends an event.

@@ -169,6 +169,58 @@ TEST_F(WholeFleetTest, DepartedMembersOfTheirCellsOutliveARestartOfAllDirectorie
   }
 }
 
+TEST_F(WholeFleetTest, MembersOfLostCellsOutliveARestartOfAllDirectoriesUntilTheirTimeout) {
+  tombstone_timeout = 20min;
+  has_disks = true;
+  ASSERT_TRUE(form("AaaBccdd"));
+  exit(2);
+  cells[2] = 'c';
+  boot(2);
+  run_for(30s);
+  for (const std::size_t machine : {2, 4, 5}) cut_power(machine);
+  run_for(1min);
+  for (const std::size_t machine : {6, 7}) exit(machine);
+  const auto restart = [&] {
+    run_for(5min);
+    for (const std::size_t directory : {0, 3}) cut_power(directory);
+    for (const std::size_t directory : {0, 3}) boot(directory);
+    run_for(1min);
+  };
+  for (int restarts = 0; restarts < 2; ++restarts) {
+    restart();
+    for (const std::size_t observer : {0, 3}) {
+      for (const std::size_t machine : {2, 4, 5})
+        EXPECT_EQ(status_at(observer, machine), MemberStatus::failed) << observer << machine;
+      for (const std::size_t machine : {6, 7})
+        EXPECT_EQ(status_at(observer, machine), MemberStatus::left) << observer << machine;
+    }
+  }
+  boot(6);
+  run_for(10min);
+  EXPECT_EQ(status_at(0, 7), MemberStatus::none);
+  restart();
+  EXPECT_EQ(status_at(0, 6), MemberStatus::alive);
+  EXPECT_EQ(status_at(0, 7), MemberStatus::none);
+}
+
+TEST_F(WholeFleetTest, DirectoryDiscardsASavedFailureThatWasPrunedWhileItWasDown) {
+  has_disks = true;
+  ASSERT_TRUE(form("AaaBbb"));
+  cut_power(5);
+  run_for(1min);
+  cut_power(0);
+  run_for(1min);
+  host(4)->node.force_leave("n005", true, [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  run_for(1min);
+  boot(0);
+  run_for(1min);
+  EXPECT_EQ(status_at(0, 5), MemberStatus::none);
+  for (const std::size_t directory : {0, 3}) cut_power(directory);
+  for (const std::size_t directory : {0, 3}) boot(directory);
+  run_for(1min);
+  EXPECT_EQ(status_at(0, 5), MemberStatus::none);
+}
+
 TEST_F(WholeFleetTest, RestartedDirectoryFindsTheOnlyMemberThatListsADeparture) {
   ASSERT_TRUE(form("Abbbbbbb"));
   const std::vector<std::size_t> others = machines_of('b', false);
