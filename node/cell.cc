@@ -423,21 +423,6 @@ void Cell::on_placement(const fleet::Placement& placement, const Endpoint& seed)
   }
 }
 
-// The bridges of other cells repair the events of a cell's only member.
-member::Handover Cell::finish(member::Handover cell) {
-  using enum member::Handover;
-  member::Member* const engine = fleet.topology.backbone();
-  if (engine == nullptr || cell == acked || cell >= unacked ||
-      (!fleet.topology.knows_other_cells() && !engine->has_unlisted_peers()))
-    return cell;
-  const member::Handover peers = engine->without_ack();
-  if (peers != unacked) return std::max(cell, peers);
-  // The engine has awaited the live bridges of other cells. A member of this cell proves nothing,
-  // because the backbone can learn of its exit later than the cell.
-  if (fleet.topology.lists_other_cell(MemberStatus::alive)) return acked;
-  return fleet.topology.lists_other_cell(MemberStatus::failed) ? peers_failed : cell;
-}
-
 bool Cell::announce_leave() {
   if (!leave_)
     leave_.emplace(fleet.channels, node_.member().name(), fleet.topology.options().advertise,

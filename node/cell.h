@@ -53,7 +53,6 @@ class Cell final : private Fleet {
     fleet.requests.request_keys({change ? std::string(to_text(*change)) : "", argument},
                                 std::move(done));
   }
-  member::Handover finish(member::Handover cell) override;
   bool announce_leave() override;
   bool is_collecting() const override { return fleet.request_server.is_collecting(); }
 

@@ -357,10 +357,9 @@ void Node::finish_events(const char* obstacle) {
   }
   // The engine has a time limit of its own, unless a shard hangs.
   stop_timeout_.after(4 * options_.broadcast_timeout + std::chrono::seconds(1));
-  member_.finish_events([this, obstacle](member::Handover cell) {
+  member_.finish_events([this, obstacle](member::Handover handover) {
     // The engine's completion overtakes its last events, which the checkpoint needs.
-    context_.timers.after(
-        {}, [=, this] { end(obstacle, fleet_ != nullptr ? fleet_->finish(cell) : cell); });
+    context_.timers.after({}, [=, this] { end(obstacle, handover); });
   });
 }
 

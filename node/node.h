@@ -64,8 +64,6 @@ class Fleet {
   virtual void forget_query(member::QueryTicket ticket) = 0;
   virtual void request_keys(std::optional<member::KeyChange> change, const std::string& argument,
                             member::KeyManager::Done done) = 0;
-  // Returns the fleet's result if Member::finish_events() had `cell`.
-  virtual member::Handover finish(member::Handover cell) = 0;
   // Called repeatedly before a leave is broadcast. Returns true once the directories have been
   // notified, or have failed to respond.
   virtual bool announce_leave() = 0;

@@ -30,11 +30,12 @@ SavedDepartures::SavedDepartures(member::Member& member, fleet::View& view, Snap
     : member_(member), view_(view), snapshot_(snapshot) {
   for (const auto& [key, value] : departures_in(snapshot.cursors()))
     bytes_ += key.size() + value.size();
-  copied_ = view.departed_copied.add([this](bool has_copy) { restore(!has_copy); });
+  copied_ = view.departed_copied.add(std::bind_front(&SavedDepartures::restore, this));
 }
 
 // Saving begins only now, because a mover's earlier cell may have supplied an older row.
-void SavedDepartures::restore(bool is_only_copy) {
+void SavedDepartures::restore(bool has_copy) {
+  std::map<std::string, bool> lacking;  // by cell, before its first row is restored
   const SerfOptions& serf = member_.engine().options().serf;
   const std::uint64_t now_s = member_.context().host.wall_us() / 1'000'000;
   for (const auto& [key, value] : departures_in(snapshot_.recovered().cursors)) {
@@ -42,7 +43,8 @@ void SavedDepartures::restore(bool is_only_copy) {
     const std::string bytes = member::base64_decode(value.substr(value.find(' ') + 1)).value_or("");
     const auto row = read_message<fleet::FeedRow>(as_bytes(bytes));
     const std::chrono::seconds age(now_s - std::min(now_s, time_in(value)));
-    if (is_only_copy && row &&
+    const std::string cell(row ? fleet::find_tag(row->tags, fleet::cell_tag).value_or("") : "");
+    if (row && lacking.try_emplace(cell, view_.lacks_rows_of(cell, has_copy)).first->second &&
         age < (row->status == MemberStatus::left ? serf.tombstone_timeout : serf.reconnect_timeout))
       view_.add_departed(as_bytes(
           encode_fields(fleet::DepartedRow{*row, static_cast<std::uint32_t>(age.count())})));

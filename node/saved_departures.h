@@ -1,8 +1,8 @@
 // SavedDepartures: keeps a directory's departed members in its snapshot.
 //
 // Only directories list the members of a cell that has died or left, so a restart of all of them
-// would unlist those. The saved rows may be outdated, and are therefore restored only if no other
-// directory has served its own. Control thread only.
+// would unlist those. The saved rows may be outdated, and are therefore restored only for cells
+// that neither their members nor another directory can list. Control thread only.
 #pragma once
 
 #include "node/fleet/view.h"
@@ -20,7 +20,7 @@ class SavedDepartures {
   SavedDepartures(member::Member& member, fleet::View& view, Snapshot& snapshot);
 
  private:
-  void restore(bool is_only_copy);
+  void restore(bool has_copy);
   void save(std::string_view name);
 
   member::Member& member_;

@@ -302,7 +302,7 @@ void IncidentExchange::merge_cells() {
        locator_ ? locator_->left_cells() : std::set<std::string, std::less<>>()) {
     for (const std::string& name : view_.failed_in_silent_cell(cell)) {
       cells_.erase(cell);
-      unreported[name] = "the rest of its cell has left";
+      unreported[name] = "its cell has no bridge";
     }
   }
   // A bridge that has started since a failure cannot report it either.

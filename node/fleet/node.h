@@ -70,6 +70,20 @@ class Node final : member::FleetLink {
     return topology.backbone() != nullptr ? topology.backbone()->without_ack()
                                           : member::Handover::no_peer;
   }
+  // The bridges of other cells repair the events of a cell's only member.
+  member::Handover in_fleet(member::Handover cell) override {
+    using enum member::Handover;
+    member::Member* const engine = topology.backbone();
+    if (engine == nullptr || cell == acked || cell >= unacked ||
+        (!topology.knows_other_cells() && !engine->has_unlisted_peers()))
+      return cell;
+    const member::Handover peers = engine->without_ack();
+    if (peers != unacked) return std::max(cell, peers);
+    // The engine has awaited the live bridges of other cells. A member of this cell proves nothing,
+    // because the backbone can learn of its exit later than the cell.
+    if (topology.lists_other_cell(MemberStatus::alive)) return acked;
+    return topology.lists_other_cell(MemberStatus::failed) ? peers_failed : cell;
+  }
   bool has_lost_other_cells() override {
     return topology.lists_other_cell(MemberStatus::failed) &&
            !topology.lists_other_cell(MemberStatus::alive);

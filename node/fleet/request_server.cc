@@ -204,7 +204,11 @@ void RequestServer::serve(const CellKeyRequest& request, const std::shared_ptr<R
 // Responds with each name that it removes.
 void RequestServer::serve(const CellForceLeave& request, const std::shared_ptr<Reply>& reply) {
   if (request.target == CellForceLeave::Target::copies) {
-    reap_inherited(topology_.backbone()->mirror(), request.name);
+    // This directory may be the bridge that the caller asks next, and would no longer list the row.
+    if (reap_inherited(topology_.backbone()->mirror(), request.name)) {
+      topology_.backbone()->commands().send(
+          commands::ForceLeave{.name = request.name, .prune = request.prune}, {});
+    }
     if (view_.force_leave(request.name, request.prune)) reply->send(request.name);
     return reply->finish();
   }

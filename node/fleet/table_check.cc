@@ -62,10 +62,11 @@ std::vector<std::uint32_t> required_of(const member::MembersMirror& table,
 
 }  // namespace
 
-void reap_inherited(member::MembersMirror& table, std::string_view name) {
+bool reap_inherited(member::MembersMirror& table, std::string_view name) {
   const auto row = table.find(name);
-  if (row && is_inherited(row->versions))
-    table.apply({.change = MemberEventKind::reap, .versions = row->versions, .name = name});
+  if (!row || !is_inherited(row->versions)) return false;
+  table.apply({.change = MemberEventKind::reap, .versions = row->versions, .name = name});
+  return true;
 }
 
 TableCheck::TableCheck(Topology& topology, Channels& channels, RollCalls& roll_calls,

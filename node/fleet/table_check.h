@@ -37,8 +37,8 @@ inline bool is_inherited(const Versions& versions) {
   return versions.protocol_max == 0;
 }
 
-// Removes the member from the backbone's mirror if its row is inherited.
-void reap_inherited(member::MembersMirror& table, std::string_view name);
+// Removes the member from the backbone's mirror if its row is inherited, and then returns true.
+bool reap_inherited(member::MembersMirror& table, std::string_view name);
 
 class TableCheck {
  public:

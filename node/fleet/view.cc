@@ -613,6 +613,7 @@ void View::connect_feeds() {
   if (directory && has_snapshots_ && !has_departed_ && !departed_.copy &&
       roster_.lists(topology_.cell().name()))
     copy_departed();
+  if (has_departed_ && !departed_.copy) copy_saved_departures();
   std::erase_if(moved_away_, [this](const std::string& name) {
     const auto row = topology_.cell().mirror().find(name);
     if (!row || row->status != MemberStatus::failed) return true;
@@ -758,8 +759,9 @@ CellSummary View::recount(std::string_view cell, CellSummary last) const {
   const auto found = topology_.options().directory ? feeds_.find(cell) : feeds_.end();
   if (found == feeds_.end() || !found->second.live_bridges().empty()) return last;
   const Feed& feed = found->second;
-  if (feed.loaded) {
-    const std::uint64_t remaining = feed.failed.size() + feed.live;
+  if (has_rows(feed)) {
+    const std::uint64_t remaining =
+        feed.failed.size() + (feed.loaded ? feed.live : feed.present.size());
     last.failed = std::min(last.failed, remaining);
     last.alive = std::min(last.alive, remaining - last.failed);
   } else if (!feed.elsewhere.empty()) {
@@ -948,14 +950,7 @@ void View::copy_departed() {
     departed_copied.notify(unasked_.cells.empty());
     copy_departed_peers();
   };
-  departed_.copy = std::make_unique<Call>(
-      channels_, Call::Options{.kind = ChannelKind::departed_rows,
-                               .servers = std::move(others),
-                               .failover = true,
-                               .response_timeout = Channels::timeout,
-                               .response_bytes_max = SIZE_MAX,
-                               .on_response = std::bind_front(&View::add_departed, this),
-                               .on_end = end});
+  departed_.copy = call_for_departed(std::move(others), end);
 }
 
 // After a restart of all directories, the oldest member of a cell lists the most departures. Only
@@ -992,6 +987,53 @@ void View::copy_departed_peers() {
   unasked_.members.pop_back();
 }
 
+// The first directory to start may have been down when a cell died, and a later one may have saved
+// its members.
+void View::copy_saved_departures() {
+  const auto is_missing = [this](const auto& entry) { return lacks_rows_of(entry.first, true); };
+  if (std::ranges::none_of(feeds_, is_missing)) return asked_.clear();
+  std::vector<Endpoint> others = roster_.directories();
+  std::erase_if(asked_, [&](const Endpoint& at) { return !std::ranges::contains(others, at); });
+  std::erase_if(others, [this](const Endpoint& at) {
+    return at == topology_.options().advertise || asked_.contains(at);
+  });
+  if (others.empty()) return;
+  const auto end = [this](std::string_view error) {
+    if (error.empty()) asked_.insert(*departed_.copy->server());
+    if (error.empty()) cell_expired.notify();
+    departed_.copy.reset();
+  };
+  departed_.copy = call_for_departed(std::move(others), end);
+}
+
+std::unique_ptr<Call> View::call_for_departed(std::vector<Endpoint> directories,
+                                              std::function<void(std::string_view)> end) {
+  return std::make_unique<Call>(
+      channels_, Call::Options{.kind = ChannelKind::departed_rows,
+                               .servers = std::move(directories),
+                               .failover = true,
+                               .response_timeout = Channels::timeout,
+                               .response_bytes_max = SIZE_MAX,
+                               .on_response = std::bind_front(&View::add_departed, this),
+                               .on_end = std::move(end)});
+}
+
+bool View::has_rows(const Feed& feed) const {
+  return feed.loaded ||
+         (!feed.bridges.empty() && std::ranges::all_of(feed.bridges, [&](const auto& bridge) {
+           const auto index = rows_->row_of(bridge.first);
+           return index && sources_[*index].feed == &feed;
+         }));
+}
+
+// A cell without a feed may have been pruned, which only another directory would know.
+bool View::lacks_rows_of(std::string_view cell, bool has_copy) const {
+  const auto feed = feeds_.find(cell);
+  if (feed == feeds_.end() || feed->second.bridges.empty())
+    return !has_copy && cell != topology_.options().cell;
+  return feed->second.state != CellState::live && !has_rows(feed->second);
+}
+
 std::optional<DepartedRow> View::departure_of(std::string_view name) const {
   const auto index = rows_->row_of(name);
   if (!index || member::is_live_status(row_at(*index).status)) return std::nullopt;
@@ -1007,16 +1049,12 @@ void View::add_departed(Bytes row) {
   if (!departed || is_full()) return;
   const std::string_view name = departed->row.name;
   const std::string_view own_cell = find_tag(departed->row.tags, cell_tag).value_or("");
-  const std::optional<member::MemberView> listed = rows_->find(name);
-  // A forced leave follows a failure in one cell. Between cells, see apply_competing().
-  const auto is_later = [&] {
-    if (find_tag(listed->tags, cell_tag) != own_cell)
-      return listed->status == MemberStatus::left && departed->row.status == MemberStatus::failed;
-    const Source& source = sources_[*rows_->row_of(name)];
-    return listed->status == MemberStatus::failed && departed->row.status == MemberStatus::left &&
-           (source.feed == &departed_ || remembers(name));
-  };
-  if (listed && !is_later()) return;
+  // See apply_competing().
+  if (const auto listed = rows_->find(name);
+      listed &&
+      (listed->status != MemberStatus::left || departed->row.status != MemberStatus::failed ||
+       find_tag(listed->tags, cell_tag) == own_cell))
+    return;
   // The row shares the fate of its cell, as one that the cell's last snapshot lacks.
   const auto cell = feeds_.find(own_cell);
   Feed& feed =

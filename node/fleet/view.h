@@ -80,6 +80,9 @@ class View {
   std::optional<DepartedRow> departure_of(std::string_view name) const;
   // On a directory, lists an encoded DepartedRow, unless it is invalid or a later row is listed.
   void add_departed(Bytes row);
+  // On a directory, returns true if no running process is known to list the cell's members.
+  // `has_copy` is the argument of departed_copied.
+  bool lacks_rows_of(std::string_view cell, bool has_copy) const;
   // On a directory, calls FleetMajority::poll().
   void poll_majority(FleetMajority::Polled done) { failures_->poll(std::move(done)); }
   // Marks or removes a member that the feeds no longer list. Otherwise returns false. A directory
@@ -254,6 +257,11 @@ class View {
   void copy_rows(Feed& feed);
   void copy_departed();
   void copy_departed_peers();
+  void copy_saved_departures();
+  std::unique_ptr<Call> call_for_departed(std::vector<Endpoint> directories,
+                                          std::function<void(std::string_view)> end);
+  // Returns true if the directory has the rows of a cell, or at least those of its failure.
+  bool has_rows(const Feed& feed) const;
   void serve_departed_peers(Bytes tenure, Reply& reply);
   void serve_departed(Reply& reply);
   void reap_departed();
@@ -319,6 +327,7 @@ class View {
   // The source of the rows from copy_departed() whose cell has no feed. They yield to any other.
   Feed departed_;
   bool has_departed_ = false;  // that copy has ended
+  std::set<Endpoint> asked_;   // by copy_saved_departures()
   struct {
     std::vector<std::string> cells;
     std::vector<Endpoint> members;  // of the current cell

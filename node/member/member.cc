@@ -237,8 +237,11 @@ void Member::finish_events(std::function<void(Handover)> done) {
   begin_departure(Course::stops);
   custody_until_ = context_.host.now() + broadcast_timeout_;
   context_.commands.send(commands::FinishEvents{}, [this, done](const events::Done& answer) {
+    const auto in_fleet = [this](Handover cell) {
+      return context_.fleet != nullptr ? context_.fleet->in_fleet(cell) : cell;
+    };
     if (course_ == Course::leaves) {
-      on_custody_ = done;
+      on_custody_ = [=](Handover custody) { done(in_fleet(custody)); };
       return next_offer_.after({});
     }
     const Handover logs = answer.result != CommandResult::ok ? Handover::unacked
@@ -248,12 +251,14 @@ void Member::finish_events(std::function<void(Handover)> done) {
     for (const Service* service : services_) data = std::max(data, service->handover());
     if (data == Handover::acked || std::max(logs, data) == Handover::unacked) {
       course_ = Course::ended;
-      return done(std::max(logs, data));
+      return done(in_fleet(std::max(logs, data)));
     }
     // Only logs are known to have the data, and a restarted member would not load it from them.
-    on_custody_ = [=, this](Handover custody) {
+    // Bridges that return meanwhile have not been awaited, so the results are fixed now.
+    on_custody_ = [this, done, taken = in_fleet(logs),
+                   left = in_fleet(std::max(logs, data))](Handover custody) {
       const bool refused = std::ranges::count(services_, Handover::refused, &Service::handover) > 0;
-      done(custody == Handover::acked ? logs : refused ? Handover::refused : std::max(logs, data));
+      done(custody == Handover::acked ? taken : refused ? Handover::refused : left);
     };
     next_offer_.after({});
   });

@@ -35,6 +35,8 @@ class FleetLink {
   virtual std::optional<std::vector<Endpoint>> remote_peers() = 0;
   // Returns Member::without_ack() of the backbone, or no_peer. Scans the backbone.
   virtual Handover without_remote_ack() = 0;
+  // Returns the fleet's result of a wait for acks that has just ended with `cell` in this cell.
+  virtual Handover in_fleet(Handover cell) = 0;
   // Returns true if the backbone lists failed members of other cells, and no live one.
   virtual bool has_lost_other_cells() = 0;
   // Called during a leave, while no staying peer can take the member's fleet logs or KV store. A

@@ -47,7 +47,6 @@ struct FleetThatCountsAcks final : node::Fleet {
   void request_keys(std::optional<member::KeyChange>, const std::string&,
                     member::KeyManager::Done) override {}
   bool is_new_cell() const override { return false; }
-  member::Handover finish(member::Handover cell) override { return cell; }
 };
 
 TEST_F(Cluster, QueryReportsTheCountedAcksOfACell) {

@@ -221,6 +221,52 @@ TEST_F(WholeFleetTest, DirectoryDiscardsASavedFailureThatWasPrunedWhileItWasDown
   EXPECT_EQ(status_at(0, 5), MemberStatus::none);
 }
 
+TEST_F(WholeFleetTest, OutdatedDirectoryThatStartsFirstNeitherLosesNorRevivesMembers) {
+  has_disks = true;
+  ASSERT_TRUE(form("AaaBbbcc"));
+  cut_power(5);
+  run_for(1min);
+  cut_power(0);
+  run_for(1min);
+  host(4)->node.force_leave("n005", true, [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  for (const std::size_t machine : {6, 7}) cut_power(machine);
+  run_for(1min);
+  cut_power(3);
+  for (const std::size_t directory : {0, 3}) {
+    boot(directory);
+    run_for(1min);
+  }
+  for (const std::size_t observer : {0, 3}) {
+    EXPECT_EQ(status_at(observer, 5), MemberStatus::none) << observer;
+    for (const std::size_t machine : {6, 7})
+      EXPECT_EQ(status_at(observer, machine), MemberStatus::failed) << observer;
+  }
+}
+
+TEST_F(WholeFleetTest, RestartedDirectoryCountsTheSavedMembersOfADeadCell) {
+  has_disks = true;
+  ASSERT_TRUE(form("Aaaacccc"));
+  ASSERT_TRUE(exit(machines_of('c', false).front()).empty());
+  for (std::size_t machine = 4; machine < 8; ++machine) cut_power(machine);
+  run_for(1min);
+  boot(0);
+  run_for(1min);
+  EXPECT_EQ(fleet_at(0).view.recount("c", {.alive = 4}).alive, 3U);
+}
+
+TEST_F(WholeFleetTest, PruneThroughADirectoryReachesTheBackboneAlthoughItsRowIsInherited) {
+  ASSERT_TRUE(form("Abbbcc"));
+  for (const std::size_t machine : {4, 5}) cut_power(machine);
+  run_for(1min);
+  boot(0);
+  run_for(1min);
+  for (const char* name : {"n004", "n005"})
+    host(0)->node.force_leave(name, true, [](const Error&) {});
+  run_for(1min);
+  for (const std::size_t bridge : {0, 1, 2, 3})
+    EXPECT_EQ(fleet_at(bridge).topology.cells().size(), 2U) << bridge;
+}
+
 TEST_F(WholeFleetTest, RestartedDirectoryFindsTheOnlyMemberThatListsADeparture) {
   ASSERT_TRUE(form("Abbbbbbb"));
   const std::vector<std::size_t> others = machines_of('b', false);

@@ -84,6 +84,10 @@ TEST(Operators, NewBridgeKeepsTheDirectoryThatItsPeersSuspect) {
   EXPECT_TRUE(run_operators(6004682, sample_features(6004682)).ok());
 }
 
+TEST(Operators, StopWithoutUdpReportsItsWritesAlthoughTheBackboneReturnsMeanwhile) {
+  EXPECT_TRUE(run_operators(52000444, sample_features(52000444)).ok());
+}
+
 TEST(Operators, LeaveBehindABlockedBackboneLosesNoWrite) {
   EXPECT_TRUE(run_operators(7200002, sample_features(7200002)).ok());
 }
