@@ -312,7 +312,7 @@ void Cell::join_bridge(std::vector<Endpoint> bridges) {
     // The member has moved on meanwhile.
     end_peers([&](const auto& row) { return fleet::find_tag(row.tags, fleet::cell_tag) == cell; });
   };
-  node_.member().joiner().dial(bridge, true, on_done);
+  node_.member().joiner().dial(bridge, node_.member().join_loop().keeps_old_events(), on_done);
 }
 
 // The pauses have no jitter, because a member that stays behind would fail the peers that have

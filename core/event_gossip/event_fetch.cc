@@ -160,7 +160,7 @@ void forget_past(EventGossipState& event_gossip) {
 void on_join_started(EventGossipState& event_gossip, bool ignore_old) {
   const bool has_joined = event_gossip.joined_at != LamportTime{};  // see forget_past()
   event_gossip.without_past = (ignore_old || has_joined) && !event_gossip.past_known;
-  event_gossip.replay_requested |= !ignore_old;
+  event_gossip.replay_requested |= !ignore_old && !has_joined;  // later joins skip nothing
 }
 
 bool is_ignoring_old_events(const EventGossipState& event_gossip) {

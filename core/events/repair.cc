@@ -58,13 +58,16 @@ void reset_attempts(LogRepair& repair) {
 }
 
 // The members of a cell tend to restart together, so they cannot tell that packets are gone. A busy
-// log is exempt, because a slow cell must not burden the others.
+// log is exempt, because a slow cell must not burden the others. One round of requests follows
+// the cell's failure to supply the packets, and another one the claim that they are gone.
 bool asks_other_cells(const LogState& state, const SenderLog& log) {
   const LogRepair& repair = log.repair;
-  const bool cell_lacks = repair.gone_responses >= repair_gone_responses ||
-                          (repair.sender_lacks && repair.attempts >= 2 * repair_round_attempts);
-  return log.id.is_fleet() && cell_lacks &&
-         (repair.remote_attempts < repair_round_attempts || repair.cookie_retry) &&
+  const bool cell_lacks = repair.attempts >= 2 * repair_round_attempts;
+  const bool seems_gone =
+      repair.gone_responses >= repair_gone_responses || (repair.sender_lacks && cell_lacks);
+  const std::uint32_t rounds = (cell_lacks ? 1 : 0) + (seems_gone ? 1 : 0);
+  return log.id.is_fleet() && rounds > 0 &&
+         (repair.remote_attempts < rounds * repair_round_attempts || repair.cookie_retry) &&
          !log.reporting.counted_busy && has_remote_source(state);
 }
 
@@ -314,6 +317,8 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
       if (repair.source == repair.asked) repair.source = {};
       if (repair.sender_lacks) return;
     }
+    // A few contacts may all have restarted, while the cell's bridges are still searching.
+    if (!repair.asked_sender && is_only_contact(state, repair.asked)) return void(repair.due = now);
     repair.sender_lacks |= repair.asked_sender;
     if (++repair.gone_responses <= repair_round_attempts + repair.remote_attempts) repair.due = now;
   } else if (status.own && status.head.packet == log.received_end) {
@@ -324,6 +329,9 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
                LogNotice{head_of(log, now), cookie_for(state.shard, repair.asked.address)});
   } else if (repair.asked_sender && !status.own && !repair.progressed) {
     repair.sender_lacks = true;  // the sender has restarted
+  } else if (log.id.is_fleet() && repair.source == repair.asked && !repair.progressed &&
+             repair.attempts >= repair_round_attempts) {
+    repair.source = {};  // it has supplied only the head, as do all members of a returning cell
   }
 }
 

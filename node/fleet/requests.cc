@@ -452,11 +452,14 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
   cells_.fetch([this, name, prune, done](const CellList::Result& cells) {
     if (!cells) return done(cells.error());
     const bool names_cell = name.starts_with(cell_name_prefix);
+    std::string unknown;  // the directories may still list the members of such a cell
     if (names_cell) {
       const std::string cell = name.substr(cell_name_prefix.size());
       const auto found = std::ranges::find(*cells, cell, &CellInfo::name);
-      if (found == cells->end()) return done("unknown cell " + cell + "; see 'starling cells'");
-      if (!found->bridges.empty()) return done("cell " + cell + " has live bridges");
+      if (found == cells->end()) unknown = "unknown cell " + cell + "; see 'starling cells'";
+      if (!unknown.empty() && !prune) return done(unknown);
+      if (unknown.empty() && !found->bridges.empty())
+        return done("cell " + cell + " has live bridges");
     }
     // The failure of a cell matters only if no other cell lists the member.
     struct Outcome {
@@ -464,6 +467,7 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
       std::string cell_error, directory_error;
     };
     const auto outcome = std::make_shared<Outcome>();
+    outcome->cell_error = unknown;
     const auto on_removal = [outcome](std::string_view cell, Bytes) {
       (cell.empty() ? outcome->by_directory : outcome->by_cell) = true;
     };

@@ -517,7 +517,13 @@ bool View::force_leave(std::string_view name, bool prune) {
   if (name.starts_with(cell_name_prefix)) {
     const auto feed = feeds_.find(name.substr(cell_name_prefix.size()));
     if (feed != feeds_.end()) feed->second.is_forced_out = true;
-    if (feed == feeds_.end() || feed->second.state < CellState::retained) return false;
+    const std::size_t before = rows_ ? rows_->size() : 0;
+    for (const std::uint32_t index : prune ? departed_.rows : std::vector<std::uint32_t>()) {
+      if (find_tag(row_at(index).tags, cell_tag) == name.substr(cell_name_prefix.size()))
+        apply({&departed_}, {.name = row_at(index).name});
+    }
+    if (feed == feeds_.end() || feed->second.state < CellState::retained)
+      return rows_ && rows_->size() < before;
     // The backbone does not show this if the bridges had left by themselves.
     for (const std::uint32_t index : prune ? std::set<std::uint32_t>() : feed->second.failed) {
       member::MemberView row = row_at(index);
@@ -527,7 +533,7 @@ bool View::force_leave(std::string_view name, bool prune) {
     if (!prune) return false;
     ++feed->second.attempts;
     expire_rows(feed->second, CellState::removed, true);
-    return false;
+    return rows_->size() < before;
   }
   if (directory_server_ && !rows_->row_of(name)) {
     directory_server_->send_to_subscribers(prune ? encode_row({.name = name})

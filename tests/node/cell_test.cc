@@ -15,10 +15,10 @@ const std::string& cell_of(const NodeHost& process) {
   return process.node.tags.get().at(fleet::cell_tag);
 }
 
-// Blocks the backbone ports between the first two machines and the others.
-void block_backbone(NodeCluster& cluster) {
-  const auto block = [&cluster](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
-    const auto is_east = [&](auto node) { return index_of(cluster.world.machine_of(node)) < 2; };
+// Blocks the backbone ports between the first `east` machines and the others.
+void block_backbone(NodeCluster& cluster, std::size_t east = 2) {
+  const auto block = [&cluster, east](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
+    const auto is_east = [&](auto node) { return index_of(cluster.world.machine_of(node)) < east; };
     const bool crosses = to != cluster.world.machine_of(to) && is_east(from) != is_east(to);
     return crosses ? sim::LinkAction::drop : sim::LinkAction::pass;
   };
@@ -203,6 +203,72 @@ TEST(Cell, CellThatLeavesDuringAnOutageReportsItsWrites) {
     EXPECT_EQ(errors > 0, outage);
     EXPECT_EQ(keys_of(*cluster.host(0)), outage ? 0U : 4U);
   }
+}
+
+TEST(Cell, ReturningCellSoonHasTheEventsOfADepartedSender) {
+  for (std::uint64_t seed = 0; seed < 20; ++seed) {
+    NodeCluster cluster(seed);
+    const auto start = [&](std::size_t machine) -> NodeHost& {
+      return cluster.start(machine, in_zone(machine < 3 ? "east" : "west", {"n000"}));
+    };
+    for (std::size_t machine = 0; machine < NodeCluster::size; ++machine) start(machine);
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.run_for(20s);
+    for (std::size_t machine = 3; machine < NodeCluster::size; ++machine) cluster.exit(machine);
+    cluster.host(2)->member().commands().send(commands::UserEvent{.name = "e", .fleet = true}, {});
+    cluster.exit(2);
+    cluster.exit(1, Exit::stop);
+    start(1);
+    cluster.run_for(20s);
+    // Its members back off before a bridge reaches the backbone.
+    block_backbone(cluster, 3);
+    std::size_t delivered = 0;
+    for (std::size_t machine = 3; machine < NodeCluster::size; ++machine) {
+      start(machine).event_hook = [&](const Event& event) {
+        delivered += event.as<events::User>() != nullptr;
+      };
+    }
+    cluster.run_for(3s);
+    cluster.world.links().heal_all();
+    ASSERT_TRUE(cluster.all_ready());
+    EXPECT_TRUE(cluster.within(1500ms, [&] { return delivered == 5; })) << seed;
+  }
+}
+
+TEST(Cell, SecondJoinReplaysNoEventFromBeforeTheFirst) {
+  NodeCluster cluster;
+  const auto start = [&](std::size_t machine) -> NodeHost& {
+    return cluster.start(machine, in_zone(machine < 1 ? "east" : "west", {"n000"}));
+  };
+  for (const std::size_t machine : {0, 1, 2}) start(machine);
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.run_for(20s);
+  cluster.cut_power(1);
+  cluster.exit(2, Exit::stop);
+  for (int i = 0; i < 5; ++i) {
+    cluster.host(0)->member().commands().send(commands::UserEvent{.name = "e", .fleet = true}, {});
+    cluster.run_for(1s);
+  }
+  cluster.run_for(20s);
+  // The cell's clock stays low until a resumed member has repaired these events.
+  const auto cut = [](sim::NodeId from, sim::NodeId to, sim::LinkProtocol) {
+    return (index_of(from) % NodeCluster::size == 0) != (index_of(to) % NodeCluster::size == 0)
+               ? sim::LinkAction::drop
+               : sim::LinkAction::pass;
+  };
+  cluster.world.links().add_rule(1, {.action = cut});
+  start(2);
+  std::size_t delivered = 0;
+  NodeHost& fresh = cluster.start(3, {.options = {.zone = "west", .retry_join = {"n002"}},
+                                      .cell = fleet::FleetOptions{.cell = "west-1"}});
+  fresh.event_hook = [&](const Event& event) { delivered += event.as<events::User>() != nullptr; };
+  cluster.run_for(10s);
+  fresh.node.join({"n002"}, false, [](auto, const Error&) {});
+  cluster.run_for(1s);
+  cluster.world.links().heal_all();
+  cluster.run_for(1min);
+  EXPECT_EQ(fresh.mirror.living(), 2U);
+  EXPECT_EQ(delivered, 0U);
 }
 
 TEST(Cell, LastMemberOfAFleetIsReadyAfterARestart) {

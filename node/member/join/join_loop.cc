@@ -335,8 +335,7 @@ void JoinLoop::rejoin(Candidate& peer) {
 }
 
 void JoinLoop::dial(const Endpoint& endpoint, std::function<void(bool reached)> done) {
-  const bool replay = options_.replay || !options_.earlier.empty() || joiner_.has_joined();
-  joiner_.dial(endpoint, replay, [=, this](const events::Done& answer) {
+  joiner_.dial(endpoint, keeps_old_events(), [=, this](const events::Done& answer) {
     context_.log.routine("auto-rejoin")
         .debug("agent: Partition check of {}: {}", format_endpoint(endpoint),
                to_text(answer.result));

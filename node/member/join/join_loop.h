@@ -75,6 +75,10 @@ class JoinLoop {
   void report_heard(std::string_view target);
   // Whether the first attempts have ended, successfully or not.
   bool has_tried() const;
+  // Returns the argument `replay` for Joiner::dial().
+  bool keeps_old_events() const {
+    return options_.replay || !options_.earlier.empty() || joiner_.has_joined();
+  }
   // Whether a seed has failed an attempt, and has never responded. It may be in another part of the
   // cluster. Requires Options::auto_rejoin.
   bool has_silent_seed() const;

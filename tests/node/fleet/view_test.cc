@@ -267,6 +267,22 @@ TEST_F(WholeFleetTest, PruneThroughADirectoryReachesTheBackboneAlthoughItsRowIsI
     EXPECT_EQ(fleet_at(bridge).topology.cells().size(), 2U) << bridge;
 }
 
+TEST_F(WholeFleetTest, PruneOfACellThatHasLeftRemovesItsMembersAtEachDirectory) {
+  ASSERT_TRUE(form("AaBbcc"));
+  for (const std::size_t machine : {4, 5}) exit(machine);
+  run_for(20s);
+  boot(2);
+  run_for(20s);
+  for (const bool is_known : {true, false}) {
+    std::optional<Error> result;
+    host(1)->node.force_leave("cell:c", true, [&](const Error& error) { result = error; });
+    run_for(10s);
+    EXPECT_EQ(result.value().text.contains("unknown cell"), !is_known) << result->text;
+    for (const std::size_t observer : {0, 1, 2})
+      EXPECT_EQ(status_at(observer, 4), MemberStatus::none) << observer;
+  }
+}
+
 TEST_F(WholeFleetTest, RestartedDirectoryFindsTheOnlyMemberThatListsADeparture) {
   ASSERT_TRUE(form("Abbbbbbb"));
   const std::vector<std::size_t> others = machines_of('b', false);
