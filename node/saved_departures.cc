@@ -13,6 +13,9 @@ namespace {
 // FeedRow. The name and the row are in base64.
 constexpr std::string_view key_prefix = "departure:";
 
+// A directory may notice the loss of a member only from a bridge that has started afterwards.
+constexpr Duration notice_delay = std::chrono::seconds(10);
+
 auto departures_in(const Cursors& cursors) {
   return cursors |
          std::views::filter([](const auto& entry) { return entry.first.starts_with(key_prefix); });
@@ -31,31 +34,51 @@ SavedDepartures::SavedDepartures(member::Member& member, fleet::View& view, Snap
   for (const auto& [key, value] : departures_in(snapshot.cursors()))
     bytes_ += key.size() + value.size();
   copied_ = view.departed_copied.add(std::bind_front(&SavedDepartures::restore, this));
+  // A member that has seen a departure and no longer lists it has seen its prune too.
+  searched_ = view.cell_searched.add([this](std::string_view cell, Duration tenure) {
+    if (const auto rows = unrestored_.extract(std::string(cell)))
+      add(rows.mapped(), tenure - notice_delay);
+  });
 }
 
 // Saving begins only now, because a mover's earlier cell may have supplied an older row.
 void SavedDepartures::restore(bool has_copy) {
-  std::map<std::string, bool> lacking;  // by cell, before its first row is restored
-  const SerfOptions& serf = member_.engine().options().serf;
-  const std::uint64_t now_s = member_.context().host.wall_us() / 1'000'000;
   for (const auto& [key, value] : departures_in(snapshot_.recovered().cursors)) {
-    const std::string name = member::base64_decode(key.substr(key_prefix.size())).value_or("");
-    const std::string bytes = member::base64_decode(value.substr(value.find(' ') + 1)).value_or("");
+    std::string bytes = member::base64_decode(value.substr(value.find(' ') + 1)).value_or("");
     const auto row = read_message<fleet::FeedRow>(as_bytes(bytes));
-    const std::chrono::seconds age(now_s - std::min(now_s, time_in(value)));
-    const std::string cell(row ? fleet::find_tag(row->tags, fleet::cell_tag).value_or("") : "");
-    if (row && lacking.try_emplace(cell, view_.lacks_rows_of(cell, has_copy)).first->second &&
-        age < (row->status == MemberStatus::left ? serf.tombstone_timeout : serf.reconnect_timeout))
-      view_.add_departed(as_bytes(
-          encode_fields(fleet::DepartedRow{*row, static_cast<std::uint32_t>(age.count())})));
-    save(name);
+    if (!row) {
+      save(member::base64_decode(key.substr(key_prefix.size())).value_or(""));
+      continue;
+    }
+    const std::string cell(fleet::find_tag(row->tags, fleet::cell_tag).value_or(""));
+    unrestored_[cell].push_back({std::move(bytes), time_in(value)});
   }
+  std::erase_if(unrestored_, [&](const auto& entry) {
+    const bool lacks = view_.lacks_rows_of(entry.first, has_copy);
+    if (lacks || has_copy) add(entry.second, lacks ? Duration::zero() : Duration::max());
+    return lacks || has_copy;
+  });
   view_.members().any_of({.statuses = {MemberStatus::failed, MemberStatus::left}},
                          [this](const member::MemberView& row) {
                            save(row.name);
                            return false;
                          });
   changes_ = view_.members().changes().add([this](const auto& change) { save(change.event.name); });
+}
+
+void SavedDepartures::add(const std::vector<Saved>& rows, Duration age_min) {
+  const SerfOptions& serf = member_.engine().options().serf;
+  const std::uint64_t now_s = member_.context().host.wall_us() / 1'000'000;
+  for (const Saved& saved : rows) {
+    const fleet::FeedRow row = *read_message<fleet::FeedRow>(as_bytes(saved.row));
+    const auto age_s = static_cast<std::uint32_t>(
+        std::min<std::uint64_t>(now_s - std::min(now_s, saved.time_s), UINT32_MAX));
+    const std::chrono::seconds age(age_s);
+    if (age >= age_min &&
+        age < (row.status == MemberStatus::left ? serf.tombstone_timeout : serf.reconnect_timeout))
+      view_.add_departed(as_bytes(encode_fields(fleet::DepartedRow{row, age_s})));
+    save(row.name);
+  }
 }
 
 void SavedDepartures::save(std::string_view name) {

@@ -1,8 +1,8 @@
 // SavedDepartures: keeps a directory's departed members in its snapshot.
 //
 // Only directories list the members of a cell that has died or left, so a restart of all of them
-// would unlist those. The saved rows may be outdated, and are therefore restored only for cells
-// that neither their members nor another directory can list. Control thread only.
+// would unlist those. A saved row may be outdated, and is therefore restored only if neither
+// another directory nor a member of its cell can know better. Control thread only.
 #pragma once
 
 #include "node/fleet/view.h"
@@ -20,14 +20,22 @@ class SavedDepartures {
   SavedDepartures(member::Member& member, fleet::View& view, Snapshot& snapshot);
 
  private:
+  struct Saved {
+    std::string row;  // a valid FeedRow
+    std::uint64_t time_s = 0;
+  };
+
   void restore(bool has_copy);
+  // Lists the rows that are at least this old, and discards the others.
+  void add(const std::vector<Saved>& rows, Duration age_min);
   void save(std::string_view name);
 
   member::Member& member_;
   fleet::View& view_;
   Snapshot& snapshot_;
   std::size_t bytes_ = 0;
-  member::CallbackHandle copied_, changes_;
+  std::map<std::string, std::vector<Saved>> unrestored_;  // by cell, until it has been searched
+  member::CallbackHandle copied_, searched_, changes_;
 };
 
 }  // namespace starling::node

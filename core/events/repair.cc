@@ -21,6 +21,8 @@ constexpr Duration slow_repair_timeout_max = std::chrono::seconds(8);
 // has just passed a queue, may be waiting there.
 constexpr Duration repair_tail_delay = milliseconds(100),
                    busy_repair_tail_delay = milliseconds(1'000);
+// Until the patience ends, the pause after a peer has responded that it lacks a fleet log too.
+constexpr Duration repair_search_interval = milliseconds(200);
 constexpr Duration vote_check_interval = milliseconds(20);
 constexpr Duration repair_patience = std::chrono::seconds(5);
 // The patience if the packets may still exist beyond a partition, and either no later event waits
@@ -315,6 +317,7 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
       // A restarted sender retains nothing of its earlier runs, so other peers must confirm. After
       // a partition, they may still be listed as failed.
       if (repair.source == repair.asked) repair.source = {};
+      if (repair.sender_lacks && asks_other_cells(state, log)) repair.due = now;
       if (repair.sender_lacks) return;
     }
     // A few contacts may all have restarted, while the cell's bridges are still searching.
@@ -329,9 +332,11 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
                LogNotice{head_of(log, now), cookie_for(state.shard, repair.asked.address)});
   } else if (repair.asked_sender && !status.own && !repair.progressed) {
     repair.sender_lacks = true;  // the sender has restarted
-  } else if (log.id.is_fleet() && repair.source == repair.asked && !repair.progressed &&
-             repair.attempts >= repair_round_attempts) {
-    repair.source = {};  // it has supplied only the head, as do all members of a returning cell
+  } else if (log.id.is_fleet() && !repair.progressed && repair.attempts >= repair_round_attempts) {
+    // The peer has only the head, as do all members of a returning cell.
+    if (repair.source == repair.asked) repair.source = {};
+    if (now - repair.stuck_since < repair_patience)
+      repair.due = std::min(repair.due, now + repair_search_interval);
   }
 }
 

@@ -735,7 +735,7 @@ bool Topology::delays_leave() {
     relief_ping_at_ = now() + relief_ping_interval;
   }
   update_role_.at(relief_ping_at_);
-  if (bridges_.empty()) {
+  if (bridges_.empty() && !std::exchange(warned_of_leave_, true)) {
     cell_.context()
         .log.refused("last bridge")
         .warn(

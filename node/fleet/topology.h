@@ -309,7 +309,8 @@ class Topology final : member::Service {
   unsigned cell_ticks_ = 0;        // since the last ack of a successor
   bool dialing_ = false;           // see ping_cell()
   bool has_serf_members_ = false;  // as of the last summarize()
-  bool relieved_ = false;          // see delays_leave()
+  bool warned_of_leave_ = false;
+  bool relieved_ = false;  // see delays_leave()
   Instant relief_ping_at_{};
   Instant needed_at_{};            // when the agent last had a role on the backbone
   std::set<std::string> joining_;  // the peers of the joins in progress

@@ -965,9 +965,13 @@ void View::copy_departed_peers() {
   const SerfOptions& serf = topology_.cell().engine().options().serf;
   if (unasked_.tenure >= std::max(serf.tombstone_timeout, serf.reconnect_timeout))
     unasked_.members.clear();
-  for (; unasked_.members.empty() && !unasked_.cells.empty(); unasked_.cells.pop_back()) {
+  while (unasked_.members.empty()) {
+    if (!unasked_.cell.empty()) cell_searched.notify(unasked_.cell, unasked_.tenure);
+    if (unasked_.cells.empty()) break;
+    unasked_.cell = std::move(unasked_.cells.back());
+    unasked_.cells.pop_back();
     unasked_.tenure = {};
-    visit_agents(unasked_.cells.back(), [this](const member::MemberView& row) {
+    visit_agents(unasked_.cell, [this](const member::MemberView& row) {
       if (row.status == MemberStatus::alive && row.endpoint != topology_.options().advertise)
         unasked_.members.push_back(row.endpoint);
     });

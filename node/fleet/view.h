@@ -104,6 +104,9 @@ class View {
   member::CallbackList<> cell_expired;
   // Reports once whether another directory has supplied its departed members.
   member::CallbackList<bool> departed_copied;
+  // If none has, reports each cell, and the longest tenure among its members. They list no
+  // departure that is older.
+  member::CallbackList<std::string_view, Duration> cell_searched;
 
  private:
   // A live bridge returns a cell from any state to `live`.
@@ -330,7 +333,8 @@ class View {
   std::set<Endpoint> asked_;   // by copy_saved_departures()
   struct {
     std::vector<std::string> cells;
-    std::vector<Endpoint> members;  // of the current cell
+    std::string cell;               // the current one
+    std::vector<Endpoint> members;  // of that cell
     Duration tenure{};              // the longest among its members that have responded
   } unasked_;                       // by copy_departed_peers()
   std::map<std::string, std::string, std::less<>> bridge_cells_;

@@ -283,6 +283,24 @@ TEST_F(WholeFleetTest, PruneOfACellThatHasLeftRemovesItsMembersAtEachDirectory) 
   }
 }
 
+TEST_F(WholeFleetTest, DirectoryRestoresOnlyTheFailuresThatNoMemberOfTheirCellHasSeen) {
+  has_disks = true;
+  ASSERT_TRUE(form("Abbbccc"));
+  for (const std::size_t machine : {1, 2, 3, 6}) cut_power(machine);
+  run_for(1min);
+  for (const std::size_t machine : {1, 2}) boot(machine);
+  run_for(1min);
+  cut_power(0);
+  host(4)->node.force_leave("n006", true, [](const Error&) {});
+  run_for(1min);
+  for (int restarts = 0; restarts < 2; ++restarts) {
+    boot(0);
+    run_for(1min);
+    EXPECT_EQ(status_at(0, 3), MemberStatus::failed) << restarts;
+    EXPECT_EQ(status_at(0, 6), MemberStatus::none) << restarts;
+  }
+}
+
 TEST_F(WholeFleetTest, RestartedDirectoryFindsTheOnlyMemberThatListsADeparture) {
   ASSERT_TRUE(form("Abbbbbbb"));
   const std::vector<std::size_t> others = machines_of('b', false);

@@ -84,6 +84,10 @@ TEST(Operators, NewBridgeKeepsTheDirectoryThatItsPeersSuspect) {
   EXPECT_TRUE(run_operators(6004682, sample_features(6004682)).ok());
 }
 
+TEST(Operators, SearchInOtherCellsEndsSoonAfterAPowerCut) {
+  EXPECT_TRUE(run_operators(54000612, sample_features(54000612)).ok());
+}
+
 TEST(Operators, StopWithoutUdpReportsItsWritesAlthoughTheBackboneReturnsMeanwhile) {
   EXPECT_TRUE(run_operators(52000444, sample_features(52000444)).ok());
 }
