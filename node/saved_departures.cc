@@ -12,6 +12,7 @@ namespace {
 // The cursor "departure:NAME" has the time of the departure in seconds since 1970, a space and the
 // FeedRow. The name and the row are in base64.
 constexpr std::string_view key_prefix = "departure:";
+constexpr const char* time_key = "departures:";  // View::saved_at_s for the next run
 
 // A directory may notice the loss of a member only from a bridge that has started afterwards.
 constexpr Duration notice_delay = std::chrono::seconds(10);
@@ -33,6 +34,8 @@ SavedDepartures::SavedDepartures(member::Member& member, fleet::View& view, Snap
     : member_(member), view_(view), snapshot_(snapshot) {
   for (const auto& [key, value] : departures_in(snapshot.cursors()))
     bytes_ += key.size() + value.size();
+  if (const auto time = snapshot.cursors().find(time_key); time != snapshot.cursors().end())
+    view.saved_at_s = time_in(time->second);
   copied_ = view.departed_copied.add(std::bind_front(&SavedDepartures::restore, this));
   // A member that has seen a departure and no longer lists it has seen its prune too.
   searched_ = view.cell_searched.add([this](std::string_view cell, Duration tenure) {
@@ -88,11 +91,11 @@ void SavedDepartures::save(std::string_view name) {
   const auto saved = snapshot_.cursors().find(key);
   const std::string_view earlier =
       saved != snapshot_.cursors().end() ? std::string_view(saved->second) : "";
+  const std::uint64_t now_s = member_.context().host.wall_us() / 1'000'000;
   std::string value;
   if (departed) {
     const std::string row = member::base64_encode(fleet::encode_row(departed->row));
     if (earlier.substr(earlier.find(' ') + 1) == row) return;
-    const std::uint64_t now_s = member_.context().host.wall_us() / 1'000'000;
     value =
         member::format_text("{} {}", now_s - std::min<std::uint64_t>(now_s, departed->age_s), row);
   }
@@ -105,7 +108,9 @@ void SavedDepartures::save(std::string_view name) {
         .warn("fleet: Too many members have departed to save all; restart the directories in turn");
   }
   if (!value.empty()) bytes_ = bytes;
-  if (value != earlier) snapshot_.set_cursor_when_idle(key, value);
+  if (value == earlier) return;
+  snapshot_.set_cursor_when_idle(key, value);
+  snapshot_.set_cursor_when_idle(time_key, std::to_string(now_s));
 }
 
 }  // namespace starling::node

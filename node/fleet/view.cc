@@ -49,6 +49,8 @@ constexpr std::size_t row_requests_max = 1024;
 constexpr std::size_t departed_requests_max = 64;
 // About a quarter of a millisecond with a million rows.
 constexpr std::size_t applied_rows_max = 64;
+// Between the times at which two directories save one change.
+constexpr std::uint64_t saving_skew_s = 2;
 // Per feed_retry_delay, so that a search of a million rows takes about a minute.
 constexpr std::size_t searched_rows_max = 8192;
 
@@ -202,9 +204,10 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   departed_.state = CellState::left;
   departed_server_.emplace(
       channels,
-      CallServer::Options{.kind = ChannelKind::departed_rows,
-                          .accepts = [this] { return has_departed_; },
-                          .handler = [this](Bytes, const auto& reply) { serve_departed(*reply); }});
+      CallServer::Options{
+          .kind = ChannelKind::departed_rows,
+          .accepts = [this] { return has_departed_ || saved_at_s != 0; },
+          .handler = [this](Bytes at, const auto& reply) { serve_departed(at, *reply); }});
   backbone_ = topology.backbone_changes.add([this](member::Member* backbone) {
     if (backbone == nullptr) return;
     backbone_rows_ = backbone->mirror().changes().add(
@@ -1021,6 +1024,7 @@ std::unique_ptr<Call> View::call_for_departed(std::vector<Endpoint> directories,
   return std::make_unique<Call>(
       channels_, Call::Options{.kind = ChannelKind::departed_rows,
                                .servers = std::move(directories),
+                               .request = encode_fields(saved_at_s),
                                .failover = true,
                                .response_timeout = Channels::timeout,
                                .response_bytes_max = SIZE_MAX,
@@ -1088,7 +1092,14 @@ void View::serve_departed_peers(Bytes tenure, Reply& reply) {
   reply.finish();
 }
 
-void View::serve_departed(Reply& reply) {
+// Of the directories that start together, one with an outdated file must copy instead.
+void View::serve_departed(Bytes caller_saved_at, Reply& reply) {
+  if (!has_departed_) {
+    if (saved_at_s <= read_message<std::uint64_t>(caller_saved_at).value_or(0) + saving_skew_s)
+      return reply.finish(Call::refusal);
+    reply.send({});  // ends the caller's failover
+    return reply.finish("it has the latest ones, and is loading");
+  }
   reply.on_space = [this, &reply, next = std::size_t{0}]() mutable {
     for (; next < sources_.size() && reply.has_space(); ++next) {
       // The client ignores the row if its own snapshot of the cell has it. Otherwise the member has

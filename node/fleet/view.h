@@ -102,6 +102,8 @@ class View {
   member::CallbackList<std::uint32_t> confirmed_failures;
   // Reports that failed_in_silent_cell() or failed_hosts() may have grown, or recount() shrunk.
   member::CallbackList<> cell_expired;
+  // When the directory's earlier run last saved a departure or a removal, in seconds since 1970.
+  std::uint64_t saved_at_s = 0;
   // Reports once whether another directory has supplied its departed members.
   member::CallbackList<bool> departed_copied;
   // If none has, reports each cell, and the longest tenure among its members. They list no
@@ -266,7 +268,7 @@ class View {
   // Returns true if the directory has the rows of a cell, or at least those of its failure.
   bool has_rows(const Feed& feed) const;
   void serve_departed_peers(Bytes tenure, Reply& reply);
-  void serve_departed(Reply& reply);
+  void serve_departed(Bytes caller_saved_at, Reply& reply);
   void reap_departed();
   void serve_leaves(Bytes cell, Reply& reply);
   void serve_failures(Bytes cell, Reply& reply);
@@ -371,7 +373,8 @@ class View {
   // A call receives the name, Votes::decliners and the nanoseconds since Feed::moved_at of each
   // other cell that has had such members.
   std::optional<CallServer> decliners_server_;
-  std::optional<CallServer> departed_server_;  // a call receives all DepartedRows
+  // A call has `saved_at_s`, and receives all DepartedRows.
+  std::optional<CallServer> departed_server_;
   // A call has a Topology::tenure() in nanoseconds. If this agent's is longer, the call receives
   // that, and the DepartedRows of its cell.
   CallServer departed_peers_server_;

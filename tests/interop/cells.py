@@ -184,6 +184,9 @@ def cells_report_a_lost_cell_until_it_is_removed(stage):
         lambda: (statuses(east[0]).get("west-0"), sorted(cells_of(east[0]))),
         ("left", ["east", "hub"]),
     )
+    expect_error(east[0].cli("force-leave", "-prune", "cell:south"), "unknown cell")
+    east[0].do("force-leave", "-prune", "cell:west")
+    fleet.expect("its members are pruned", lambda: statuses(east[0]).get("west-0"), None)
 
 
 @check(60)

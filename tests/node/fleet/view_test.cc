@@ -301,6 +301,23 @@ TEST_F(WholeFleetTest, DirectoryRestoresOnlyTheFailuresThatNoMemberOfTheirCellHa
   }
 }
 
+TEST_F(WholeFleetTest, DirectoriesThatStartTogetherAgreeOnTheLatestFile) {
+  has_disks = true;
+  ASSERT_TRUE(form("AaaBbbcc"));
+  for (const std::size_t machine : {6, 7}) cut_power(machine);
+  run_for(1min);
+  cut_power(0);
+  run_for(1min);
+  host(4)->node.force_leave("n007", true, [](const Error& error) { EXPECT_EQ(error.text, ""); });
+  run_for(1min);
+  for (const std::size_t directory : {0, 3}) boot(directory);
+  run_for(1min);
+  for (const std::size_t observer : {0, 3}) {
+    EXPECT_EQ(status_at(observer, 6), MemberStatus::failed) << observer;
+    EXPECT_EQ(status_at(observer, 7), MemberStatus::none) << observer;
+  }
+}
+
 TEST_F(WholeFleetTest, RestartedDirectoryFindsTheOnlyMemberThatListsADeparture) {
   ASSERT_TRUE(form("Abbbbbbb"));
   const std::vector<std::size_t> others = machines_of('b', false);
