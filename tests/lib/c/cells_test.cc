@@ -197,7 +197,7 @@ TEST_F(LibraryCells, QueryNamesEachCellThatLacksABridge) {
   for (const Peer* const bridge : bridges)
     EXPECT_EQ(finish(*bridge, starling_leave(bridge->node)).result, STARLING_OK);
   const ReportedEvent end = finish(east, starling_query(east.node, "q", "", 0, nullptr));
-  EXPECT_TRUE(end.text.contains("cell=north") && end.text.contains("cell=west")) << end.text;
+  EXPECT_TRUE(end.name.contains("cell=north") && end.name.contains("cell=west")) << end.name;
 }
 
 class LibraryCellRestart : public LibraryCells {
