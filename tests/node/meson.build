@@ -111,5 +111,5 @@ node_tests = files(
 test_programs += {
   'program': executable('node_test', node_tests, dependencies: [sim, regex, test_support, alloc_counter, gtest]),
   'suite': 'batch',
-  'shards': 2,
+  'shards': 6,
 }
