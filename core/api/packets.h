@@ -25,10 +25,10 @@ struct RxPacket {
 
 // A transmit buffer, which the shard fills with one datagram.
 struct TxPacket {
-  Endpoint to;              // out: destination address
-  MutableBytes buffer;      // in: at least EngineOptions::tx_buffer_bytes()
-  std::uint32_t bytes = 0;  // out: length of the datagram in `buffer`
-  bool ungrouped = false;   // out: `to` cannot receive this datagram as part of a UDP_SEGMENT send
+  Endpoint to;                   // out: destination address
+  MutableBytes buffer;           // in: at least EngineOptions::tx_buffer_bytes()
+  std::uint32_t bytes = 0;       // out: length of the datagram in `buffer`
+  bool ungrouped = false;        // out: this datagram must not begin a UDP_SEGMENT send
   std::uintptr_t user_data = 0;  // the transport's handle for the buffer; the shard ignores it
 };
 

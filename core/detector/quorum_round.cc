@@ -36,11 +36,13 @@ void count_quorum_datagram(DetectorState& detector, Instant now, QuorumProbe& pr
   --detector.quorum_probes.reserved;
 }
 
+// A queue or firewall in a host drops a segmented send as a whole, so that it would be one attempt.
 void ping_target(DetectorState& detector, Instant now, QuorumProbe& probe) {
   std::array<std::byte, 2048> buffer;
   Writer out(buffer);
   encode(target_ping(detector, probe), out);
   if (out.ok()) send_uncompressed(detector.shard, probe.target.at, out.written());
+  detector.shard.out.ungroup_last();
   count_quorum_datagram(detector, now, probe, true);
 }
 

@@ -54,6 +54,10 @@ class Outbox {
     tx_buffers_[filled_].bytes = static_cast<std::uint32_t>(bytes);
     ++filled_;
   }
+  // Keeps the last packet of this poll, if any, out of a UDP_SEGMENT send with later ones.
+  void ungroup_last() {
+    if (filled_ > 0) tx_buffers_[filled_ - 1].ungrouped = true;
+  }
 
   // Whether there is space for the operations of another stream event, which are few. More than
   // half of the array must be free. That half is enough for a poll, which causes at most a connect,

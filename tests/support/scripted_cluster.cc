@@ -197,7 +197,10 @@ bool ScriptedCluster::take_output() {
   for (const SentPacket& packet : with_node([](auto& node) { return node.take_packets(); })) {
     const int to = scripted_host_at(packet.to.address.bytes());
     ++datagrams[to];
+    const std::size_t first = sent.size();
     for (const ByteVector& message : packet.messages) take_message(to, message);
+    for (SentMessage& message : std::span(sent).subspan(first))
+      message.ungrouped = packet.ungrouped;
   }
   for (const CapturedEvent& event : with_node([](auto& node) { return node.take_events(); })) {
     if (event.is(MemberEventKind::failed)) failed.emplace(event.name(), now());

@@ -48,7 +48,8 @@ struct SentMessage {
   std::string from;
   std::uint32_t incarnation = 0;
   SequenceNumber sequence{};
-  bool brief = false;  // a ping whose ack carries no gossip
+  bool brief = false;      // a ping whose ack carries no gossip
+  bool ungrouped = false;  // see TxPacket
 
   bool is_heartbeat() const;
   // Whether this is a ping of a quorum probe. Each datagram of a probe has exactly one.

@@ -49,6 +49,15 @@ TEST(QuorumRound, VerdictFollowsPingsTcpPingAndRequestToEveryVoter) {
   EXPECT_NE(explanation.decided_at, Instant{});
 }
 
+TEST(QuorumRound, PingsShareNoSegmentedSend) {
+  ScriptedCluster cluster({.first_detect = "1s"});
+  cluster.silence(0);
+  ASSERT_TRUE(cluster.run_until_failed("p0", 1s));
+  const auto is_alone = [](const auto& ping) { return ping.is_quorum_ping() && ping.ungrouped; };
+  EXPECT_EQ(std::ranges::count_if(cluster.sent_about(MessageType::ping, "p0"), is_alone),
+            pings_per_round * quorum_rounds_min);
+}
+
 // Only the last of 99 voters reaches p0, and its first two attempts are lost.
 TEST(QuorumRound, LossAmongVotersRepeatsRequestsToAllOfThem) {
   ScriptedCluster cluster({.peers = 100, .first_detect = "1s"});
