@@ -8,7 +8,6 @@
 
 #include <fmt/format.h>
 
-#include "node/fleet/messages.h"
 #include "node/member/base/go_text.h"
 #include "node/member/log/trace_log.h"
 #include "wire/base/number.h"
@@ -393,13 +392,7 @@ void EventRouter::on_member(const events::Member& event, bool was_failed) {
   }
   if (event.change != MemberEventKind::update && parts_.has_moved && parts_.has_moved(event.name))
     return;
-  MemberInfo member = member_of(event);
-  // A polled node moves as soon as its cell's last agent begins to leave, and ignores its probes.
-  const auto role = member.tags.find(fleet::bridge_tag);
-  if (event.change == MemberEventKind::failed && parts_.node.is_leaving() &&
-      role != member.tags.end() && role->second == fleet::bridge_never)
-    return;
-  pipeline_.member(*event.change, std::move(member), coalesce_delay(event, was_failed));
+  pipeline_.member(*event.change, member_of(event), coalesce_delay(event, was_failed));
 }
 
 void EventRouter::on_remote_member(const events::Member& event, MemberStatus before) {

@@ -449,6 +449,30 @@ ViewStatus Cell::view() {
   return {.stale = fleet.view.stale()};
 }
 
+// In a flat cluster, an established peer would list them as failed. Serf members ignore roll calls.
+bool Cell::rules_out(std::vector<Endpoint> peers) {
+  fleet::Topology& topology = fleet.topology;
+  if (topology.options().serf || topology.backbone() == nullptr) return false;
+  if (!saved_peers_call_) {
+    const auto count = static_cast<std::uint16_t>(std::min<std::size_t>(peers.size(), UINT16_MAX));
+    const auto done = [this](const std::vector<Endpoint>& present) {
+      if (!present.empty()) saved_peers_call_.reset();
+    };
+    saved_peers_call_.emplace(fleet.roll_calls,
+                              fleet::RollCall::Options{.cell = topology.options().cell,
+                                                       .agents = std::move(peers),
+                                                       .called_max = count,
+                                                       .enough = count,
+                                                       .done = done});
+  }
+  const auto is_listed = [this](const Endpoint& sibling) {
+    return node_.member().join_loop().has_peer_at(sibling);
+  };
+  return saved_peers_call_->has_ended() && topology.connected() &&
+         topology.lists_other_cell(MemberStatus::alive) &&
+         std::ranges::all_of(topology.siblings(), is_listed);
+}
+
 bool Cell::is_joined() {
   if (joined_fleet_) return true;
   // A directory that was alone takes the first other cell for a new one, and stays complete.

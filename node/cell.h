@@ -37,6 +37,7 @@ class Cell final : private Fleet {
   bool is_expected() const override { return expects_fleet_; }
   bool is_new_cell() const override { return new_cell_; }
   bool is_joined() override;
+  bool rules_out(std::vector<Endpoint> peers) override;
   bool lacks_subscribed_members() const override {
     return !fleet.topology.options().directory && fleet.view.loading();
   }
@@ -93,6 +94,7 @@ class Cell final : private Fleet {
   std::list<std::unique_ptr<fleet::Call>> placements_;
   std::optional<fleet::LeaveAnnouncement> leave_;
   std::list<fleet::RollCall> seed_roll_calls_;
+  std::optional<fleet::RollCall> saved_peers_call_;  // it remains once they have ignored it
   std::vector<std::pair<member::JoinTarget, member::Lookup>> awaiting_cell_;
   member::CallbackHandle roles_, bridges_, bridge_tags_, contact_leaves_;
   member::Timer seek_bridge_{context_, [this] { seek_bridge(); }};

@@ -170,7 +170,14 @@ void Node::dial(const Endpoint& peer, member::CommandQueue::OnDone done) {
 // Peers do not dial a seed that has returned before they noticed its failure, but they probe it.
 void Node::check_while_waiting() {
   if (search_ != Search::waiting || !admit().empty()) return;
-  if (fleet_ != nullptr && fleet_->is_joined()) return advance_search(Search::found);
+  if (fleet_ != nullptr) {
+    std::vector<Endpoint> missing;
+    for (const auto& [name, at] : earlier_peers_) {
+      if (!member_.mirror().row_of(name)) missing.push_back(at);
+    }
+    if (fleet_->is_joined() || (!missing.empty() && fleet_->rules_out(std::move(missing))))
+      return advance_search(Search::found);
+  }
   if (options_.disable_auto_rejoin) return probe_check_.after(probe_check_interval);
   context_.commands.request_stats([this](const Stats* stats) {
     const Endpoint peer = stats == nullptr ? Endpoint() : stats->unknown_prober.at;

@@ -51,6 +51,9 @@ class Fleet {
   virtual bool is_new_cell() const = 0;
   // Returns true once the node has its cell's table and has reached a peer on the backbone.
   virtual bool is_joined() = 0;
+  // Called repeatedly with the saved peers that the node lacks. Returns true once it has joined
+  // other cells, and neither the backbone nor a roll call shows a further member of its own.
+  virtual bool rules_out(std::vector<Endpoint> peers) = 0;
   // Returns true on a subscriber that has yet to load its rows.
   virtual bool lacks_subscribed_members() const = 0;
   // Returns the state of the members of other cells that the node stores.

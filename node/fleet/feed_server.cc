@@ -80,10 +80,11 @@ void FeedServer::look_up(ClientId id, Bytes message) {
   if (!request || !missing_) return remove(id);
   const std::string name(request->name);
   const auto row = rows_.find(name);
-  if (!row && request->departed) return;
+  if (!row && request->repeated) return;
   if (!row) {
     return missing_(*request, [this, id, name](RowKind kind) {
-      if (clients_.contains(id) && !rows_.row_of(name)) send_change(id, encode_name(kind, name));
+      if (!clients_.contains(id) || rows_.row_of(name)) return;
+      send_change(id, kind == RowKind::row ? encode_row({.name = name}) : encode_name(kind, name));
     });
   }
   send_change(id, matches_any(clients_.at(id).keys, *row) ? encode_fields(exported_(*row))

@@ -2,7 +2,7 @@
 //
 // A client's first message is the list of its subscriptions. With an empty list it receives all
 // rows. Each further message is a MissingRow, for which it receives the row, a removal if that does
-// not match, or unless it has departed, the result of Missing. A client that falls
+// not match, or unless it is a repeat, the result of Missing. A client that falls
 // backlog_bytes_max behind is disconnected, and starts again with a snapshot. Control thread only.
 #pragma once
 
@@ -26,6 +26,7 @@ class FeedServer {
   // Returns the row that clients receive for one of the mirror.
   using Export = std::function<FeedRow(const member::MemberView&)>;
   // Judges a name that the mirror lacks. It may respond later, while the server exists, or never.
+  // RowKind::row removes the member.
   using Respond = std::function<void(RowKind)>;
   using Missing = std::function<void(const MissingRow&, const Respond&)>;
 

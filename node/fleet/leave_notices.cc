@@ -163,7 +163,10 @@ void LeaveWitnesses::serve_leave(Bytes name, const std::shared_ptr<Reply>& reply
   constexpr std::string_view unknown = "no leave is known";
   if (const auto row = cell_.mirror().find(as_text(name)))
     return reply->finish(row->status == MemberStatus::left ? "" : unknown);
-  if (std::ranges::count(reaped_, hash_name(as_text(name))) > 0) return reply->finish();
+  if (std::ranges::count(reaped_, hash_name(as_text(name))) > 0) {
+    reply->send({});
+    return reply->finish();
+  }
   if (has_moved_) return reply->finish(unknown);
   const auto respond = [=, call = std::weak_ptr(reply)](const events::Done& done) {
     const std::optional<Explanation> known = decode_explanation(done.payload);
@@ -183,13 +186,14 @@ void LeaveWitnesses::on_reap(const events::Member& row) {
 }
 
 void LeaveWitnesses::ask(std::string_view name, std::vector<Endpoint> peers,
-                         std::function<void(bool left)> done) {
-  if (peers.empty()) return done(false);
+                         std::function<void(Testimony)> done) {
+  using enum Testimony;
+  if (peers.empty()) return done(none);
   const std::string key(name);
   if (open_.contains(key) ? open_.at(key).waiting.size() >= inquirers_max
                           : open_.size() >= inquiries_max) {
     channels_.context().log.refused("limit:fleet_calls").warn("fleet: Too many calls");
-    return done(false);
+    return done(none);
   }
   Inquiry& inquiry = open_[key];
   inquiry.waiting.push_back(std::move(done));
@@ -197,14 +201,17 @@ void LeaveWitnesses::ask(std::string_view name, std::vector<Endpoint> peers,
   peers.resize(std::min(peers.size(), asked_max));
   const auto end = [this, key](std::string_view error) {
     const auto ended = open_.extract(key);
-    for (const auto& waiter : ended.mapped().waiting) waiter(error.empty());
+    const Testimony result = !error.empty() ? none : ended.mapped().reaped ? reaped : left;
+    for (const auto& waiter : ended.mapped().waiting) waiter(result);
   };
+  const auto on_reaped = [&inquiry](Bytes) { inquiry.reaped = true; };
   inquiry.call.emplace(channels_, Call::Options{.kind = ChannelKind::leave_witness,
                                                 .servers = std::move(peers),
                                                 .request = key,
                                                 .failover = true,
                                                 .accept_timeout = std::chrono::seconds(1),
                                                 .response_timeout = std::chrono::seconds(1),
+                                                .on_response = on_reaped,
                                                 .on_end = end});
 }
 

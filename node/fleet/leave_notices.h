@@ -84,14 +84,20 @@ class LeaveWitnesses {
   // size.
   static constexpr std::size_t reaped_max = 1024;
 
+  enum class Testimony : std::uint8_t {
+    none,
+    left,
+    reaped,  // it has left, and was then pruned or has expired
+  };
+
   // Answers from the table of `cell`, and reports whether that member, or one that it pings, stays.
   // The arguments must outlive this object.
   LeaveWitnesses(Channels& channels, member::Member& cell);
 
   // Asks the first of these gossip addresses in turn whether the member has left. Concurrent
   // requests for one name share a call. If too many are open, it logs that limit and reports
-  // false at once.
-  void ask(std::string_view name, std::vector<Endpoint> peers, std::function<void(bool left)> done);
+  // `none` at once.
+  void ask(std::string_view name, std::vector<Endpoint> peers, std::function<void(Testimony)> done);
   // Call when the member has moved. Its leaves from the former cell prove nothing in the new one.
   void forget_leaves() {
     reaped_.clear();
@@ -103,7 +109,8 @@ class LeaveWitnesses {
  private:
   struct Inquiry {
     std::optional<Call> call;
-    std::vector<std::function<void(bool)>> waiting;
+    std::vector<std::function<void(Testimony)>> waiting;
+    bool reaped = false;
   };
 
   void serve_leave(Bytes name, const std::shared_ptr<Reply>& reply);

@@ -219,14 +219,14 @@ inline std::string encode_name(RowKind kind, std::string_view name) {
 struct MissingRow {
   std::string_view name, cell;
   bool retained = false;
-  bool departed = false;  // the subscriber lists it as failed or left, and does not retain it
+  bool repeated = false;  // the member has departed, and this feed has been asked for it before
 
   static constexpr const char* label = "missing_row";
   static void fields(auto& self, auto&& field) {
     field("name", self.name, field::Sized{.max = 1024});
     field("cell", self.cell);
     field("retained", self.retained);
-    field("departed", self.departed);
+    field("repeated", self.repeated);
   }
 };
 

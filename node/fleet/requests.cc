@@ -467,7 +467,10 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
       std::string cell_error, directory_error;
     };
     const auto outcome = std::make_shared<Outcome>();
-    outcome->cell_error = unknown;
+    outcome->cell_error =
+        roster_.has_lost_directories() && !(names_cell && unknown.empty())
+            ? "no cell lists this name, and no directory is alive; retry once one is"
+            : unknown;
     const auto on_removal = [outcome](std::string_view cell, Bytes) {
       (cell.empty() ? outcome->by_directory : outcome->by_cell) = true;
     };

@@ -296,6 +296,7 @@ void Roster::sort_directories() {
   }
   directories_.clear();
   for (const auto& [rank, gossip] : live.empty() ? failed : live) directories_.push_back(gossip);
+  has_had_directory_ |= !directories_.empty();
 }
 
 }  // namespace starling::fleet

@@ -24,6 +24,8 @@ class Roster final : member::Service {
   // agent has its own order, which spreads the load. Without any, returns those that have lost only
   // the backbone.
   const std::vector<Endpoint>& directories() const { return directories_; }
+  // Returns true if there is no live directory, but this run has listed one.
+  bool has_lost_directories() const { return has_had_directory_ && directories_.empty(); }
   // Returns the gossip address of a listed member of another cell.
   std::optional<Endpoint> address_of(std::string_view name) const;
   bool lists(std::string_view name) const { return rows_.contains(name); }
@@ -70,7 +72,7 @@ class Roster final : member::Service {
   std::vector<Endpoint> directories_;
   std::optional<Endpoint> source_;  // the bridge that has last sent its roster
   Instant refresh_at_{};
-  bool loaded_ = false;
+  bool loaded_ = false, has_had_directory_ = false;
   bool announced_ = false;  // this agent is the first bridge, and has broadcast rows_
   CallServer server_;
   std::unique_ptr<Call> call_;

@@ -32,7 +32,10 @@ constexpr std::array bridge_ping{static_cast<std::byte>(DirectMessageKind::backb
 constexpr Duration founding_time = 4 * topology_tick;
 // Outlasts a call of TableCheck that times out at every requester.
 constexpr Duration other_cells_wait = 4 * founding_time;
-// The ack of an agent that leaves or stops. Followed by its name, it is a warning of its leave.
+// Longer than a leave whose broadcasts and handover all time out.
+constexpr Duration leave_time_max = std::chrono::seconds(30);
+// The ack of an agent that leaves or stops. Followed by its name, it is a warning of its leave, or
+// from a member that is never a bridge, of its move.
 constexpr std::array departing_ack{bridge_ack[0], std::byte{1}};
 constexpr Duration relief_ping_interval = std::chrono::milliseconds(100);
 constexpr Duration contacts_refresh_interval = std::chrono::seconds(30);
@@ -195,6 +198,11 @@ void Topology::assign_cell(std::string cell) {
     std::erase(former_cells_, options_.cell);
     if (former_cells_.size() == former_cells_max) former_cells_.erase(former_cells_.begin());
     former_cells_.push_back(options_.cell);
+    const std::string warning = std::string(as_text(departing_ack)).append(cell_.name());
+    for (const auto& [at, since] : std::exchange(leavers_, {})) {
+      if (now() < since + leave_time_max)
+        cell_.direct().reply({.at = at, .fleet = true}, as_bytes(warning));
+    }
   }
   options_.cell = std::move(cell);
   started_ = now();
@@ -404,6 +412,12 @@ void Topology::on_member(const events::Member& event) {
   track_seed(event.endpoint, event.status, Seeds::State::lost_in_cell);
   if (event.name == cell_.name()) update_role_.after({});
   if (event.name == cell_.name() && event.status == MemberStatus::leaving) warn_decliners();
+  if ((event.change == MemberEventKind::leave || event.status == MemberStatus::leaving) &&
+      options_.automatic && declines() && !is_former_peer(event)) {
+    std::erase_if(leavers_,
+                  [&](const auto& each) { return now() >= each.second + leave_time_max; });
+    leavers_.emplace(event.endpoint, now());
+  }
   if (event.change == MemberEventKind::leave) {
     remove_if_left(event.name);
     forget_agent(event.endpoint);
@@ -441,8 +455,13 @@ std::vector<Endpoint> Topology::decliners() const {
   return all;
 }
 
+// A member that has moved ignores probes and offers, so an agent that leaves must not wait for it.
 void Topology::on_leave_warning(std::string_view name) {
-  if (options_.automatic && declines() && lists_alive(cell_, name))
+  if (!lists_alive(cell_, name)) return;
+  const member::MemberView row = *cell_.mirror().find(name);
+  const bool moves = find_tag(row.tags, bridge_tag) == bridge_never;
+  if (moves) cell_.standing().record_move(row.endpoint);
+  if (moves ? cell_.standing().has_moved(row.endpoint) : options_.automatic && declines())
     cell_.commands().send(commands::ForceLeave{.name = name, .ended = true}, {});
 }
 

@@ -66,7 +66,7 @@ class Topology final : member::Service {
   ~Topology() override;
 
   // Replaces unassigned_cell, in which the agent takes no role, or a cell that lacks_bridge(). The
-  // caller sets the label and tag.
+  // caller sets the label and tag. The agents that are still leaving that cell learn of the move.
   void assign_cell(std::string cell);
   // Returns the last cells, at most eight, from which the member has moved.
   const std::vector<std::string>& former_cells() const { return former_cells_; }
@@ -276,7 +276,8 @@ class Topology final : member::Service {
   member::CallbackHandle backbone_rows_;
 
   std::map<NameHash, Endpoint> bridges_;
-  Rank last_rank_{};  // among `bridges_`
+  std::map<Endpoint, Instant> leavers_;  // if this member may move: recent ones, and since when
+  Rank last_rank_{};                     // among `bridges_`
   Seeds seeds_;
   std::vector<Contact> contacts_;  // the latest response; its sender's backbone member is first
   std::pair<Endpoint, Instant> outsider_{

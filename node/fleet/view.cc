@@ -15,6 +15,8 @@ namespace starling::fleet {
 
 namespace {
 
+using Testimony = LeaveWitnesses::Testimony;
+
 constexpr Duration feed_retry_delay = std::chrono::milliseconds(500);
 // A new bridge refuses feeds until it has its tables, which normally takes milliseconds.
 constexpr Backoff feed_backoff{feed_retry_delay / 8, 2 * feed_retry_delay};
@@ -399,8 +401,10 @@ void View::judge_missing(const MissingRow& row, const FeedServer::Respond& respo
                          feed->second.loss != Loss::unconfirmed || !feed->second.bridges.empty());
   if (partial() || (row.retained && !is_own && !is_known)) return respond(RowKind::cut_off);
   if (row.retained) return respond(RowKind::unknown);
-  witnesses_.ask(row.name, witnesses_in(row.cell),
-                 [respond](bool left) { respond(left ? RowKind::left : RowKind::unknown); });
+  witnesses_.ask(row.name, witnesses_in(row.cell), [respond](Testimony testimony) {
+    respond(testimony == Testimony::none ? RowKind::unknown : RowKind::left);
+    if (testimony == Testimony::reaped) respond(RowKind::row);
+  });
 }
 
 std::vector<Endpoint> View::witnesses_in(std::string_view cell) const {
@@ -429,8 +433,9 @@ void View::seek_missed_leaves(const Feed& feed) {
   for (const std::uint32_t index : feed.failed) {
     if (sources_[index].attempt == feed.attempts) continue;
     const std::string name(row_at(index).name);
-    witnesses_.ask(name, peers, [this, name](bool left) {
-      if (left && remembers(name)) force_leave(name, false);
+    witnesses_.ask(name, peers, [this, name](Testimony testimony) {
+      if (testimony != Testimony::none && remembers(name)) force_leave(name, false);
+      if (testimony == Testimony::reaped && remembers(name)) force_leave(name, true);
     });
   }
 }
@@ -1493,8 +1498,9 @@ void View::request_outdated_rows(Feed& feed) {
     const auto index = rows_->row_of(last_requested_);
     if (!index) continue;
     const std::string_view cell = find_tag(row_at(*index).tags, cell_tag).value_or("");
-    feed.channel->send(encode_fields(
-        MissingRow{last_requested_, cell, retains(*index), !sources_[*index].listed}));
+    const bool repeated =
+        !sources_[*index].listed && context_.host.now() >= feed.loaded_at + left_cell_time;
+    feed.channel->send(encode_fields(MissingRow{last_requested_, cell, retains(*index), repeated}));
   }
 }
 

@@ -173,6 +173,8 @@ void Member::route_with_policy(Instant at, events::Query query) {
 }
 
 void Member::apply(const Event& event, const events::Member& row) {
+  // Only this member's leave has made that peer move, so it has neither left nor failed.
+  if (standing_.has_moved(row.endpoint)) return;
   const MemberView earlier = mirror_.find(row.name).value_or(MemberView{});
   const MemberStatus before = earlier.status;
   join_loop_.on_member(row, before, earlier.endpoint);

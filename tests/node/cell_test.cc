@@ -271,6 +271,22 @@ TEST(Cell, SecondJoinReplaysNoEventFromBeforeTheFirst) {
   EXPECT_EQ(delivered, 0U);
 }
 
+TEST(Cell, RestartedCellDoesNotWaitForASavedMemberThatIgnoresARollCall) {
+  NodeCluster cluster;
+  const auto start = [&](std::size_t machine) {
+    cluster.start(machine, in_zone(machine < 4 ? "east" : "west", {"n000"}));
+  };
+  for (std::size_t machine = 0; machine < NodeCluster::size; ++machine) start(machine);
+  ASSERT_TRUE(cluster.all_ready());
+  cluster.run_for(20s);
+  for (const std::size_t machine : {4, 5, 6, 7}) cluster.cut_power(machine);
+  cluster.run_for(5s);
+  for (const std::size_t machine : {4, 5, 6}) start(machine);
+  const Instant started = cluster.world.now();
+  ASSERT_TRUE(cluster.all_ready());
+  EXPECT_LT(cluster.world.now() - started, 5s);
+}
+
 TEST(Cell, LastMemberOfAFleetIsReadyAfterARestart) {
   for (const bool crashes : {false, true}) {
     NodeCluster cluster;

@@ -71,8 +71,16 @@ void PeerStanding::ask_remote_peer(const Endpoint& gossip) {
   direct_.reply({.at = gossip, .fleet = true}, as_bytes(encode_fields(StandingRequest{})));
 }
 
+void PeerStanding::record_move(const Endpoint& at) {
+  if (own_.leaves) moved_.insert(standing_key(at));
+}
+
+bool PeerStanding::has_moved(const Endpoint& at) const {
+  return moved_.contains(standing_key(at));
+}
+
 bool PeerStanding::leaves(const Endpoint& at) const {
-  return leaving_.contains(standing_key(at));
+  return leaving_.contains(standing_key(at)) || has_moved(at);
 }
 
 }  // namespace starling::member

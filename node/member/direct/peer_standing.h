@@ -62,7 +62,11 @@ class PeerStanding {
   void ask_peers(bool lists_failed = false);
   // Asks an agent of another cell once.
   void ask_remote_peer(const Endpoint& gossip);
-  // Returns true if the peer at `at` has responded, after begin_leave(), that it leaves too.
+  // Records, after begin_leave(), that the peer at `at` continues in another cell.
+  void record_move(const Endpoint& at);
+  bool has_moved(const Endpoint& at) const;
+  // Returns true if the peer at `at` has moved, or has responded after begin_leave() that it leaves
+  // too.
   bool leaves(const Endpoint& at) const;
 
  private:
@@ -79,7 +83,7 @@ class PeerStanding {
   Timer timer_;
   Standing own_;
   std::optional<Search> search_;
-  std::set<Endpoint> leaving_;  // grows only during this member's leave
+  std::set<Endpoint> leaving_, moved_;  // they grow only during this member's leave
 };
 
 }  // namespace starling::member

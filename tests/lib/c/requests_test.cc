@@ -37,6 +37,7 @@ struct FleetThatCountsAcks final : node::Fleet {
   }
   bool is_expected() const override { return false; }
   bool is_joined() override { return true; }
+  bool rules_out(std::vector<Endpoint>) override { return true; }
   bool lacks_subscribed_members() const override { return false; }
   node::ViewStatus view() override { return {}; }
   bool announce_leave() override { return true; }

@@ -391,7 +391,7 @@ TEST_F(WholeFleetTest, InquiriesBeyondTheLimitEndAtOnce) {
   std::size_t ended = 0;
   for (int name = 0; name < 1025; ++name) {
     witnesses.ask(std::to_string(name), {fleet_at(1).topology.options().advertise},
-                  [&](bool left) { ended += !left; });
+                  [&](auto testimony) { ended += testimony == LeaveWitnesses::Testimony::none; });
   }
   EXPECT_EQ(ended, 1u);
   EXPECT_TRUE(within(10s, [&] { return ended == 1025; }));

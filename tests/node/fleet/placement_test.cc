@@ -154,6 +154,33 @@ TEST(StrandedMembers, MoveToAnotherCellWithoutADepartureWhenTheLastAgentLeavesOr
   }
 }
 
+TEST(StrandedMembers, NeitherDelayNorAlarmTheAgentsThatLeave) {
+  for (std::uint64_t seed = 0; seed < 12; ++seed) {
+    SCOPED_TRACE(seed);
+    StrandedFleet fleet(seed, true);
+    ASSERT_TRUE(fleet.all_ready());
+    const bool together = seed % 3 == 0;
+    if (!together) fleet.exit(1);
+    std::size_t leaving = 0;
+    for (std::size_t agent = together ? 1 : 2; agent <= 2; ++agent) {
+      fleet.send(agent, "last", node::Scope::cell);
+      fleet.send(agent, "last", node::Scope::fleet);
+    }
+    for (std::size_t agent = together ? 1 : 2; agent <= 2; ++agent) {
+      fleet.watches.push_back(fleet.host(agent)->mirror.changes().add(
+          [&](const auto& change) { fleet.departures += change.event.name > "n002"; }));
+      ++leaving;
+      fleet.begin_exit(agent, sim::Exit::leave, [&](const Error& error) {
+        EXPECT_EQ(error.text, "");
+        --leaving;
+      });
+    }
+    EXPECT_TRUE(fleet.within(3s, [&] { return leaving == 0; }));
+    fleet.within(1min, [&] { return leaving == 0; });
+    EXPECT_EQ(fleet.departures, 0u);
+  }
+}
+
 TEST(StrandedMembers, CarryNoQueryIntoTheirNewCellAndRunNoneTwice) {
   for (std::uint64_t seed = 0; seed < 4; ++seed) {
     SCOPED_TRACE(seed);

@@ -221,6 +221,30 @@ TEST_F(WholeFleetTest, DirectoryDiscardsASavedFailureThatWasPrunedWhileItWasDown
   EXPECT_EQ(status_at(0, 5), MemberStatus::none);
 }
 
+TEST_F(WholeFleetTest, SubscribersFollowTheForcedLeavesOfAnOutageOfAllDirectories) {
+  has_disks = true;
+  ASSERT_TRUE(form("Aabbbbbb"));
+  for (const std::size_t machine : {4, 5, 6}) {
+    machine == 6 ? void(exit(machine)) : cut_power(machine);
+    run_for(1min);
+  }
+  cut_power(0);
+  run_for(1min);
+  for (const std::string name : {"n004", "n005", "n006"})
+    host(2)->node.force_leave(name, name != "n004", [](const Error& e) { EXPECT_EQ(e.text, ""); });
+  std::optional<Error> unlisted;
+  host(2)->node.force_leave("absent", true, [&](const Error& error) { unlisted = error; });
+  run_for(1min);
+  EXPECT_TRUE(unlisted.value().text.contains("no directory is alive"));
+  boot(0);
+  run_for(20s);
+  for (const std::size_t observer : {0, 1}) {
+    EXPECT_EQ(status_at(observer, 4), MemberStatus::left) << observer;
+    EXPECT_EQ(status_at(observer, 5), MemberStatus::none) << observer;
+    EXPECT_EQ(status_at(observer, 6), MemberStatus::none) << observer;
+  }
+}
+
 TEST_F(WholeFleetTest, OutdatedDirectoryThatStartsFirstNeitherLosesNorRevivesMembers) {
   has_disks = true;
   ASSERT_TRUE(form("AaaBbbcc"));
