@@ -190,7 +190,10 @@ void Requests::finish_step(Id id) {
 member::QueryTicket Requests::send_query(member::QueryParams params,
                                          member::QueryCallbacks callbacks, Done asked) {
   const Id id = ++last_id_;
-  params.id = 1 + rng_.below((1u << 31) - 1);
+  // A restored virtual machine repeats its random numbers, and a member that has just entered its
+  // cell runs each id only once.
+  params.id = static_cast<std::uint32_t>(
+      1 + (rng_.next() ^ channels_.context().host.wall_us()) % ((1u << 31) - 1));
   const std::size_t ack_bytes_max = callbacks.named_ack_bytes_max;
   if (!callbacks.on_incomplete) callbacks.on_incomplete = [](std::string_view, std::string_view) {};
   drop_repeats(callbacks.on_ack);

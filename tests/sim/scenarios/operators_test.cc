@@ -92,6 +92,10 @@ TEST(Operators, StopWithoutUdpReportsItsWritesAlthoughTheBackboneReturnsMeanwhil
   EXPECT_TRUE(run_operators(52000444, sample_features(52000444)).ok());
 }
 
+TEST(Operators, RestoredMachineRepeatsNoIdOfAFleetQuery) {
+  EXPECT_TRUE(run_operators(59000357, sample_features(59000357)).ok());
+}
+
 TEST(Operators, LeaveBehindABlockedBackboneLosesNoWrite) {
   EXPECT_TRUE(run_operators(7200002, sample_features(7200002)).ok());
 }
