@@ -427,7 +427,9 @@ bool Cell::announce_leave() {
   if (!leave_)
     leave_.emplace(fleet.channels, node_.member().name(), fleet.topology.options().advertise,
                    fleet.roster.directories());
-  return leave_->finished(context_.host.now());
+  if (!leave_->finished(context_.host.now())) return false;
+  if (!leave_->is_acked()) fleet.view.relayed_leaves.announce();
+  return true;
 }
 
 bool Cell::force_leave(const std::string& name, bool prune, const Done& done) {

@@ -116,6 +116,7 @@ fleet_sources = files(
   'fleet/missed_leaves.cc',
   'fleet/name_conflicts.cc',
   'fleet/placement.cc',
+  'fleet/relayed_leaves.cc',
   'fleet/request_server.cc',
   'fleet/requests.cc',
   'fleet/roll_call.cc',

@@ -87,8 +87,9 @@ void FeedServer::look_up(ClientId id, Bytes message) {
       send_change(id, kind == RowKind::row ? encode_row({.name = name}) : encode_name(kind, name));
     });
   }
-  send_change(id, matches_any(clients_.at(id).keys, *row) ? encode_fields(exported_(*row))
-                                                          : encode_row({.name = name}));
+  send_change(id, encode_fields(exported_(*row)));
+  if (clients_.contains(id) && !matches_any(clients_.at(id).keys, *row))
+    send_change(id, encode_row({.name = name}));
 }
 
 void FeedServer::remove(ClientId id) {

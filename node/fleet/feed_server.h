@@ -1,8 +1,8 @@
 // FeedServer: sends the rows of a mirror to clients once, and then each change once.
 //
 // A client's first message is the list of its subscriptions. With an empty list it receives all
-// rows. Each further message is a MissingRow, for which it receives the row, a removal if that does
-// not match, or unless it is a repeat, the result of Missing. A client that falls
+// rows. Each further message is a MissingRow, for which it receives the row and, if that does not
+// match, its removal, or unless it is a repeat, the result of Missing. A client that falls
 // backlog_bytes_max behind is disconnected, and starts again with a snapshot. Control thread only.
 #pragma once
 

@@ -18,12 +18,15 @@ constexpr std::size_t open_pings_max = 32;
 LeaveAnnouncement::LeaveAnnouncement(Channels& channels, const std::string& name,
                                      const Endpoint& own, std::span<const Endpoint> directories)
     : deadline_(channels.context().host.now() + delay_max), pending_(directories.size()) {
+  const auto end = [this](std::string_view error) {
+    --pending_;
+    is_acked_ |= error.empty();
+  };
   for (const Endpoint& directory : directories) {
-    calls_.emplace_back(channels,
-                        Call::Options{.kind = ChannelKind::leave_notice,
-                                      .servers = {directory},
-                                      .request = encode_fields(std::pair(name, own)),
-                                      .on_end = [this](std::string_view) { --pending_; }});
+    calls_.emplace_back(channels, Call::Options{.kind = ChannelKind::leave_notice,
+                                                .servers = {directory},
+                                                .request = encode_fields(std::pair(name, own)),
+                                                .on_end = end});
   }
 }
 
@@ -161,6 +164,7 @@ void LeaveWitnesses::on_ping(const std::string& name, bool acked) {
 // That may be the only evidence, because Serf members take no calls.
 void LeaveWitnesses::serve_leave(Bytes name, const std::shared_ptr<Reply>& reply) {
   constexpr std::string_view unknown = "no leave is known";
+  if (is_relayed(as_text(name))) return reply->finish();
   if (const auto row = cell_.mirror().find(as_text(name)))
     return reply->finish(row->status == MemberStatus::left ? "" : unknown);
   if (std::ranges::count(reaped_, hash_name(as_text(name))) > 0) {

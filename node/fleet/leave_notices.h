@@ -23,10 +23,12 @@ class LeaveAnnouncement {
 
   // Returns true once the leave may be broadcast.
   bool finished(Instant now) const { return pending_ == 0 || now >= deadline_; }
+  bool is_acked() const { return is_acked_; }  // by any directory
 
  private:
   const Instant deadline_;
   std::size_t pending_;
+  bool is_acked_ = false;
   std::list<Call> calls_;
 };
 
@@ -103,6 +105,8 @@ class LeaveWitnesses {
     reaped_.clear();
     has_moved_ = true;
   }
+  // Returns true if the request, instead of a name, is a RelayedLeave that this member keeps.
+  std::function<bool(std::string_view)> is_relayed = [](auto) { return false; };
   // Returns true for a reaped row that proves no leave.
   std::function<bool(const events::Member&)> is_former_peer = [](const auto&) { return false; };
 

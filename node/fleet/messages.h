@@ -117,6 +117,17 @@ struct BridgeSought {
   }
 };
 
+// See RelayedLeaves. It also travels on feeds.
+struct RelayedLeave {
+  Endpoint process;  // the gossip address of a member that leaves, and of those that it hosts
+
+  static constexpr const char* label = "relayed_leave";
+  static void fields(auto& self, auto&& field) {
+    field("kind", DirectMessageKind::relayed_leave, field::Constant{});
+    field("process", self.process);
+  }
+};
+
 // Only an agent of the named cell acks it, with the same fields.
 template <DirectMessageKind Kind>
 struct RollCallMessage {
@@ -220,6 +231,7 @@ struct MissingRow {
   std::string_view name, cell;
   bool retained = false;
   bool repeated = false;  // the member has departed, and this feed has been asked for it before
+  Endpoint live_at = {};  // its gossip address if the subscriber lists it as live
 
   static constexpr const char* label = "missing_row";
   static void fields(auto& self, auto&& field) {
@@ -227,6 +239,7 @@ struct MissingRow {
     field("cell", self.cell);
     field("retained", self.retained);
     field("repeated", self.repeated);
+    field("live_at", self.live_at, field::Address{.required = false});
   }
 };
 

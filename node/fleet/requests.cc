@@ -192,8 +192,8 @@ member::QueryTicket Requests::send_query(member::QueryParams params,
   const Id id = ++last_id_;
   // A restored virtual machine repeats its random numbers, and a member that has just entered its
   // cell runs each id only once.
-  params.id = static_cast<std::uint32_t>(
-      1 + (rng_.next() ^ channels_.context().host.wall_us()) % ((1u << 31) - 1));
+  params.id = static_cast<std::uint32_t>(1 + (rng_.next() ^ channels_.context().host.wall_us()) %
+                                                 ((1u << 31) - 1));
   const std::size_t ack_bytes_max = callbacks.named_ack_bytes_max;
   if (!callbacks.on_incomplete) callbacks.on_incomplete = [](std::string_view, std::string_view) {};
   drop_repeats(callbacks.on_ack);
@@ -472,15 +472,17 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
     const auto outcome = std::make_shared<Outcome>();
     outcome->cell_error =
         roster_.has_lost_directories() && !(names_cell && unknown.empty())
-            ? "no cell lists this name, and no directory is alive; retry once one is"
+            ? "no reachable cell lists this name, and no directory is alive; retry once one is"
             : unknown;
     const auto on_removal = [outcome](std::string_view cell, Bytes) {
       (cell.empty() ? outcome->by_directory : outcome->by_cell) = true;
     };
-    const auto on_failure = [outcome](std::string_view cell, std::string_view reason) {
+    // A cell without bridges may be that of a directory that is down.
+    const bool blames_cells = names_cell || outcome->cell_error.empty();
+    const auto on_failure = [=](std::string_view cell, std::string_view reason) {
       if (cell.empty()) {
         outcome->directory_error = member::format_text("a directory: {}; retry", reason);
-      } else {
+      } else if (blames_cells) {
         outcome->cell_error = member::format_text("cell {}: {}", cell, reason);
       }
     };

@@ -117,7 +117,8 @@ bool View::Feed::is_loss_confirmed() const {
 
 View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& roll_calls,
            CellMajority& majority)
-    : topology_(topology),
+    : relayed_leaves(topology, roster),
+      topology_(topology),
       channels_(channels),
       roster_(roster),
       roll_calls_(roll_calls),
@@ -140,14 +141,16 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
     if (directory_server_) export_verdict(name);
   });
   witnesses_.is_former_peer = std::bind_front(&Topology::is_former_peer, &topology);
+  witnesses_.is_relayed = std::bind_front(&RelayedLeaves::has, &relayed_leaves);
   yielded_ = majority.yielded.add([this] {
     cell_server_.disconnect_all();
     if (directory_server_) directory_server_->disconnect_all();
   });
   const FleetOptions& options = topology.options();
   channels.listen(ChannelKind::cell_feed, [this](std::shared_ptr<Channel> channel) {
-    if (topology_.has_cell_table() && !majority_.yields())
-      cell_server_.accept(std::move(channel), directories_max);
+    if (!topology_.has_cell_table() || majority_.yields()) return;
+    relayed_leaves.send_all(*channel);
+    cell_server_.accept(std::move(channel), directories_max);
   });
   if (!options.directory && options.subscriptions.empty()) return;
 
@@ -399,12 +402,19 @@ void View::judge_missing(const MissingRow& row, const FeedServer::Respond& respo
   const bool is_known = feed != feeds_.end() &&
                         (feed->second.last_bridge != BridgeEnd::forgotten || feed->second.loaded ||
                          feed->second.loss != Loss::unconfirmed || !feed->second.bridges.empty());
-  if (partial() || (row.retained && !is_own && !is_known)) return respond(RowKind::cut_off);
-  if (row.retained) return respond(RowKind::unknown);
-  witnesses_.ask(row.name, witnesses_in(row.cell), [respond](Testimony testimony) {
-    respond(testimony == Testimony::none ? RowKind::unknown : RowKind::left);
+  const RowKind unproven =
+      partial() || (row.retained && !is_own && !is_known) ? RowKind::cut_off : RowKind::unknown;
+  if (row.retained) return respond(unproven);
+  const std::string leave = encode_fields(RelayedLeave{row.live_at});
+  const bool is_relayed = relayed_leaves.has(leave);
+  const auto judge = [=](Testimony testimony) {
+    respond(testimony != Testimony::none || is_relayed ? RowKind::left : unproven);
     if (testimony == Testimony::reaped) respond(RowKind::row);
-  });
+  };
+  std::vector<Endpoint> peers = witnesses_in(row.cell);
+  if (peers.empty() && !is_relayed && row.live_at.port != 0)  // this cell's bridges have no feed
+    return witnesses_.ask(leave, topology_.siblings(), judge);
+  witnesses_.ask(row.name, std::move(peers), judge);
 }
 
 std::vector<Endpoint> View::witnesses_in(std::string_view cell) const {
@@ -521,32 +531,48 @@ void View::visit_agents(std::string_view cell,
   }
 }
 
-bool View::force_leave(std::string_view name, bool prune) {
-  if (name.starts_with(cell_name_prefix)) {
-    const auto feed = feeds_.find(name.substr(cell_name_prefix.size()));
-    if (feed != feeds_.end()) feed->second.is_forced_out = true;
-    const std::size_t before = rows_ ? rows_->size() : 0;
-    for (const std::uint32_t index : prune ? departed_.rows : std::vector<std::uint32_t>()) {
-      if (find_tag(row_at(index).tags, cell_tag) == name.substr(cell_name_prefix.size()))
-        apply({&departed_}, {.name = row_at(index).name});
+bool View::force_leave_cell(std::string_view cell, bool prune) {
+  if (!rows_) return false;
+  const std::size_t before = rows_->size();
+  const auto is_in_cell = [&](std::uint32_t row) {
+    return find_tag(row_at(row).tags, cell_tag) == cell;
+  };
+  // A subscriber can list members whose cell has died while no directory ran.
+  if (!topology_.options().directory) {
+    for (const std::uint32_t index : std::vector(feeds_.at("").rows)) {
+      const std::string name(row_at(index).name);
+      if (is_in_cell(index) && remembers(name) && !name.starts_with(cell_name_prefix) &&
+          !member::is_live_status(row_at(index).status))
+        force_leave(name, prune);
     }
-    if (feed == feeds_.end() || feed->second.state < CellState::retained)
-      return rows_ && rows_->size() < before;
-    // The backbone does not show this if the bridges had left by themselves.
-    for (const std::uint32_t index : prune ? std::set<std::uint32_t>() : feed->second.failed) {
-      member::MemberView row = row_at(index);
-      row.status = MemberStatus::left;
-      apply({&feed->second, sources_[index].attempt}, row);
-    }
-    if (!prune) return false;
-    ++feed->second.attempts;
-    expire_rows(feed->second, CellState::removed, true);
-    return rows_->size() < before;
+    return false;
   }
+  const auto feed = feeds_.find(cell);
+  if (feed != feeds_.end()) feed->second.is_forced_out = true;
+  for (const std::uint32_t index : prune ? departed_.rows : std::vector<std::uint32_t>()) {
+    if (is_in_cell(index)) apply({&departed_}, {.name = row_at(index).name});
+  }
+  if (feed == feeds_.end() || feed->second.state < CellState::retained)
+    return rows_->size() < before;
+  // The backbone does not show this if the bridges had left by themselves.
+  for (const std::uint32_t index : prune ? std::set<std::uint32_t>() : feed->second.failed) {
+    member::MemberView row = row_at(index);
+    row.status = MemberStatus::left;
+    apply({&feed->second, sources_[index].attempt}, row);
+  }
+  if (!prune) return false;
+  ++feed->second.attempts;
+  expire_rows(feed->second, CellState::removed, true);
+  return rows_->size() < before;
+}
+
+bool View::force_leave(std::string_view name, bool prune) {
   if (directory_server_ && !rows_->row_of(name)) {
     directory_server_->send_to_subscribers(prune ? encode_row({.name = name})
                                                  : encode_name(RowKind::left, name));
   }
+  if (name.starts_with(cell_name_prefix))
+    return force_leave_cell(name.substr(cell_name_prefix.size()), prune);
   if (!is_remote(name)) return false;
   const std::uint32_t index = *rows_->row_of(name);
   const Source source = sources_[index];
@@ -1352,6 +1378,7 @@ void View::resume_feeds() {
 }
 
 void View::apply_message(Feed& feed, Bytes message) {
+  if (relayed_leaves.add(message)) return;
   const auto kind = static_cast<RowKind>(message.front());
   feed.row_at = context_.host.now();
   if (kind == RowKind::end_of_snapshot && !feed.current) {
@@ -1374,6 +1401,9 @@ void View::apply_message(Feed& feed, Bytes message) {
     context_.log.refused("feed row").warn("fleet: Received an invalid row, reloading the feed");
     return disconnect(feed, feed_retry_delay);
   }
+  if (feed.cell.empty() && row->status == MemberStatus::none &&
+      row->name.starts_with(cell_name_prefix))
+    force_leave(row->name, true);
   apply_row(feed, *row);
 }
 
@@ -1497,10 +1527,13 @@ void View::request_outdated_rows(Feed& feed) {
     last_requested_ = std::move(outdated_.extract(next++).value());
     const auto index = rows_->row_of(last_requested_);
     if (!index) continue;
-    const std::string_view cell = find_tag(row_at(*index).tags, cell_tag).value_or("");
+    const member::MemberView row = row_at(*index);
+    const std::string_view cell = find_tag(row.tags, cell_tag).value_or("");
+    const Endpoint live_at = member::is_live_status(row.status) ? row.endpoint : Endpoint{};
     const bool repeated =
         !sources_[*index].listed && context_.host.now() >= feed.loaded_at + left_cell_time;
-    feed.channel->send(encode_fields(MissingRow{last_requested_, cell, retains(*index), repeated}));
+    feed.channel->send(
+        encode_fields(MissingRow{last_requested_, cell, retains(*index), repeated, live_at}));
   }
 }
 

@@ -14,7 +14,7 @@
 #include "node/fleet/late_failures.h"
 #include "node/fleet/leave_notices.h"
 #include "node/fleet/name_conflicts.h"
-#include "node/fleet/roster.h"
+#include "node/fleet/relayed_leaves.h"
 
 namespace starling::fleet {
 
@@ -86,14 +86,15 @@ class View {
   // On a directory, calls FleetMajority::poll().
   void poll_majority(FleetMajority::Polled done) { failures_->poll(std::move(done)); }
   // Marks or removes a member that the feeds no longer list. Otherwise returns false. A directory
-  // repeats this in a lost cell once it returns. It passes an unknown name to its subscribers, and
-  // marks or prunes the members of a lost cell named with cell_name_prefix.
+  // repeats this in a lost cell once it returns. It passes an unknown name to its subscribers. A
+  // name with cell_name_prefix stands for the members of that lost cell.
   bool force_leave(std::string_view name, bool prune);
 
   // Call when the agent has moved, before it removes its former peers. It keeps listing those that
   // it subscribes to.
   void on_cell_changed();
 
+  RelayedLeaves relayed_leaves;
   // Reports each change to a member of another cell, including its move to this one, with its
   // earlier status.
   member::CallbackList<const events::Member&, MemberStatus> remote_changes;
@@ -214,6 +215,7 @@ class View {
     std::string row;  // encode_row()
   };
 
+  bool force_leave_cell(std::string_view cell, bool prune);
   void on_backbone_member(const events::Member& event);
   void connect_soon();
   void connect_feeds();

@@ -16,9 +16,9 @@ namespace {
 void check_fleet_messages(Bytes input) {
   check_round_trips<CellInfo, PlacementRequest, Placement, NameConflict, CellQuery, CellQueryResult,
                     CellKeyRequest, CellKeyResult, CellForceLeave, LocateRequest, MessagePart,
-                    Contacts, BridgeSought, RollCallPing, RollCallAck, FeedRow, DepartedRow,
-                    MissingRow, BackboneState, IndirectRollCall, CellIncidents, incidents::Report,
-                    RelayedFrame, VoteRequest>(input);
+                    Contacts, BridgeSought, RelayedLeave, RollCallPing, RollCallAck, FeedRow,
+                    DepartedRow, MissingRow, BackboneState, IndirectRollCall, CellIncidents,
+                    incidents::Report, RelayedFrame, VoteRequest>(input);
   (void)read_message<std::pair<std::string, Endpoint>>(input);  // a leave notice
   if (const auto row = read_message<FeedRow>(input)) {
     if (row->status != MemberStatus::none) member::decode_tags(row->tags);

@@ -41,10 +41,10 @@ TEST(FleetMessages, TruncatedRowIsAnError) {
 TEST(FleetMessages, MatchesItsSpecification) {
   EXPECT_EQ(
       (test::missing_field_table<
-          Contacts, Contact, BridgeSought, RollCallPing, RollCallAck, RelayedFrame, FeedRow,
-          DepartedRow, MissingRow, CellInfo, CellSummary, PlacementRequest, Placement, NameConflict,
-          BackboneState, CellQuery, CellQueryResult, CellKeyRequest, CellKeyResult, CellForceLeave,
-          LocateRequest, IndirectRollCall, VoteRequest, MessagePart>()),
+          Contacts, Contact, BridgeSought, RelayedLeave, RollCallPing, RollCallAck, RelayedFrame,
+          FeedRow, DepartedRow, MissingRow, CellInfo, CellSummary, PlacementRequest, Placement,
+          NameConflict, BackboneState, CellQuery, CellQueryResult, CellKeyRequest, CellKeyResult,
+          CellForceLeave, LocateRequest, IndirectRollCall, VoteRequest, MessagePart>()),
       "");
 }
 

@@ -13,7 +13,7 @@ TEST_F(FleetTest, SubscriberThatChangesDirectoriesReportsOnlyTheDifferences) {
   cluster.power_off(10);
   set_tags(33, {});
   EXPECT_TRUE(within(20s, [&] { return status_at(11, 33) == MemberStatus::none; }));
-  EXPECT_EQ(changed, std::vector{layout.name_of(33)});
+  EXPECT_EQ(changed, std::vector(2, layout.name_of(33))) << "the update and the removal";
 }
 
 TEST_F(FleetTest, NameInTwoCellsStaysAliveWhileEitherListsItAlive) {
@@ -243,6 +243,59 @@ TEST_F(WholeFleetTest, SubscribersFollowTheForcedLeavesOfAnOutageOfAllDirectorie
     EXPECT_EQ(status_at(observer, 5), MemberStatus::none) << observer;
     EXPECT_EQ(status_at(observer, 6), MemberStatus::none) << observer;
   }
+}
+
+// Machine 1 subscribes. Only the directory's own cell, or only another one, can relay the leaves.
+TEST_F(WholeFleetTest, SubscriberTellsLeavesFromACrashInACellThatEndsWithoutDirectories) {
+  for (const std::string layout : {"Aaabbbbb", "Accbbbbb"}) {
+    for (std::size_t machine = 0; machine < size; ++machine) cut_power(machine);
+    ASSERT_TRUE(form(layout));
+    run_for(1min);
+    crash(0);
+    run_for(30s);
+    cut_power(3);
+    for (std::size_t machine = 4; machine < size; ++machine)
+      begin_exit(machine, node::Exit::leave, [](const Error&) {});
+    run_for(2 * RelayedLeaves::lifetime);
+    boot(0);
+    run_for(1min);
+    for (std::size_t machine = 3; machine < size; ++machine) {
+      EXPECT_EQ(status_at(1, machine), machine == 3 ? MemberStatus::failed : MemberStatus::left)
+          << layout << machine;
+    }
+  }
+}
+
+TEST_F(WholeFleetTest, SubscriberFollowsTheForcedLeaveOfACellWhoseRowsNoDirectoryHas) {
+  ASSERT_TRUE(form("Aaabbbbb"));
+  for (const std::size_t machine : {0, 3, 4, 5, 6, 7}) cut_power(machine);
+  run_for(1min);
+  boot(0);
+  run_for(1min);
+  for (const bool prune : {false, true}) {
+    host(2)->node.force_leave("cell:b", prune, [](const Error&) {});
+    run_for(5s);
+    for (std::size_t machine = 3; machine < size; ++machine)
+      EXPECT_EQ(status_at(1, machine), prune ? MemberStatus::none : MemberStatus::left) << machine;
+  }
+}
+
+TEST_F(WholeFleetTest, SubscriberSeesTheUpdateThatDropsItsTagWithoutDirectories) {
+  ASSERT_TRUE(form("Aaabbb"));
+  std::vector<MemberEventKind> changes;
+  const auto watch = fleet_at(1).view.remote_changes.add([&](const events::Member& row, auto) {
+    if (row.name == "n005" && row.change) changes.push_back(*row.change);
+  });
+  cut_power(0);
+  adjust = [](std::size_t machine, node::NodeSetup& setup) {
+    if (machine == 5) setup.options.tags.clear();
+  };
+  ordinary_seed = 3;
+  boot(5);
+  run_for(1min);
+  boot(0);
+  run_for(1min);
+  EXPECT_EQ(changes, (std::vector{MemberEventKind::update, MemberEventKind::reap}));
 }
 
 TEST_F(WholeFleetTest, OutdatedDirectoryThatStartsFirstNeitherLosesNorRevivesMembers) {
