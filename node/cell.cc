@@ -423,11 +423,11 @@ void Cell::on_placement(const fleet::Placement& placement, const Endpoint& seed)
   }
 }
 
-bool Cell::announce_leave() {
+bool Cell::announce_leave(bool is_due) {
   if (!leave_)
     leave_.emplace(fleet.channels, node_.member().name(), fleet.topology.options().advertise,
                    fleet.roster.directories());
-  if (!leave_->finished(context_.host.now())) return false;
+  if (!is_due && !leave_->finished(context_.host.now())) return false;
   if (!leave_->is_acked()) fleet.view.relayed_leaves.announce();
   return true;
 }

@@ -54,7 +54,7 @@ class Cell final : private Fleet {
     fleet.requests.request_keys({change ? std::string(to_text(*change)) : "", argument},
                                 std::move(done));
   }
-  bool announce_leave() override;
+  bool announce_leave(bool is_due) override;
   bool is_collecting() const override { return fleet.request_server.is_collecting(); }
 
   // Receives the answer of a placement request, and whether a seed has responded.

@@ -309,7 +309,7 @@ void Node::drain(Instant until, std::function<void(const char* obstacle)> then) 
                        std::ranges::all_of(member_.services(), &member::Service::drained);
   const bool expired = context_.host.now() >= until;
   const bool announces = (drained || expired) && phase_ == Phase::draining && fleet_ != nullptr &&
-                         !fleet_->announce_leave();
+                         !fleet_->announce_leave(expired);
   if (drained && !announces) return then(nullptr);
   if (expired) {
     for (const member::Service* service : member_.services()) {

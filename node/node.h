@@ -68,8 +68,8 @@ class Fleet {
   virtual void request_keys(std::optional<member::KeyChange> change, const std::string& argument,
                             member::KeyManager::Done done) = 0;
   // Called repeatedly before a leave is broadcast. Returns true once the directories have been
-  // notified, or have failed to respond.
-  virtual bool announce_leave() = 0;
+  // notified, or have failed to respond, or if the leave `is_due`.
+  virtual bool announce_leave(bool is_due) = 0;
   // Returns true while the node collects its cell's replies for a member of another cell.
   virtual bool is_collecting() const = 0;
 };

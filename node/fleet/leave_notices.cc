@@ -164,7 +164,8 @@ void LeaveWitnesses::on_ping(const std::string& name, bool acked) {
 // That may be the only evidence, because Serf members take no calls.
 void LeaveWitnesses::serve_leave(Bytes name, const std::shared_ptr<Reply>& reply) {
   constexpr std::string_view unknown = "no leave is known";
-  if (is_relayed(as_text(name))) return reply->finish();
+  if (const auto leave = read_message<RelayedLeave>(name); leave && is_relayed(*leave))
+    return reply->finish();
   if (const auto row = cell_.mirror().find(as_text(name)))
     return reply->finish(row->status == MemberStatus::left ? "" : unknown);
   if (std::ranges::count(reaped_, hash_name(as_text(name))) > 0) {

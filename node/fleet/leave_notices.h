@@ -105,8 +105,8 @@ class LeaveWitnesses {
     reaped_.clear();
     has_moved_ = true;
   }
-  // Returns true if the request, instead of a name, is a RelayedLeave that this member keeps.
-  std::function<bool(std::string_view)> is_relayed = [](auto) { return false; };
+  // Answers a request that has a RelayedLeave instead of a name.
+  std::function<bool(const RelayedLeave&)> is_relayed = [](const auto&) { return false; };
   // Returns true for a reaped row that proves no leave.
   std::function<bool(const events::Member&)> is_former_peer = [](const auto&) { return false; };
 

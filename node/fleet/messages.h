@@ -120,11 +120,13 @@ struct BridgeSought {
 // See RelayedLeaves. It also travels on feeds.
 struct RelayedLeave {
   Endpoint process;  // the gossip address of a member that leaves, and of those that it hosts
+  std::uint32_t age_s = 0;
 
   static constexpr const char* label = "relayed_leave";
   static void fields(auto& self, auto&& field) {
     field("kind", DirectMessageKind::relayed_leave, field::Constant{});
     field("process", self.process);
+    field("age_s", self.age_s);
   }
 };
 
@@ -231,7 +233,8 @@ struct MissingRow {
   std::string_view name, cell;
   bool retained = false;
   bool repeated = false;  // the member has departed, and this feed has been asked for it before
-  Endpoint live_at = {};  // its gossip address if the subscriber lists it as live
+  // If the subscriber lists it as live: its address, and the age of that row.
+  std::optional<RelayedLeave> live = {};
 
   static constexpr const char* label = "missing_row";
   static void fields(auto& self, auto&& field) {
@@ -239,7 +242,7 @@ struct MissingRow {
     field("cell", self.cell);
     field("retained", self.retained);
     field("repeated", self.repeated);
-    field("live_at", self.live_at, field::Address{.required = false});
+    field("live", self.live);
   }
 };
 

@@ -2,14 +2,15 @@
 
 namespace starling::fleet {
 
-RelayedLeaves::RelayedLeaves(Topology& topology, const Roster& roster)
+RelayedLeaves::RelayedLeaves(Topology& topology, const Roster& roster, Send to_feeds)
     : topology_(topology), roster_(roster), context_(topology.cell().context()) {
   auto& direct = topology.cell().direct();
   direct.read({DirectMessageKind::relayed_leave},
-              [this, &direct](const ReplyTo& from, Bytes message) {
-                if (!add(message) || !from.fleet) return;
+              [=, this, &direct](const ReplyTo& from, Bytes message) {
+                if (!add(message)) return;
+                to_feeds(std::string(as_text(message)));
                 for (const auto& [hash, bridge] : topology_.ranked_bridges()) {
-                  if (bridge != topology_.options().advertise)
+                  if (from.fleet && bridge != topology_.options().advertise)
                     direct.reply({.at = bridge}, message);
                 }
               });
@@ -25,9 +26,12 @@ void RelayedLeaves::announce() {
 }
 
 bool RelayedLeaves::add(Bytes message) {
-  if (!read_message<RelayedLeave>(message)) return false;
-  if (expires_at_.size() < leaves_max) {
-    expires_at_[std::string(as_text(message))] = context_.host.now() + lifetime;
+  const auto leave = read_message<RelayedLeave>(message);
+  if (!leave) return false;
+  if (left_at_.size() < leaves_max) {
+    const Instant time = context_.host.now() - std::chrono::seconds(leave->age_s);
+    Instant& kept = left_at_.try_emplace(leave->process, time).first->second;
+    kept = std::max(kept, time);
     expire_.after(lifetime / 4);
   } else {
     context_.log.refused("limit:relayed_leaves")
@@ -37,17 +41,27 @@ bool RelayedLeaves::add(Bytes message) {
   return true;
 }
 
-void RelayedLeaves::send_all(Channel& feed) const {
-  for (const auto& [message, time] : expires_at_) feed.send(message);
+bool RelayedLeaves::has(const RelayedLeave& listed) const {
+  const auto found = left_at_.find(listed.process);
+  return found != left_at_.end() && age_s(found->second) <= listed.age_s;
+}
+
+void RelayedLeaves::send_all(const Send& send) const {
+  for (const auto& [process, time] : left_at_)
+    send(encode_fields(RelayedLeave{process, age_s(time)}));
+}
+
+std::uint32_t RelayedLeaves::age_s(Instant time) const {
+  return static_cast<std::uint32_t>((context_.host.now() - time) / std::chrono::seconds(1));
 }
 
 void RelayedLeaves::expire() {
   const Instant now = context_.host.now();
-  if (roster_.has_lost_directories()) {
-    for (auto& [message, time] : expires_at_) time = now + lifetime;
-  }
-  std::erase_if(expires_at_, [&](const auto& entry) { return now >= entry.second; });
-  if (!expires_at_.empty()) expire_.after(lifetime / 4);
+  if (roster_.has_lost_directories()) lacked_directory_at_ = now;
+  std::erase_if(left_at_, [&](const auto& entry) {
+    return now >= std::max(entry.second, lacked_directory_at_) + lifetime;
+  });
+  if (!left_at_.empty()) expire_.after(lifetime / 4);
 }
 
 }  // namespace starling::fleet

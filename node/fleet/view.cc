@@ -117,7 +117,8 @@ bool View::Feed::is_loss_confirmed() const {
 
 View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& roll_calls,
            CellMajority& majority)
-    : relayed_leaves(topology, roster),
+    : relayed_leaves(topology, roster,
+                     [this](const std::string& leave) { cell_server_.send_to_all(leave); }),
       topology_(topology),
       channels_(channels),
       roster_(roster),
@@ -149,7 +150,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   const FleetOptions& options = topology.options();
   channels.listen(ChannelKind::cell_feed, [this](std::shared_ptr<Channel> channel) {
     if (!topology_.has_cell_table() || majority_.yields()) return;
-    relayed_leaves.send_all(*channel);
+    relayed_leaves.send_all([&](const std::string& leave) { channel->send(leave); });
     cell_server_.accept(std::move(channel), directories_max);
   });
   if (!options.directory && options.subscriptions.empty()) return;
@@ -405,15 +406,14 @@ void View::judge_missing(const MissingRow& row, const FeedServer::Respond& respo
   const RowKind unproven =
       partial() || (row.retained && !is_own && !is_known) ? RowKind::cut_off : RowKind::unknown;
   if (row.retained) return respond(unproven);
-  const std::string leave = encode_fields(RelayedLeave{row.live_at});
-  const bool is_relayed = relayed_leaves.has(leave);
+  const bool is_relayed = row.live && relayed_leaves.has(*row.live);
   const auto judge = [=](Testimony testimony) {
     respond(testimony != Testimony::none || is_relayed ? RowKind::left : unproven);
     if (testimony == Testimony::reaped) respond(RowKind::row);
   };
   std::vector<Endpoint> peers = witnesses_in(row.cell);
-  if (peers.empty() && !is_relayed && row.live_at.port != 0)  // this cell's bridges have no feed
-    return witnesses_.ask(leave, topology_.siblings(), judge);
+  if (peers.empty() && !is_relayed && row.live)  // this cell's bridges have no feed
+    return witnesses_.ask(encode_fields(*row.live), topology_.siblings(), judge);
   witnesses_.ask(row.name, std::move(peers), judge);
 }
 
@@ -1529,11 +1529,12 @@ void View::request_outdated_rows(Feed& feed) {
     if (!index) continue;
     const member::MemberView row = row_at(*index);
     const std::string_view cell = find_tag(row.tags, cell_tag).value_or("");
-    const Endpoint live_at = member::is_live_status(row.status) ? row.endpoint : Endpoint{};
+    const auto live =
+        member::is_live_status(row.status) ? std::optional(last_listed(*index)) : std::nullopt;
     const bool repeated =
         !sources_[*index].listed && context_.host.now() >= feed.loaded_at + left_cell_time;
     feed.channel->send(
-        encode_fields(MissingRow{last_requested_, cell, retains(*index), repeated, live_at}));
+        encode_fields(MissingRow{last_requested_, cell, retains(*index), repeated, live}));
   }
 }
 
@@ -1664,9 +1665,15 @@ void View::release_held_row(const std::string& name) {
     apply({&feed, feed.attempts}, *alive);
 }
 
+RelayedLeave View::last_listed(std::uint32_t index) const {
+  return {row_at(index).endpoint, seconds_of(context_.host.now()) - sources_[index].departed_s};
+}
+
 bool View::is_leaving(const member::MemberView& row) const {
   return row.status == MemberStatus::leaving ||
-         (row.status == MemberStatus::alive && notices_ && notices_->has(row.endpoint));
+         (row.status == MemberStatus::alive && notices_ &&
+          (notices_->has(row.endpoint) ||
+           relayed_leaves.has(last_listed(*rows_->row_of(row.name)))));
 }
 
 void View::depart(std::uint32_t index, RowKind kind) {
@@ -1830,9 +1837,10 @@ void View::store(Source source, member::MemberView row, std::optional<std::uint3
     source.retained = failures_->verdict(row.name) != FleetMajority::Verdict::confirmed;
   }
   source.listed = source.retained || member::is_live_status(row.status);
-  source.departed_s = index && !member::is_live_status(old.status)
-                          ? sources_[*index].departed_s
-                          : seconds_of(context_.host.now());
+  source.departed_s =
+      index && !member::is_live_status(old.status) && !member::is_live_status(row.status)
+          ? sources_[*index].departed_s
+          : seconds_of(context_.host.now());
   source.declines = row.status == MemberStatus::alive && declines_bridge(row);
   if (was_remote && source.declines && sources_[*index].declines &&
       source.feed != sources_[*index].feed)

@@ -206,7 +206,7 @@ class View {
     bool cell_only = false;        // the member has no channels, so it sends no leave notice
     bool asks_fleet = false;       // only its cell vouches for a failure; see FleetMajority
     std::uint32_t position = 0;    // in Feed::rows
-    std::uint32_t departed_s = 0;  // when the row was first listed as failed or left
+    std::uint32_t departed_s = 0;  // when it was first listed as departed, or last as live
   };
 
   // A live row whose name has another cell's row. It is listed once that claim ends.
@@ -309,6 +309,8 @@ class View {
   std::unique_ptr<Call> inquire(Feed& feed, const std::string& name,
                                 std::array<Endpoint, 2> servers, Instant until);
   void release_held_row(const std::string& name);
+  // Returns the argument of RelayedLeaves::has() for a live row.
+  RelayedLeave last_listed(std::uint32_t index) const;
   bool is_leaving(const member::MemberView& row) const;
   void depart(std::uint32_t index, RowKind kind = RowKind::unknown);
   // On a directory, turns the failure of a member that is alive in another cell into a leave.

@@ -251,8 +251,7 @@ TEST_F(WholeFleetTest, SubscriberTellsLeavesFromACrashInACellThatEndsWithoutDire
     for (std::size_t machine = 0; machine < size; ++machine) cut_power(machine);
     ASSERT_TRUE(form(layout));
     run_for(1min);
-    crash(0);
-    run_for(30s);
+    cut_power(0);
     cut_power(3);
     for (std::size_t machine = 4; machine < size; ++machine)
       begin_exit(machine, node::Exit::leave, [](const Error&) {});
@@ -263,7 +262,26 @@ TEST_F(WholeFleetTest, SubscriberTellsLeavesFromACrashInACellThatEndsWithoutDire
       EXPECT_EQ(status_at(1, machine), machine == 3 ? MemberStatus::failed : MemberStatus::left)
           << layout << machine;
     }
+    for (std::size_t machine = 3; machine < size; ++machine) boot(machine);
+    run_for(20s);
+    for (const std::size_t machine : {0, 3, 4, 5, 6, 7}) cut_power(machine);
+    boot(0);
+    run_for(1min);
+    for (std::size_t machine = 3; machine < size; ++machine)
+      EXPECT_EQ(status_at(1, machine), MemberStatus::failed)
+          << "a later run: " << layout << machine;
   }
+}
+
+TEST_F(WholeFleetTest, DirectoryThatWasCutOffLearnsThatACellHasLeft) {
+  ASSERT_TRUE(form("Accbbbbb"));
+  run_for(1min);
+  block([](std::size_t one, std::size_t other) { return one % size == 0 && other % size >= 3; });
+  for (std::size_t machine = 3; machine < size; ++machine)
+    begin_exit(machine, node::Exit::leave, [](const Error&) {});
+  run_for(1min);
+  for (std::size_t machine = 3; machine < size; ++machine)
+    EXPECT_EQ(status_at(1, machine), MemberStatus::left) << machine;
 }
 
 TEST_F(WholeFleetTest, SubscriberFollowsTheForcedLeaveOfACellWhoseRowsNoDirectoryHas) {
