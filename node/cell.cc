@@ -428,7 +428,7 @@ bool Cell::announce_leave(bool is_due) {
     leave_.emplace(fleet.channels, node_.member().name(), fleet.topology.options().advertise,
                    fleet.roster.directories());
   if (!is_due && !leave_->finished(context_.host.now())) return false;
-  if (!leave_->is_acked()) fleet.view.relayed_leaves.announce();
+  fleet.view.hand_over_leaves(leave_->is_acked());
   return true;
 }
 
@@ -439,7 +439,7 @@ bool Cell::force_leave(const std::string& name, bool prune, const Done& done) {
   const bool is_local =
       row && row->status != MemberStatus::left && !fleet::find_tag(row->tags, order::sequencer_tag);
   is_local ? fleet.requests.force_leave_at_directories(name, prune)
-           : fleet.requests.force_leave(name, prune, done);
+           : fleet.requests.force_leave(name, prune, done, !fleet.view.remembered(name).empty());
   return !is_local;
 }
 

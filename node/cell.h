@@ -55,6 +55,7 @@ class Cell final : private Fleet {
                                 std::move(done));
   }
   bool announce_leave(bool is_due) override;
+  bool relays_leaves() const override { return fleet.view.relayed_leaves.is_handing_over(); }
   bool is_collecting() const override { return fleet.request_server.is_collecting(); }
 
   // Receives the answer of a placement request, and whether a seed has responded.

@@ -308,8 +308,9 @@ void Node::drain(Instant until, std::function<void(const char* obstacle)> then) 
   const bool drained = member_.user_events().drained() &&
                        std::ranges::all_of(member_.services(), &member::Service::drained);
   const bool expired = context_.host.now() >= until;
-  const bool announces = (drained || expired) && phase_ == Phase::draining && fleet_ != nullptr &&
-                         !fleet_->announce_leave(expired);
+  const bool announces = (drained || expired) && fleet_ != nullptr &&
+                         (phase_ == Phase::draining ? !fleet_->announce_leave(expired)
+                                                    : !expired && fleet_->relays_leaves());
   if (drained && !announces) return then(nullptr);
   if (expired) {
     for (const member::Service* service : member_.services()) {

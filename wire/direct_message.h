@@ -54,7 +54,6 @@ enum class DirectMessageKind : std::uint8_t {
   roll_call_ack = 70,
   relayed_frame = 71,
   bridge_sought = 72,
-  relayed_leave = 73,
 };
 
 // Maximum size of a direct message, which holds a page with the largest KV entry. One that exceeds

@@ -39,10 +39,8 @@ std::optional<std::string> force_leave_error(RpcClient& client, const ForceLeave
     if (!list) return "Error listing cells: " + list.error().text;
     const std::string cell = name.substr(fleet::cell_name_prefix.size());
     const auto found = std::ranges::find(list->cells, cell, &CellStatus::name);
-    // The directories may still list the members of a cell that has left.
-    if (found == list->cells.end() && request.prune) return std::nullopt;
-    if (found == list->cells.end()) return "Error force leaving: unknown cell " + go_quote(cell);
-    if (found->bridges > 0)
+    // The agent judges an unknown cell, whose members it or a directory may still list.
+    if (found != list->cells.end() && found->bridges > 0)
       return "Error force leaving: cell " + go_quote(cell) + " is reachable; stop its agents first";
     return std::nullopt;
   }

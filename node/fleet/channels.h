@@ -56,6 +56,7 @@ enum class ChannelKind : std::uint32_t {
   departed_rows = 34,
   decliners = 35,
   departed_peers = 36,
+  leave_relay = 37,
 };
 
 class Channels;

@@ -37,6 +37,7 @@ class FeedServer {
   void send_row(std::string_view name);
   // Sends a message about a name that the mirror lacks to all clients with subscriptions.
   void send_to_subscribers(const std::string& message);
+  // Like send_to_subscribers(), but also to the clients that receive all rows.
   void send_to_all(const std::string& message) {
     for (auto next = clients_.begin(); next != clients_.end();) send_change(next++->first, message);
   }

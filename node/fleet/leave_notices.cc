@@ -30,8 +30,10 @@ LeaveAnnouncement::LeaveAnnouncement(Channels& channels, const std::string& name
   }
 }
 
-LeaveNotices::LeaveNotices(Channels& channels, member::MembersMirror& rows, OnNotice on_notice)
+LeaveNotices::LeaveNotices(Channels& channels, const member::Member& cell,
+                           member::MembersMirror& rows, OnNotice on_notice)
     : channels_(channels),
+      cell_(cell),
       host_(channels.context().host),
       rows_(rows),
       on_notice_(std::move(on_notice)),
@@ -86,7 +88,7 @@ void LeaveNotices::serve(Bytes request, Reply& reply) {
   const auto row = notice ? rows_.find(notice->first) : std::nullopt;
   if (!row || row->endpoint != notice->second) return reply.finish("unknown member");
   notices_[row->endpoint] = {notice->first, host_.now()};
-  reply.finish();
+  reply.finish(cell_.stays() ? "" : "leaving");
   on_notice_(notice->first);
 }
 
@@ -164,8 +166,6 @@ void LeaveWitnesses::on_ping(const std::string& name, bool acked) {
 // That may be the only evidence, because Serf members take no calls.
 void LeaveWitnesses::serve_leave(Bytes name, const std::shared_ptr<Reply>& reply) {
   constexpr std::string_view unknown = "no leave is known";
-  if (const auto leave = read_message<RelayedLeave>(name); leave && is_relayed(*leave))
-    return reply->finish();
   if (const auto row = cell_.mirror().find(as_text(name)))
     return reply->finish(row->status == MemberStatus::left ? "" : unknown);
   if (std::ranges::count(reaped_, hash_name(as_text(name))) > 0) {

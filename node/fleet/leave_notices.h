@@ -23,7 +23,7 @@ class LeaveAnnouncement {
 
   // Returns true once the leave may be broadcast.
   bool finished(Instant now) const { return pending_ == 0 || now >= deadline_; }
-  bool is_acked() const { return is_acked_; }  // by any directory
+  bool is_acked() const { return is_acked_; }  // by any directory that stays
 
  private:
   const Instant deadline_;
@@ -45,7 +45,8 @@ class LeaveNotices {
 
   using OnNotice = std::function<void(std::string_view name)>;
   // Accepts only the members of `rows`. The references must outlive this object.
-  LeaveNotices(Channels& channels, member::MembersMirror& rows, OnNotice on_notice);
+  LeaveNotices(Channels& channels, const member::Member& cell, member::MembersMirror& rows,
+               OnNotice on_notice);
 
   // Returns true if the process at this gossip address has announced its leave since it last
   // joined. The notice also covers the members that it hosts.
@@ -69,6 +70,7 @@ class LeaveNotices {
   void expire();
 
   Channels& channels_;
+  const member::Member& cell_;
   member::Host& host_;
   member::MembersMirror& rows_;
   const OnNotice on_notice_;
@@ -105,8 +107,6 @@ class LeaveWitnesses {
     reaped_.clear();
     has_moved_ = true;
   }
-  // Answers a request that has a RelayedLeave instead of a name.
-  std::function<bool(const RelayedLeave&)> is_relayed = [](const auto&) { return false; };
   // Returns true for a reaped row that proves no leave.
   std::function<bool(const events::Member&)> is_former_peer = [](const auto&) { return false; };
 

@@ -117,19 +117,6 @@ struct BridgeSought {
   }
 };
 
-// See RelayedLeaves. It also travels on feeds.
-struct RelayedLeave {
-  Endpoint process;  // the gossip address of a member that leaves, and of those that it hosts
-  std::uint32_t age_s = 0;
-
-  static constexpr const char* label = "relayed_leave";
-  static void fields(auto& self, auto&& field) {
-    field("kind", DirectMessageKind::relayed_leave, field::Constant{});
-    field("process", self.process);
-    field("age_s", self.age_s);
-  }
-};
-
 // Only an agent of the named cell acks it, with the same fields.
 template <DirectMessageKind Kind>
 struct RollCallMessage {
@@ -170,13 +157,14 @@ struct RelayedFrame {
   }
 };
 
-// The first byte of a message on a feed. A name follows the last three kinds.
+// The first byte of a message on a feed. A name follows the kinds 3 to 5.
 enum class RowKind : std::uint8_t {
   row = 1,
   end_of_snapshot = 2,
   unknown = 3,
   cut_off = 4,
-  left = 5
+  left = 5,
+  leave_relay = 6,
 };
 // Re-encoding can lengthen the 512 bytes of a member's tags.
 inline constexpr std::size_t row_tags_bytes_max = 1024;
@@ -233,8 +221,9 @@ struct MissingRow {
   std::string_view name, cell;
   bool retained = false;
   bool repeated = false;  // the member has departed, and this feed has been asked for it before
-  // If the subscriber lists it as live: its address, and the age of that row.
-  std::optional<RelayedLeave> live = {};
+  bool hosted = false;
+  Endpoint process = {};
+  std::uint32_t live_age_s = 0;  // since the last live row of it has arrived
 
   static constexpr const char* label = "missing_row";
   static void fields(auto& self, auto&& field) {
@@ -242,8 +231,43 @@ struct MissingRow {
     field("cell", self.cell);
     field("retained", self.retained);
     field("repeated", self.repeated);
-    field("live", self.live);
+    field("hosted", self.hosted);
+    field("process", self.process, field::Address{.required = false});
+    field("live_age_s", self.live_age_s);
   }
+};
+
+// See RelayedLeaves.
+struct RelayedLeave {
+  Endpoint process;           // the gossip address of a member, and of those that it hosts
+  std::uint64_t name = 0;     // its hash
+  std::uint64_t version = 0;  // cluster time in microseconds; a member's highest one counts
+  bool returned = false;      // it revokes the leave
+  std::uint32_t age_ms = 0;
+
+  static constexpr const char* label = "relayed_leave";
+  static void fields(auto& self, auto&& field) {
+    field("process", self.process);
+    field("name", self.name);
+    field("version", self.version);
+    field("returned", self.returned);
+    field("age_ms", self.age_ms);
+  }
+};
+// Travels in calls and on feeds. A call without leaves receives all of the server's.
+struct LeaveRelay {
+  // The step that the leaves have just taken. `origin` is not sent.
+  enum class Path : std::uint8_t { origin, from_member, from_other_cell, copy };
+  Path path = Path::copy;
+  std::vector<RelayedLeave> leaves = {};
+
+  static constexpr const char* label = "leave_relay";
+  static void fields(auto& self, auto&& field) {
+    field("kind", RowKind::leave_relay, field::Constant{});
+    field("path", self.path);
+    field("leaves", self.leaves);
+  }
+  bool valid() const { return path > Path::origin && path <= Path::copy; }
 };
 
 // Returns an event that carries `row`. It refers to the row's name and to `meta`, which it sets.

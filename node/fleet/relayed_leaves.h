@@ -1,46 +1,90 @@
-// RelayedLeaves: keeps the leaves of other cells' members that no directory has acked.
+// RelayedLeaves: keeps the leaves that a directory may have missed, outside their member's cell.
 //
-// If a whole cell leaves while no directory responds, no witness remains in it. Each member
-// therefore tells its contacts in other cells, which tell the other bridges of theirs. Directories
-// receive these leaves on their feeds. Control thread only.
+// A cell that has ended has no witness left. A leave that no directory acks, and the leaves that a
+// directory lists in a lost cell, therefore travel by calls to the bridges of another cell:
+//
+//   member ─► its bridges ─► an agent of another cell ─► its bridges ─► their feeds
+//      └──────────────────────────►┘
+//
+// A new bridge copies them from its predecessors, and an agent that leaves passes them on. Whoever
+// sees the member return revokes its leave on the same path. Control thread only.
 #pragma once
 
-#include "node/fleet/roster.h"
+#include "node/fleet/calls.h"
+#include "node/fleet/topology.h"
 
 namespace starling::fleet {
 
 class RelayedLeaves {
  public:
+  // Beyond this, the older half is dropped. Otherwise a leave is kept for tombstone_timeout.
   static constexpr std::size_t leaves_max = 65'536;
-  // The time in which subscribers reconnect. It passes only while a directory runs.
-  static constexpr Duration lifetime = std::chrono::minutes(5);
+  // Until an unreachable agent is given up.
+  static constexpr Duration call_timeout = std::chrono::seconds(1);
 
-  // Receives an encoded RelayedLeave.
+  // Receives an encoded LeaveRelay.
   using Send = std::function<void(const std::string&)>;
-  // The references must outlive this object. `to_feeds` receives the leaves that arrive by
-  // datagram.
-  RelayedLeaves(Topology& topology, const Roster& roster, Send to_feeds);
-  ~RelayedLeaves() { topology_.cell().direct().read({DirectMessageKind::relayed_leave}, {}); }
+  // The references must outlive this object. `on_news` receives each change.
+  RelayedLeaves(Topology& topology, Channels& channels, Send on_news);
 
-  // Tells other cells of this member's leave. The datagrams are not repeated.
-  void announce();
-  // Keeps an encoded RelayedLeave. Returns false for any other message.
-  bool add(Bytes message);
-  // Returns true if that process has left, and not before it was last listed as live, which is
-  // `age_s` ago. An earlier leave was that of another run.
-  bool has(const RelayedLeave& listed) const;
+  // Call once, when this member leaves. Passes on what it keeps, and with `own`, its own leave.
+  void hand_over(bool own);
+  // Returns true while that continues, for at most twice call_timeout.
+  bool is_handing_over() const;
+
+  // On a directory, records that the member has left `age` ago.
+  void add(const member::MemberView& row, Duration age);
+  // Revokes the leave of a member that its cell lists as alive, unless it may still be leaving.
+  void on_alive(const member::MemberView& row);
+  // Keeps the leaves of an encoded LeaveRelay from a feed. Returns false for any other message.
+  bool receive(Bytes message);
+
+  // Returns true if the member, or its host, has left since it was last listed as live.
+  bool has(const MissingRow& row) const;
+  bool empty() const { return entries_.empty(); }
+  // Returns false until a member of the backbone has the leaves of its cell's other bridges.
+  bool is_loaded();
   void send_all(const Send& send) const;
 
  private:
-  std::uint32_t age_s(Instant time) const;
+  using Path = LeaveRelay::Path;
+  using Key = std::pair<Endpoint, std::uint64_t>;  // RelayedLeave::process and name
+  struct Entry {
+    std::uint64_t version = 0;
+    bool returned = false;
+    Instant at{};
+  };
+
+  void serve(Bytes request, Reply& reply);
+  void merge(const RelayedLeave& leave, Path path);
+  void record(const Key& key, Instant at, bool returned, Path path);
+  void revoke(const Key& key, Duration age_min);
+  void flush();
+  void encode(const std::set<Key>& keys, Path path, const Send& send) const;
+  void call(std::vector<Endpoint> servers, std::string request, std::function<void(bool)> done);
+  // Returns gossip addresses in other cells. The bridges of one cell agree on their order.
+  std::vector<Endpoint> keepers();
+  void ask_keeper();
+  void fetch(std::vector<Endpoint> servers, std::function<void(bool)> done);
+  void send_to_bridge(const Endpoint& bridge, const std::string& batch);
+  void inform_bridges();  // that are new, or have missed a call
   void expire();
 
   Topology& topology_;
-  const Roster& roster_;
+  Channels& channels_;
   member::Context& context_;
-  std::map<Endpoint, Instant> left_at_;
-  Instant lacked_directory_at_ = context_.host.now();
-  member::Timer expire_{context_, [this] { expire(); }};
+  const Send on_news_;
+  std::map<Key, Entry> entries_;
+  Instant horizon_ = Instant::min();  // earlier leaves have been dropped, and must not circulate
+  std::map<Path, std::set<Key>> unsent_;  // by the path on which they have arrived
+  std::list<Call> calls_;
+  std::optional<std::size_t> copies_;  // the open calls of is_loaded(), once it has begun
+  std::optional<Instant> leaves_at_;   // see hand_over()
+  std::set<Endpoint> informed_;        // the bridges that have been sent all entries
+  bool has_asked_keeper_ = false;
+  CallServer server_;
+  member::Timer flush_, inform_, expire_;
+  member::CallbackHandle rows_, roles_, backbone_;
 };
 
 }  // namespace starling::fleet

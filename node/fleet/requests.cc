@@ -451,8 +451,8 @@ void Requests::review_cell(Id id, const CellInfo& called, const std::string& req
   });
 }
 
-void Requests::force_leave(const std::string& name, bool prune, Done done) {
-  cells_.fetch([this, name, prune, done](const CellList::Result& cells) {
+void Requests::force_leave(const std::string& name, bool prune, Done done, bool is_remembered) {
+  cells_.fetch([=, this](const CellList::Result& cells) {
     if (!cells) return done(cells.error());
     const bool names_cell = name.starts_with(cell_name_prefix);
     std::string unknown;  // the directories may still list the members of such a cell
@@ -460,9 +460,10 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
       const std::string cell = name.substr(cell_name_prefix.size());
       const auto found = std::ranges::find(*cells, cell, &CellInfo::name);
       if (found == cells->end()) unknown = "unknown cell " + cell + "; see 'starling cells'";
-      if (!unknown.empty() && !prune) return done(unknown);
+      if (!unknown.empty() && !prune && !is_remembered) return done(unknown);
       if (unknown.empty() && !found->bridges.empty())
         return done("cell " + cell + " has live bridges");
+      if (!unknown.empty()) unknown += "; subscribers that still listed it have the request";
     }
     // The failure of a cell matters only if no other cell lists the member.
     struct Outcome {
@@ -470,6 +471,7 @@ void Requests::force_leave(const std::string& name, bool prune, Done done) {
       std::string cell_error, directory_error;
     };
     const auto outcome = std::make_shared<Outcome>();
+    outcome->by_directory = is_remembered && !roster_.directories().empty();
     outcome->cell_error =
         roster_.has_lost_directories() && !(names_cell && unknown.empty())
             ? "no reachable cell lists this name, and no directory is alive; retry once one is"

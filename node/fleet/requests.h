@@ -35,7 +35,8 @@ class Requests {
   // As in member::KeyManager, which omits failed members. Likewise, this omits failed cells.
   void request_keys(const CellKeyRequest& request, member::KeyManager::Done done);
   // Marks a member of any cell as left. With cell_name_prefix, forgets a failed cell.
-  void force_leave(const std::string& name, bool prune, Done done);
+  // With `is_remembered`, this agent lists the name, so the directories need only pass it on.
+  void force_leave(const std::string& name, bool prune, Done done, bool is_remembered = false);
   // Completes a forced leave in this cell. Logs each directory that misses it.
   void force_leave_at_directories(const std::string& name, bool prune);
   // Finds the gossip address of a live starling member of another cell. Asks a directory, or all

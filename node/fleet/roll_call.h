@@ -60,7 +60,7 @@ class RollCall {
   ~RollCall() { calls_.open_.erase(id_); }
 
   std::size_t size() const { return options_.agents.size(); }
-  bool has_ended() const { return !options_.done; }
+  bool has_ended() const { return !options_.done; }  // Options::done has been called
   bool is_fast() const { return options_.interval == fast_interval; }
   // Continues with fast_interval.
   void hurry() { timer_.after(options_.interval = fast_interval); }

@@ -37,6 +37,8 @@ constexpr Duration duplicate_check_interval = std::chrono::seconds(10);
 // The members of a cell that has left, and those that a snapshot lacks, stay listed for at least
 // this long.
 constexpr Duration left_cell_time = std::chrono::minutes(1);
+// After a partition, the feed that has a leave can return before the one that has its revocation.
+constexpr Duration relay_delay = 4 * feed_retry_delay;
 // Far more than the rows of any cell.
 constexpr std::size_t cell_rows_bytes_max = 64u << 20;
 // Per feed. A server that contradicts more failures is on another side of its cell, and not late.
@@ -117,8 +119,11 @@ bool View::Feed::is_loss_confirmed() const {
 
 View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& roll_calls,
            CellMajority& majority)
-    : relayed_leaves(topology, roster,
-                     [this](const std::string& leave) { cell_server_.send_to_all(leave); }),
+    : relayed_leaves(topology, channels,
+                     [this](const std::string& leaves) {
+                       cell_server_.send_to_all(leaves);
+                       if (directory_server_) relays_.after(relay_delay);
+                     }),
       topology_(topology),
       channels_(channels),
       roster_(roster),
@@ -136,20 +141,20 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
       connect_(context_, [this] { connect_feeds(); }),
       apply_(context_, [this] { resume_feeds(); }),
       probe_(context_, [this] { probe_feeds(); }),
-      recheck_(context_, [this] { check_duplicates(); }) {
+      recheck_(context_, [this] { check_duplicates(); }),
+      relays_(context_, [this] { apply_relayed_leaves(); }) {
   confirmations_ = majority.changes.add([this](std::string_view name) {
     cell_server_.send_row(name);
     if (directory_server_) export_verdict(name);
   });
   witnesses_.is_former_peer = std::bind_front(&Topology::is_former_peer, &topology);
-  witnesses_.is_relayed = std::bind_front(&RelayedLeaves::has, &relayed_leaves);
   yielded_ = majority.yielded.add([this] {
     cell_server_.disconnect_all();
     if (directory_server_) directory_server_->disconnect_all();
   });
   const FleetOptions& options = topology.options();
   channels.listen(ChannelKind::cell_feed, [this](std::shared_ptr<Channel> channel) {
-    if (!topology_.has_cell_table() || majority_.yields()) return;
+    if (!topology_.has_cell_table() || majority_.yields() || !relayed_leaves.is_loaded()) return;
     relayed_leaves.send_all([&](const std::string& leave) { channel->send(leave); });
     cell_server_.accept(std::move(channel), directories_max);
   });
@@ -181,7 +186,7 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
     if (complete() && !majority_.yields())
       directory_server_->accept(std::move(channel), subscribers_max);
   });
-  notices_.emplace(channels, *rows_, std::bind_front(&View::on_notice, this));
+  notices_.emplace(channels, topology.cell(), *rows_, std::bind_front(&View::on_notice, this));
   exits_.emplace(topology, [this] { connect_.after({}); });
   const auto judge = [this](Bytes cell, const std::shared_ptr<Reply>& reply) {
     const auto feed = feeds_.find(as_text(cell));
@@ -359,6 +364,25 @@ bool View::remembers(std::string_view name) const {
   return source.feed->current && source.attempt != source.feed->attempts;
 }
 
+std::vector<std::string> View::remembered(std::string_view name) const {
+  std::vector<std::string> names;
+  if (!rows_ || directory_server_) return names;
+  const auto add = [&](const member::MemberView& row) {
+    if (remembers(row.name) && !member::is_live_status(row.status) &&
+        !row.name.starts_with(cell_name_prefix))
+      names.emplace_back(row.name);
+  };
+  if (!name.starts_with(cell_name_prefix)) {
+    add(rows_->find(name).value_or(member::MemberView{}));
+    return names;
+  }
+  for (const std::uint32_t index : feeds_.at("").rows) {
+    const member::MemberView row = row_at(index);
+    if (find_tag(row.tags, cell_tag) == name.substr(cell_name_prefix.size())) add(row);
+  }
+  return names;
+}
+
 std::vector<Endpoint> View::starling_members(std::string_view cell) const {
   const auto feed = feeds_.find(cell);
   if (feed == feeds_.end()) return {};
@@ -401,20 +425,17 @@ void View::judge_missing(const MissingRow& row, const FeedServer::Respond& respo
   // A directory that has never heard of the cell may be on a side whose bridges have all restarted.
   const auto feed = feeds_.find(row.cell);
   const bool is_known = feed != feeds_.end() &&
-                        (feed->second.last_bridge != BridgeEnd::forgotten || feed->second.loaded ||
+                        (!feed->second.is_forgotten || feed->second.loaded ||
                          feed->second.loss != Loss::unconfirmed || !feed->second.bridges.empty());
   const RowKind unproven =
       partial() || (row.retained && !is_own && !is_known) ? RowKind::cut_off : RowKind::unknown;
-  if (row.retained) return respond(unproven);
-  const bool is_relayed = row.live && relayed_leaves.has(*row.live);
+  const bool is_relayed = relayed_leaves.has(row);
+  if (row.retained) return respond(is_relayed ? RowKind::left : unproven);
   const auto judge = [=](Testimony testimony) {
     respond(testimony != Testimony::none || is_relayed ? RowKind::left : unproven);
     if (testimony == Testimony::reaped) respond(RowKind::row);
   };
-  std::vector<Endpoint> peers = witnesses_in(row.cell);
-  if (peers.empty() && !is_relayed && row.live)  // this cell's bridges have no feed
-    return witnesses_.ask(encode_fields(*row.live), topology_.siblings(), judge);
-  witnesses_.ask(row.name, std::move(peers), judge);
+  witnesses_.ask(row.name, witnesses_in(row.cell), judge);
 }
 
 std::vector<Endpoint> View::witnesses_in(std::string_view cell) const {
@@ -454,6 +475,7 @@ void View::update_status() {
   const bool directory = topology_.options().directory;
   bool loaded = !directory || (topology_.connected() && topology_.has_cell_table()),
        usable = loaded;
+  loaded &= !directory || relayed_leaves.is_loaded();
   stale_ = false;
   std::size_t missing = 0;
   for (const auto& [cell, feed] : feeds_) {
@@ -532,21 +554,10 @@ void View::visit_agents(std::string_view cell,
 }
 
 bool View::force_leave_cell(std::string_view cell, bool prune) {
-  if (!rows_) return false;
   const std::size_t before = rows_->size();
   const auto is_in_cell = [&](std::uint32_t row) {
     return find_tag(row_at(row).tags, cell_tag) == cell;
   };
-  // A subscriber can list members whose cell has died while no directory ran.
-  if (!topology_.options().directory) {
-    for (const std::uint32_t index : std::vector(feeds_.at("").rows)) {
-      const std::string name(row_at(index).name);
-      if (is_in_cell(index) && remembers(name) && !name.starts_with(cell_name_prefix) &&
-          !member::is_live_status(row_at(index).status))
-        force_leave(name, prune);
-    }
-    return false;
-  }
   const auto feed = feeds_.find(cell);
   if (feed != feeds_.end()) feed->second.is_forced_out = true;
   for (const std::uint32_t index : prune ? departed_.rows : std::vector<std::uint32_t>()) {
@@ -571,8 +582,10 @@ bool View::force_leave(std::string_view name, bool prune) {
     directory_server_->send_to_subscribers(prune ? encode_row({.name = name})
                                                  : encode_name(RowKind::left, name));
   }
-  if (name.starts_with(cell_name_prefix))
-    return force_leave_cell(name.substr(cell_name_prefix.size()), prune);
+  if (name.starts_with(cell_name_prefix)) {
+    for (const std::string& member : remembered(name)) force_leave(member, prune);
+    return directory_server_ && force_leave_cell(name.substr(cell_name_prefix.size()), prune);
+  }
   if (!is_remote(name)) return false;
   const std::uint32_t index = *rows_->row_of(name);
   const Source source = sources_[index];
@@ -584,6 +597,14 @@ bool View::force_leave(std::string_view name, bool prune) {
   row.status = prune ? MemberStatus::none : MemberStatus::left;
   apply({source.feed, source.attempt}, row);
   return true;
+}
+
+void View::hand_over_leaves(bool is_acked) {
+  for (const auto& [cell, feed] : feeds_) {
+    if (directory_server_ && !is_acked)
+      std::ranges::for_each(feed.rows, std::bind_front(&View::relay_leave, this));
+  }
+  relayed_leaves.hand_over(!is_acked);
 }
 
 void View::on_cell_changed() {
@@ -607,12 +628,8 @@ void View::on_backbone_member(const events::Member& event) {
   const std::string name(event.name);
   if (const auto earlier = bridge_cells_.extract(name)) {
     Feed& feed = feeds_[earlier.mapped()];
-    const auto bridge = feed.bridges.extract(name);
-    const bool forced = bridge && !bridge.mapped().live && event.status == MemberStatus::left &&
-                        !has_departed(feed, name);
-    feed.last_bridge = is_inherited(event.versions) ? BridgeEnd::forgotten
-                       : forced                     ? BridgeEnd::forced
-                                                    : BridgeEnd::departed;
+    feed.bridges.erase(name);
+    feed.is_forgotten = is_inherited(event.versions);
   }
   connect_soon();
   const auto row = topology_.backbone()->mirror().find(name);
@@ -987,7 +1004,8 @@ void View::copy_departed() {
       cell_expired.notify();
       return departed_.copy.reset();
     }
-    departed_copied.notify(unasked_.cells.empty());
+    if (!unasked_.cells.empty()) met_.emplace();
+    departed_copied.notify(!met_);
     copy_departed_peers();
   };
   departed_.copy = call_for_departed(std::move(others), end);
@@ -1032,18 +1050,21 @@ void View::copy_departed_peers() {
 }
 
 // The first directory to start may have been down when a cell died, and a later one may have saved
-// its members.
+// its members. A directory that has started in a partition has missed those of the other side.
 void View::copy_saved_departures() {
   const auto is_missing = [this](const auto& entry) { return lacks_rows_of(entry.first, true); };
-  if (std::ranges::none_of(feeds_, is_missing)) return asked_.clear();
+  const bool lacks_rows = std::ranges::any_of(feeds_, is_missing);
+  if (!lacks_rows) asked_.clear();
+  if (!lacks_rows && !met_) return;
   std::vector<Endpoint> others = roster_.directories();
   std::erase_if(asked_, [&](const Endpoint& at) { return !std::ranges::contains(others, at); });
-  std::erase_if(others, [this](const Endpoint& at) {
-    return at == topology_.options().advertise || asked_.contains(at);
+  std::erase_if(others, [=, this](const Endpoint& at) {
+    return at == topology_.options().advertise || (lacks_rows ? asked_ : *met_).contains(at);
   });
   if (others.empty()) return;
   const auto end = [this](std::string_view error) {
     if (error.empty()) asked_.insert(*departed_.copy->server());
+    if (error.empty() && met_) met_->insert(*departed_.copy->server());
     if (error.empty()) cell_expired.notify();
     departed_.copy.reset();
   };
@@ -1251,9 +1272,9 @@ View::CellState View::next_state(const Feed& feed) const {
   if (feed.state == left && elapsed({}) >= left_cell_time &&
       (is_full() || context_.host.now() >= feed.review_at))
     return removed;
-  const bool has_left = feed.bridges.empty() && feed.last_bridge != BridgeEnd::forgotten;
+  const bool has_left = feed.bridges.empty() && !feed.is_forgotten;
   if (feed.bridges.empty() && !has_left && feed.state == failed && elapsed({}) >= left_cell_time)
-    return removed;
+    return feed.rows.size() > feed.failed.size() ? left : removed;  // see reap_time()
   if (has_left || feed.state == left) return left;
   if (feed.state == silent) return retained;
   const bool releases =
@@ -1295,6 +1316,8 @@ bool View::expire_cell(Feed& feed) {
   feed.loaded &= state != CellState::removed;
   ++feed.attempts;
   expire_rows(feed, state, confirmed);
+  for (const std::uint32_t index : feed.rows) relay_leave(index);
+  if (!relayed_leaves.empty()) relays_.after(relay_delay);
   if (state == CellState::left) {
     feed.review_at = feed.state_at;
     for (const std::uint32_t index : feed.rows)
@@ -1378,7 +1401,7 @@ void View::resume_feeds() {
 }
 
 void View::apply_message(Feed& feed, Bytes message) {
-  if (relayed_leaves.add(message)) return;
+  if (relayed_leaves.receive(message)) return;
   const auto kind = static_cast<RowKind>(message.front());
   feed.row_at = context_.host.now();
   if (kind == RowKind::end_of_snapshot && !feed.current) {
@@ -1527,14 +1550,10 @@ void View::request_outdated_rows(Feed& feed) {
     last_requested_ = std::move(outdated_.extract(next++).value());
     const auto index = rows_->row_of(last_requested_);
     if (!index) continue;
-    const member::MemberView row = row_at(*index);
-    const std::string_view cell = find_tag(row.tags, cell_tag).value_or("");
-    const auto live =
-        member::is_live_status(row.status) ? std::optional(last_listed(*index)) : std::nullopt;
-    const bool repeated =
+    MissingRow request = describe(row_at(*index));
+    request.repeated =
         !sources_[*index].listed && context_.host.now() >= feed.loaded_at + left_cell_time;
-    feed.channel->send(
-        encode_fields(MissingRow{last_requested_, cell, retains(*index), repeated, live}));
+    feed.channel->send(encode_fields(request));
   }
 }
 
@@ -1665,15 +1684,48 @@ void View::release_held_row(const std::string& name) {
     apply({&feed, feed.attempts}, *alive);
 }
 
-RelayedLeave View::last_listed(std::uint32_t index) const {
-  return {row_at(index).endpoint, seconds_of(context_.host.now()) - sources_[index].departed_s};
+MissingRow View::describe(const member::MemberView& row) const {
+  const auto index = rows_->row_of(row.name);
+  const std::uint32_t live_s = index ? sources_[*index].live_s : 0;
+  return {.name = row.name,
+          .cell = find_tag(row.tags, cell_tag).value_or(""),
+          .retained = index && retains(*index),
+          .hosted = incidents::is_hosted(row.versions),
+          .process = row.endpoint,
+          .live_age_s = live_s == 0 ? UINT32_MAX : seconds_of(context_.host.now()) - live_s};
+}
+
+bool View::has_relayed_leave(const Source& source, const member::MemberView& row) const {
+  if (!directory_server_ || source.feed == nullptr ||
+      (source.feed->channel && source.attempt == source.feed->attempts))
+    return false;
+  return relayed_leaves.has(describe(row));
+}
+
+void View::apply_relayed_leaves() {
+  std::vector<std::uint32_t> failed(std::from_range, departed_.failed);
+  for (const auto& [cell, feed] : feeds_) failed.append_range(feed.failed);
+  for (const std::uint32_t index : failed) {
+    member::MemberView row = row_at(index);
+    if (!has_relayed_leave(sources_[index], row)) continue;
+    row.status = MemberStatus::left;
+    apply({sources_[index].feed, sources_[index].attempt}, row);
+  }
+}
+
+// Other directories may have been cut off from the cell. Its hosted members share their address.
+void View::relay_leave(std::uint32_t index) {
+  const member::MemberView row = row_at(index);
+  const std::uint32_t age_s = row.status == MemberStatus::left
+                                  ? seconds_of(context_.host.now()) - sources_[index].departed_s
+                                  : 0;
+  if ((row.status == MemberStatus::left || is_leaving(row)) && !incidents::is_hosted(row.versions))
+    relayed_leaves.add(row, std::chrono::seconds(age_s));
 }
 
 bool View::is_leaving(const member::MemberView& row) const {
   return row.status == MemberStatus::leaving ||
-         (row.status == MemberStatus::alive && notices_ &&
-          (notices_->has(row.endpoint) ||
-           relayed_leaves.has(last_listed(*rows_->row_of(row.name)))));
+         (row.status == MemberStatus::alive && notices_ && notices_->has(row.endpoint));
 }
 
 void View::depart(std::uint32_t index, RowKind kind) {
@@ -1828,6 +1880,19 @@ void View::store(Source source, member::MemberView row, std::optional<std::uint3
   const member::MemberView old = index ? *rows_->find(row.name) : member::MemberView{};
   const bool was_remote = index && sources_[*index].feed != nullptr;
   late_->drop(row.name);
+  if (row.status == MemberStatus::failed && old.status != row.status &&
+      has_relayed_leave(source, row)) {
+    row.status = MemberStatus::left;
+    source.retained = false;
+  }
+  if (row.status == MemberStatus::alive && !source.unconfirmed && source.feed != nullptr &&
+      source.feed->channel)
+    relayed_leaves.on_alive(row);
+  // A copy from another directory may be of any age.
+  const bool is_copy = source.feed != nullptr && source.feed->state == CellState::copying;
+  source.live_s = member::is_live_status(row.status) && !is_copy ? seconds_of(context_.host.now())
+                  : index                                        ? sources_[*index].live_s
+                                                                 : 0;
   bool ends_withholding = false;  // see exported()
   if (!source.asks_fleet || row.status != MemberStatus::failed) {
     ends_withholding = failures_->verdict(row.name) == FleetMajority::Verdict::pending;
@@ -1871,6 +1936,9 @@ void View::store(Source source, member::MemberView row, std::optional<std::uint3
     set_source(*rows_->row_of(name), source, row.status);
     if (source.retained) rows_->apply(event);  // retains() has changed
   }
+  if (directory_server_ && change == MemberEventKind::leave && source.feed != nullptr &&
+      source.feed->state >= CellState::retained)
+    relay_leave(*rows_->row_of(name));
   // The cell reports a member that moves here as a join, which is no news while it is listed as
   // alive.
   if (source.feed != nullptr || (was_remote && change == MemberEventKind::update))
@@ -1886,6 +1954,7 @@ void View::set_source(std::uint32_t index, Source source, MemberStatus status) {
   if (current.feed != nullptr) current.feed->failed.erase(index);
   if (status == MemberStatus::failed && source.feed != nullptr) source.feed->failed.insert(index);
   current.departed_s = source.departed_s;
+  current.live_s = source.live_s;
   Votes& before = current.feed != nullptr ? *current.feed : own_votes_;
   Votes& after = source.feed != nullptr ? *source.feed : own_votes_;
   before.live -= std::exchange(current.listed, source.listed) && !current.retained;
@@ -1931,7 +2000,7 @@ void View::expire_rows(Feed& feed, CellState state, bool confirmed) {
     // A live member that could have sent a notice may have crashed just before its cell left.
     const bool leaves_with_cell =
         row.status == MemberStatus::failed
-            ? feed.last_bridge == BridgeEnd::forced
+            ? feed.is_forced_out
             : row.status != MemberStatus::alive || sources_[index].cell_only;
     const bool leaves = is_leaving(row) || (state == CellState::left && leaves_with_cell);
     row.status = state == CellState::removed ? MemberStatus::none

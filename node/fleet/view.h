@@ -15,6 +15,7 @@
 #include "node/fleet/leave_notices.h"
 #include "node/fleet/name_conflicts.h"
 #include "node/fleet/relayed_leaves.h"
+#include "node/fleet/roster.h"
 
 namespace starling::fleet {
 
@@ -53,6 +54,9 @@ class View {
   bool has_just_arrived(std::string_view name) const { return name == arrival_; }
   // Returns true if members() has such a row, which the current feed lacks.
   bool remembers(std::string_view name) const;
+  // On a subscriber, returns the departed members among those that force_leave() of this name
+  // concerns. Their cell may have died while no directory ran.
+  std::vector<std::string> remembered(std::string_view name) const;
   // On a directory, returns the gossip addresses of the live starling members of another cell.
   // Those with all services, as agents have, come first.
   std::vector<Endpoint> starling_members(std::string_view cell) const;
@@ -90,6 +94,9 @@ class View {
   // name with cell_name_prefix stands for the members of that lost cell.
   bool force_leave(std::string_view name, bool prune);
 
+  // Call once, when the agent leaves. Unless a directory that stays has acked that, another cell
+  // receives it, and from a directory all leaves that it lists.
+  void hand_over_leaves(bool is_acked);
   // Call when the agent has moved, before it removes its former peers. It keeps listing those that
   // it subscribes to.
   void on_cell_changed();
@@ -124,12 +131,6 @@ class View {
   };
   // The evidence that a cell is not merely cut off.
   enum class Loss : std::uint8_t { unconfirmed, by_majority, by_exit };
-  // How a bridge has ceased to count for its cell.
-  enum class BridgeEnd : std::uint8_t {
-    departed,   // it has left, moved or been reaped
-    forced,     // it had failed without a leave, and a force-leave has removed it
-    forgotten,  // it was an inherited row, and has not left
-  };
   struct Bridge {
     Endpoint gossip;
     bool live = false;
@@ -167,7 +168,7 @@ class View {
     Instant moved_at = Instant::min();   // when a live member with bridge_never last went elsewhere
     Instant joined_at{};  // of its latest bridge; earlier rows may precede a return of the cell
     CellState state = CellState::live;
-    BridgeEnd last_bridge = BridgeEnd::departed;
+    bool is_forgotten = false;      // its last bridge was an inherited row, and has not left
     Loss loss = Loss::unconfirmed;  // unless it is live
     Instant state_at{};             // its last change, or the start of the last roll call
     std::unique_ptr<RollCall> roll_call;
@@ -206,7 +207,8 @@ class View {
     bool cell_only = false;        // the member has no channels, so it sends no leave notice
     bool asks_fleet = false;       // only its cell vouches for a failure; see FleetMajority
     std::uint32_t position = 0;    // in Feed::rows
-    std::uint32_t departed_s = 0;  // when it was first listed as departed, or last as live
+    std::uint32_t departed_s = 0;  // when it was first listed as departed
+    std::uint32_t live_s = 0;      // when its last live row arrived, or 0
   };
 
   // A live row whose name has another cell's row. It is listed once that claim ends.
@@ -309,8 +311,12 @@ class View {
   std::unique_ptr<Call> inquire(Feed& feed, const std::string& name,
                                 std::array<Endpoint, 2> servers, Instant until);
   void release_held_row(const std::string& name);
-  // Returns the argument of RelayedLeaves::has() for a live row.
-  RelayedLeave last_listed(std::uint32_t index) const;
+  MissingRow describe(const member::MemberView& row) const;  // refers to `row`'s name and tags
+  // Returns true if another cell knows of the leave of a member whose own cell no longer reports
+  // it.
+  bool has_relayed_leave(const Source& source, const member::MemberView& row) const;
+  void apply_relayed_leaves();
+  void relay_leave(std::uint32_t index);
   bool is_leaving(const member::MemberView& row) const;
   void depart(std::uint32_t index, RowKind kind = RowKind::unknown);
   // On a directory, turns the failure of a member that is alive in another cell into a leave.
@@ -335,8 +341,9 @@ class View {
   std::map<std::string, Feed, std::less<>> feeds_;  // by cell; a subscriber's has the key ""
   // The source of the rows from copy_departed() whose cell has no feed. They yield to any other.
   Feed departed_;
-  bool has_departed_ = false;  // that copy has ended
-  std::set<Endpoint> asked_;   // by copy_saved_departures()
+  bool has_departed_ = false;              // that copy has ended
+  std::set<Endpoint> asked_;               // by copy_saved_departures()
+  std::optional<std::set<Endpoint>> met_;  // likewise at any time, if that copy found no directory
   struct {
     std::vector<std::string> cells;
     std::string cell;               // the current one
@@ -382,7 +389,7 @@ class View {
   // A call has a Topology::tenure() in nanoseconds. If this agent's is longer, the call receives
   // that, and the DepartedRows of its cell.
   CallServer departed_peers_server_;
-  member::Timer connect_, apply_, probe_, recheck_;
+  member::Timer connect_, apply_, probe_, recheck_, relays_;
   member::CallbackHandle cell_rows_, backbone_, backbone_rows_, confirmations_, yielded_;
 };
 

@@ -16,7 +16,7 @@ namespace {
 void check_fleet_messages(Bytes input) {
   check_round_trips<CellInfo, PlacementRequest, Placement, NameConflict, CellQuery, CellQueryResult,
                     CellKeyRequest, CellKeyResult, CellForceLeave, LocateRequest, MessagePart,
-                    Contacts, BridgeSought, RelayedLeave, RollCallPing, RollCallAck, FeedRow,
+                    Contacts, BridgeSought, LeaveRelay, RollCallPing, RollCallAck, FeedRow,
                     DepartedRow, MissingRow, BackboneState, IndirectRollCall, CellIncidents,
                     incidents::Report, RelayedFrame, VoteRequest>(input);
   (void)read_message<std::pair<std::string, Endpoint>>(input);  // a leave notice

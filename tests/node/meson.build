@@ -20,6 +20,7 @@ node_tests = files(
   'fleet/name_conflicts_test.cc',
   'fleet/node_test.cc',
   'fleet/placement_test.cc',
+  'fleet/relayed_leaves_test.cc',
   'fleet/request_server_test.cc',
   'fleet/requests_test.cc',
   'fleet/roll_call_test.cc',

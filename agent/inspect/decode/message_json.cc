@@ -249,10 +249,9 @@ void add_content(const ExtensionMessage& message, DescribedMessage& described) {
   if (!add_any_of<kv::KvMessage, channel::Frame, order::HeadNotice, order::FailedRequest,
                   order::FailedResponse, order::TopicsRequest, order::TopicsResponse,
                   order::EarlierTopicsRequest, order::EarlierTopicsResponse, fleet::Contacts,
-                  fleet::BridgeSought, fleet::RelayedLeave, fleet::RollCallPing, fleet::RollCallAck,
-                  fleet::RelayedFrame, member::PathRequestMessage, member::PathReportMessage,
-                  member::StandingRequest, member::Standing, incidents::SharedPaths>(
-          direct->content, shown))
+                  fleet::BridgeSought, fleet::RollCallPing, fleet::RollCallAck, fleet::RelayedFrame,
+                  member::PathRequestMessage, member::PathReportMessage, member::StandingRequest,
+                  member::Standing, incidents::SharedPaths>(direct->content, shown))
     shown["hex"] = to_hex(direct->content);
 }
 void add_content(const LivenessHello&, DescribedMessage&) {}

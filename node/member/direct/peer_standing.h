@@ -64,7 +64,7 @@ class PeerStanding {
   void ask_remote_peer(const Endpoint& gossip);
   // Records, after begin_leave(), that the peer at `at` continues in another cell.
   void record_move(const Endpoint& at);
-  bool has_moved(const Endpoint& at) const;
+  bool has_moved(const Endpoint& at) const;  // see record_move()
   // Returns true if the peer at `at` has moved, or has responded after begin_leave() that it leaves
   // too.
   bool leaves(const Endpoint& at) const;

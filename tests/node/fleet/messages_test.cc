@@ -40,11 +40,12 @@ TEST(FleetMessages, TruncatedRowIsAnError) {
 
 TEST(FleetMessages, MatchesItsSpecification) {
   EXPECT_EQ(
-      (test::missing_field_table<
-          Contacts, Contact, BridgeSought, RelayedLeave, RollCallPing, RollCallAck, RelayedFrame,
-          FeedRow, DepartedRow, MissingRow, CellInfo, CellSummary, PlacementRequest, Placement,
-          NameConflict, BackboneState, CellQuery, CellQueryResult, CellKeyRequest, CellKeyResult,
-          CellForceLeave, LocateRequest, IndirectRollCall, VoteRequest, MessagePart>()),
+      (test::missing_field_table<Contacts, Contact, BridgeSought, RelayedLeave, LeaveRelay,
+                                 RollCallPing, RollCallAck, RelayedFrame, FeedRow, DepartedRow,
+                                 MissingRow, CellInfo, CellSummary, PlacementRequest, Placement,
+                                 NameConflict, BackboneState, CellQuery, CellQueryResult,
+                                 CellKeyRequest, CellKeyResult, CellForceLeave, LocateRequest,
+                                 IndirectRollCall, VoteRequest, MessagePart>()),
       "");
 }
 

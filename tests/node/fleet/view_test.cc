@@ -255,7 +255,7 @@ TEST_F(WholeFleetTest, SubscriberTellsLeavesFromACrashInACellThatEndsWithoutDire
     cut_power(3);
     for (std::size_t machine = 4; machine < size; ++machine)
       begin_exit(machine, node::Exit::leave, [](const Error&) {});
-    run_for(2 * RelayedLeaves::lifetime);
+    run_for(10min);
     boot(0);
     run_for(1min);
     for (std::size_t machine = 3; machine < size; ++machine) {
@@ -291,8 +291,12 @@ TEST_F(WholeFleetTest, SubscriberFollowsTheForcedLeaveOfACellWhoseRowsNoDirector
   boot(0);
   run_for(1min);
   for (const bool prune : {false, true}) {
-    host(2)->node.force_leave("cell:b", prune, [](const Error&) {});
-    run_for(5s);
+    std::vector<std::string> errors;
+    for (const char* name : {"n003", "cell:b"}) {
+      host(2)->node.force_leave(name, prune, [&](const Error& e) { errors.push_back(e.text); });
+      run_for(5s);
+    }
+    EXPECT_EQ(errors, std::vector<std::string>(2));
     for (std::size_t machine = 3; machine < size; ++machine)
       EXPECT_EQ(status_at(1, machine), prune ? MemberStatus::none : MemberStatus::left) << machine;
   }
