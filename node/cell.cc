@@ -423,13 +423,22 @@ void Cell::on_placement(const fleet::Placement& placement, const Endpoint& seed)
   }
 }
 
-bool Cell::announce_leave(bool is_due) {
-  if (!leave_)
-    leave_.emplace(fleet.channels, node_.member().name(), fleet.topology.options().advertise,
+bool Cell::notify_directories(std::optional<fleet::LeaveAnnouncement>& notice, bool is_due) {
+  if (!notice)
+    notice.emplace(fleet.channels, node_.member().name(), fleet.topology.options().advertise,
                    fleet.roster.directories());
-  if (!is_due && !leave_->finished(context_.host.now())) return false;
-  fleet.view.hand_over_leaves(leave_->is_acked());
+  if (!is_due && !notice->finished(context_.host.now())) return false;
+  fleet.view.hand_over_leaves(notice->is_acked());
   return true;
+}
+
+// A directory reports a leave only once the cell has, and may have crashed since its first ack.
+bool Cell::finish_leave() {
+  if (!leave_) return true;
+  if (leave_->is_acked() &&
+      !notify_directories(repeated_leave_, repeated_leave_ && repeated_leave_->is_acked()))
+    return false;
+  return !fleet.view.relayed_leaves.is_handing_over();
 }
 
 bool Cell::force_leave(const std::string& name, bool prune, const Done& done) {

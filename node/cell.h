@@ -54,8 +54,9 @@ class Cell final : private Fleet {
     fleet.requests.request_keys({change ? std::string(to_text(*change)) : "", argument},
                                 std::move(done));
   }
-  bool announce_leave(bool is_due) override;
-  bool relays_leaves() const override { return fleet.view.relayed_leaves.is_handing_over(); }
+  bool announce_leave(bool is_due) override { return notify_directories(leave_, is_due); }
+  bool finish_leave() override;
+  bool notify_directories(std::optional<fleet::LeaveAnnouncement>& notice, bool is_due);
   bool is_collecting() const override { return fleet.request_server.is_collecting(); }
 
   // Receives the answer of a placement request, and whether a seed has responded.
@@ -93,7 +94,7 @@ class Cell final : private Fleet {
                                      node_.incident_list, node_.locator};
   std::optional<SavedDepartures> departures_;  // on a directory with a snapshot
   std::list<std::unique_ptr<fleet::Call>> placements_;
-  std::optional<fleet::LeaveAnnouncement> leave_;
+  std::optional<fleet::LeaveAnnouncement> leave_, repeated_leave_;
   std::list<fleet::RollCall> seed_roll_calls_;
   std::optional<fleet::RollCall> saved_peers_call_;  // it remains once they have ignored it
   std::vector<std::pair<member::JoinTarget, member::Lookup>> awaiting_cell_;

@@ -310,7 +310,7 @@ void Node::drain(Instant until, std::function<void(const char* obstacle)> then) 
   const bool expired = context_.host.now() >= until;
   const bool announces = (drained || expired) && fleet_ != nullptr &&
                          (phase_ == Phase::draining ? !fleet_->announce_leave(expired)
-                                                    : !expired && fleet_->relays_leaves());
+                                                    : !expired && !fleet_->finish_leave());
   if (drained && !announces) return then(nullptr);
   if (expired) {
     for (const member::Service* service : member_.services()) {

@@ -70,8 +70,9 @@ class Fleet {
   // Called repeatedly before a leave is broadcast. Returns true once the directories have been
   // notified, or have failed to respond, or if the leave `is_due`.
   virtual bool announce_leave(bool is_due) = 0;
-  // Returns true while the node passes leaves to another cell, after announce_leave().
-  virtual bool relays_leaves() const = 0;
+  // Called repeatedly before the node stops. Returns false while its leave, or those that it keeps,
+  // are on their way to a directory or another cell.
+  virtual bool finish_leave() = 0;
   // Returns true while the node collects its cell's replies for a member of another cell.
   virtual bool is_collecting() const = 0;
 };

@@ -87,7 +87,8 @@ void LeaveNotices::serve(Bytes request, Reply& reply) {
   const auto notice = read_message<std::pair<std::string, Endpoint>>(request);
   const auto row = notice ? rows_.find(notice->first) : std::nullopt;
   if (!row || row->endpoint != notice->second) return reply.finish("unknown member");
-  notices_[row->endpoint] = {notice->first, host_.now()};
+  Notice& kept = notices_[row->endpoint];
+  kept = {notice->first, host_.now(), kept.accepted && kept.name == notice->first && !kept.inquiry};
   reply.finish(cell_.stays() ? "" : "leaving");
   on_notice_(notice->first);
 }

@@ -11,7 +11,7 @@ namespace {
 
 // The leaves of a cell share a call.
 constexpr Duration batch_delay = std::chrono::milliseconds(20);
-// Half of the keepers are in the caller's zone. A call tries all of them within its timeout.
+// A call tries all of them within its timeout.
 constexpr std::size_t keepers_max = 32;
 constexpr Duration keeper_interval = std::chrono::milliseconds(25);
 constexpr std::size_t batch_leaves_max = 1024;
@@ -48,11 +48,12 @@ RelayedLeaves::RelayedLeaves(Topology& topology, Channels& channels, Send on_new
       })) {}
 
 void RelayedLeaves::hand_over(bool own) {
-  if (leaves_at_) return;
-  leaves_at_ = context_.host.now();
-  if (!entries_.empty()) unsent_[Path::from_member].insert_range(std::views::keys(entries_));
+  const bool adds_own = own && !std::exchange(has_own_, true);
+  if (leaves_at_ && !adds_own) return;
+  if (!std::exchange(leaves_at_, context_.host.now()) && !entries_.empty())
+    unsent_[Path::from_member].insert_range(std::views::keys(entries_));
   const Key key = key_of(topology_.options().advertise, topology_.cell().name());
-  if (own) record(key, *leaves_at_, false, Path::origin);
+  if (adds_own) record(key, *leaves_at_, false, Path::origin);
   flush();
 }
 
@@ -133,7 +134,7 @@ void RelayedLeaves::flush() {
     for (const auto& [hash, bridge] : topology_.ranked_bridges()) send_to_bridge(bridge, batch);
   };
   const auto to_keeper = [this](const std::string& batch) {
-    call(keepers(), batch, [this](bool acked) {
+    call_keepers(batch, [this](bool acked) {
       if (acked || !topology_.knows_other_cells()) return;
       context_.log.routine("leave relay")
           .info("fleet: No other cell has acked a leave, so they may report it as a failure");
@@ -187,9 +188,18 @@ void RelayedLeaves::call(std::vector<Endpoint> servers, std::string request,
                                         .on_end = end});
 }
 
-// The cells follow this one in the order of their hashes. Those of its zone, which a partition
-// most likely spares, alternate with the others.
-std::vector<Endpoint> RelayedLeaves::keepers() {
+void RelayedLeaves::call_keepers(const std::string& request,
+                                 const std::function<void(bool)>& done) {
+  const auto first = std::make_shared<std::optional<bool>>();
+  for (std::vector<Endpoint>& servers : keepers()) {
+    call(std::move(servers), request, [=](bool acked) {
+      if (const auto other = std::exchange(*first, acked)) done(acked || *other);
+    });
+  }
+}
+
+// The cells follow this one in the order of their hashes.
+std::array<std::vector<Endpoint>, 2> RelayedLeaves::keepers() {
   const FleetOptions& options = topology_.options();
   const std::uint64_t own = to_number(hash_name(options.cell));
   std::array<std::set<std::pair<std::uint64_t, Endpoint>>, 2> nearest;
@@ -197,21 +207,17 @@ std::vector<Endpoint> RelayedLeaves::keepers() {
     const std::uint64_t distance =
         to_number(hash_name(find_tag(row.tags, cell_tag).value_or(""))) - own;
     auto& ranked = nearest[find_tag(row.tags, zone_tag) != options.zone];
-    const bool is_full = ranked.size() == keepers_max / 2;
+    const bool is_full = ranked.size() == keepers_max;
     if (distance == 0 || (is_full && distance >= ranked.rbegin()->first)) return false;
     if (const auto contact = contact_of(row)) ranked.emplace(distance, contact->gossip);
-    if (ranked.size() > keepers_max / 2) ranked.erase(std::prev(ranked.end()));
+    if (ranked.size() > keepers_max) ranked.erase(std::prev(ranked.end()));
     return false;
   };
   if (topology_.backbone() != nullptr)
     topology_.backbone()->mirror().any_of({.statuses = {MemberStatus::alive}}, rank);
-  std::vector<Endpoint> all;
-  while (!nearest[0].empty() || !nearest[1].empty()) {
-    for (auto& ranked : nearest) {
-      if (!ranked.empty()) all.push_back(ranked.extract(ranked.begin()).value().second);
-    }
-  }
-  return all.empty() ? topology_.remote_agents() : all;
+  if (nearest[0].empty() && nearest[1].empty()) return {topology_.remote_agents(), {}};
+  const auto list = std::views::values | std::ranges::to<std::vector>();
+  return {nearest[0] | list, nearest[1] | list};
 }
 
 bool RelayedLeaves::has(const MissingRow& row) const {
@@ -232,25 +238,31 @@ bool RelayedLeaves::is_loaded() {
   peers.insert_range(std::views::values(topology_.ranked_bridges()));
   peers.erase(topology_.options().advertise);
   copies_ = peers.size();
-  for (const Endpoint& peer : peers) fetch({peer}, [this](bool) { --*copies_; });
+  for (const Endpoint& peer : peers) {
+    call({peer}, encode_fields(LeaveRelay{}), [this](bool) {
+      --*copies_;
+      revoke_returned();
+    });
+  }
   return peers.empty();
 }
 
 // It has the leaves of an earlier run of this cell, whose members may have returned.
 void RelayedLeaves::ask_keeper() {
-  if (topology_.connected() && topology_.has_listed_other_cells() && !leaves_at_ &&
-      !std::exchange(has_asked_keeper_, true))
-    fetch(keepers(), [this](bool acked) { has_asked_keeper_ = acked; });
+  if (!topology_.connected() || !topology_.has_listed_other_cells() || leaves_at_ ||
+      std::exchange(has_asked_keeper_, true))
+    return;
+  call_keepers(encode_fields(LeaveRelay{}), [this](bool acked) {
+    has_asked_keeper_ = acked;
+    revoke_returned();
+  });
 }
 
-void RelayedLeaves::fetch(std::vector<Endpoint> servers, std::function<void(bool)> done) {
-  call(std::move(servers), encode_fields(LeaveRelay{}), [=, this](bool acked) {
-    done(acked);
-    if (entries_.empty()) return;
-    topology_.cell().mirror().any_of({.statuses = {MemberStatus::alive}}, [this](const auto& row) {
-      on_alive(row);
-      return false;
-    });
+void RelayedLeaves::revoke_returned() {
+  if (entries_.empty()) return;
+  topology_.cell().mirror().any_of({.statuses = {MemberStatus::alive}}, [this](const auto& row) {
+    on_alive(row);
+    return false;
   });
 }
 

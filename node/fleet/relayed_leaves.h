@@ -27,8 +27,10 @@ class RelayedLeaves {
   // The references must outlive this object. `on_news` receives each change.
   RelayedLeaves(Topology& topology, Channels& channels, Send on_news);
 
-  // Call once, when this member leaves. Passes on what it keeps, and with `own`, its own leave.
+  // Call when this member leaves. Passes on what it keeps, and with `own`, its own leave, each
+  // once.
   void hand_over(bool own);
+  bool has_own() const { return has_own_; }  // it has been called with `own`
   // Returns true while that continues, for at most twice call_timeout.
   bool is_handing_over() const;
 
@@ -62,10 +64,13 @@ class RelayedLeaves {
   void flush();
   void encode(const std::set<Key>& keys, Path path, const Send& send) const;
   void call(std::vector<Endpoint> servers, std::string request, std::function<void(bool)> done);
-  // Returns gossip addresses in other cells. The bridges of one cell agree on their order.
-  std::vector<Endpoint> keepers();
+  // Calls a keeper in this zone, which a partition most likely spares, and one in another, which
+  // outlives it. `done` receives whether either has acked.
+  void call_keepers(const std::string& request, const std::function<void(bool)>& done);
+  // Returns gossip addresses for those two. The bridges of one cell agree on their order.
+  std::array<std::vector<Endpoint>, 2> keepers();
   void ask_keeper();
-  void fetch(std::vector<Endpoint> servers, std::function<void(bool)> done);
+  void revoke_returned();
   void send_to_bridge(const Endpoint& bridge, const std::string& batch);
   void inform_bridges();  // that are new, or have missed a call
   void expire();
@@ -81,7 +86,7 @@ class RelayedLeaves {
   std::optional<std::size_t> copies_;  // the open calls of is_loaded(), once it has begun
   std::optional<Instant> leaves_at_;   // see hand_over()
   std::set<Endpoint> informed_;        // the bridges that have been sent all entries
-  bool has_asked_keeper_ = false;
+  bool has_own_ = false, has_asked_keeper_ = false;
   CallServer server_;
   member::Timer flush_, inform_, expire_;
   member::CallbackHandle rows_, roles_, backbone_;

@@ -601,7 +601,7 @@ bool View::force_leave(std::string_view name, bool prune) {
 
 void View::hand_over_leaves(bool is_acked) {
   for (const auto& [cell, feed] : feeds_) {
-    if (directory_server_ && !is_acked)
+    if (directory_server_ && !is_acked && !relayed_leaves.has_own())
       std::ranges::for_each(feed.rows, std::bind_front(&View::relay_leave, this));
   }
   relayed_leaves.hand_over(!is_acked);
@@ -1491,12 +1491,14 @@ void View::apply_own_row(std::string_view name) {
   const bool was_alive = listed && listed->status == MemberStatus::alive;
   const auto row = topology_.cell().mirror().find(name).value_or(member::MemberView{.name = name});
   const FleetOptions& options = topology_.options();
-  // Such a peer may have moved just before this member, so the directory decides.
+  // Such a peer may have moved just before this member, so the directory decides. The agents that
+  // it has told of its move list it as left.
   const auto index = rows_->row_of(name);
-  if (row.status == MemberStatus::failed && declines_bridge(row) && options.automatic &&
-      !options.directory && topology_.declines() && index && !listed &&
-      sources_[*index].asks_fleet && row_at(*index).status == MemberStatus::alive &&
-      feeds_.at("").current) {
+  const bool is_doubted = row.status == MemberStatus::failed ||
+                          (row.status != MemberStatus::alive && topology_.lacks_bridge());
+  if (is_doubted && declines_bridge(row) && options.automatic && !options.directory &&
+      topology_.declines() && index && !listed && sources_[*index].asks_fleet &&
+      row_at(*index).status == MemberStatus::alive && feeds_.at("").current) {
     store({&feeds_.at(""), feeds_.at("").attempts}, row_at(*index), index);
     outdated_.emplace(name);
     return connect_soon();
@@ -1509,9 +1511,10 @@ void View::apply_own_row(std::string_view name) {
 }
 
 void View::report_deferred_failures(Feed& feed) {
-  topology_.cell().mirror().any_of({.statuses = {MemberStatus::failed}}, [&](const auto& row) {
+  using enum MemberStatus;
+  topology_.cell().mirror().any_of({.statuses = {failed, left}}, [&](const auto& row) {
     const auto listed = is_remote(row.name) ? rows_->find(row.name) : std::nullopt;
-    if (listed && listed->status == MemberStatus::alive && topology_.can_bridge(*listed) &&
+    if (listed && listed->status == alive && topology_.can_bridge(*listed) &&
         topology_.can_bridge(row))
       store({.feed = &feed, .attempt = feed.attempts, .asks_fleet = true}, row,
             rows_->row_of(row.name));

@@ -94,7 +94,7 @@ class View {
   // name with cell_name_prefix stands for the members of that lost cell.
   bool force_leave(std::string_view name, bool prune);
 
-  // Call once, when the agent leaves. Unless a directory that stays has acked that, another cell
+  // Call when the agent leaves. Unless a directory that stays has acked that, another cell
   // receives it, and from a directory all leaves that it lists.
   void hand_over_leaves(bool is_acked);
   // Call when the agent has moved, before it removes its former peers. It keeps listing those that

@@ -41,7 +41,7 @@ struct FleetThatCountsAcks final : node::Fleet {
   bool lacks_subscribed_members() const override { return false; }
   node::ViewStatus view() override { return {}; }
   bool announce_leave(bool) override { return true; }
-  bool relays_leaves() const override { return false; }
+  bool finish_leave() override { return true; }
   bool is_collecting() const override { return false; }
   bool force_leave(const std::string&, bool, const node::Done&) override { return false; }
   void fetch_incidents(node::ReportDone) override {}

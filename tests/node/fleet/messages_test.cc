@@ -40,9 +40,9 @@ TEST(FleetMessages, TruncatedRowIsAnError) {
 
 TEST(FleetMessages, MatchesItsSpecification) {
   EXPECT_EQ(
-      (test::missing_field_table<Contacts, Contact, BridgeSought, RelayedLeave, LeaveRelay,
-                                 RollCallPing, RollCallAck, RelayedFrame, FeedRow, DepartedRow,
-                                 MissingRow, CellInfo, CellSummary, PlacementRequest, Placement,
+      (test::missing_field_table<Contacts, Contact, BridgeSought, RollCallPing, RollCallAck,
+                                 RelayedFrame, FeedRow, DepartedRow, MissingRow, RelayedLeave,
+                                 LeaveRelay, CellInfo, CellSummary, PlacementRequest, Placement,
                                  NameConflict, BackboneState, CellQuery, CellQueryResult,
                                  CellKeyRequest, CellKeyResult, CellForceLeave, LocateRequest,
                                  IndirectRollCall, VoteRequest, MessagePart>()),

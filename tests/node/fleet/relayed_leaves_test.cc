@@ -206,6 +206,36 @@ class EndingCell : node::NodeCluster {
   std::vector<member::CallbackHandle> watches_;
 };
 
+TEST_F(WholeFleetTest, LeavesOutliveADirectoryThatCrashesAfterItsAck) {
+  ASSERT_TRUE(form("Aaabbbbb"));
+  run_for(1min);
+  for (std::size_t machine = 3; machine < size; ++machine)
+    begin_exit(machine, node::Exit::leave, [](const Error&) {});
+  run_for(5ms);
+  ASSERT_EQ(status_at(1, 7), MemberStatus::alive);
+  cut_power(0);
+  run_for(20s);
+  boot(0);
+  run_for(20s);
+  for (std::size_t machine = 3; machine < size; ++machine)
+    EXPECT_EQ(status_at(1, machine), MemberStatus::left) << machine;
+}
+
+TEST_F(WholeFleetTest, LeavesOutliveTheirZone) {
+  zones = "xxxyyyyy";
+  ASSERT_TRUE(form("Aaabbbcc"));
+  run_for(1min);
+  cut_power(0);
+  for (const std::size_t machine : {3, 4, 5})
+    begin_exit(machine, node::Exit::leave, [](const Error&) {});
+  run_for(5s);
+  for (const std::size_t machine : {6, 7}) cut_power(machine);
+  boot(0);
+  run_for(1min);
+  for (const std::size_t machine : {3, 4, 5})
+    EXPECT_EQ(status_at(1, machine), MemberStatus::left) << machine;
+}
+
 TEST_F(WholeFleetTest, TooManyRelayedLeavesDropTheOlderHalfForGood) {
   ASSERT_TRUE(form("Aabb"));
   run_for(1min);
