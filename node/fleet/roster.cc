@@ -265,6 +265,11 @@ void Roster::apply(Rows rows) {
   }
   for (const auto& [name, row] : before) report(row, MemberEventKind::reap);
   sort_directories();
+  // The contacts may precede a merge of the backbone. Without other cells, the agent seeks no vote.
+  const auto is_remote = [this](const auto& entry) { return address_of(entry.first).has_value(); };
+  if (!topology_.knows_other_cells() && topology_.backbone() == nullptr &&
+      !topology_.ranked_bridges().empty() && std::ranges::any_of(rows_, is_remote))
+    topology_.request_contacts(topology_.bridges().front());
 }
 
 void Roster::report(const std::string& encoded_row, MemberEventKind change) {
