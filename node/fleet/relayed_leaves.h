@@ -6,8 +6,8 @@
 //   member ─► its bridges ─► an agent of another cell ─► its bridges ─► their feeds
 //      └──────────────────────────►┘
 //
-// A new bridge copies them from its predecessors, and an agent that leaves passes them on. Whoever
-// sees the member return revokes its leave on the same path. Control thread only.
+// A new bridge copies them from its predecessors, and an agent that leaves passes them on. An agent
+// that sees the member return revokes its leave on the same path. Control thread only.
 #pragma once
 
 #include "node/fleet/calls.h"
