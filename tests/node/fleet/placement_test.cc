@@ -193,7 +193,10 @@ TEST(StrandedMembers, CarryNoQueryIntoTheirNewCellAndRunNoneTwice) {
     };
     fleet.exit(1);
     for (int step = 0; step < 60; ++step) {
-      if (step == 10) fleet.begin_exit(2, sim::Exit::leave, [](const Error&) {});
+      if (step == 10) {  // the queries are still being gossiped when the members move
+        ASSERT_TRUE(fleet.within(1s, [&] { return fleet.received[3].count("cell") == 10; }));
+        fleet.begin_exit(2, sim::Exit::leave, [](const Error&) {});
+      }
       for (const std::size_t machine : {0, 3, 5})
         ask(machine, member::format_text("fleet {} {}", machine, step), node::Scope::fleet);
       if (step < 10) ask(4, "cell", node::Scope::cell);
