@@ -6,7 +6,6 @@ import time
 from answers import acks_and_responses, expect_responses
 from event_load import Connection, request
 from harness import BOTH_WAYS, EACH_KIND, OTHER, Failure, check, expect, expect_equal, new_key
-from rpc import Rpc
 
 SETTINGS = {
     "plain": {},
@@ -205,11 +204,11 @@ def events_are_delivered_once(stage, sender, receiver):
 def coalesced_events_deliver_only_the_last(stage, sender, receiver):
     """Of several coalescable events with the same name, only the last is delivered."""
     one, two = stage.pair(sender, receiver)
-    client = Rpc(one.rpc)  # starting a client for each event could outlast the receiver's coalescing period
-    for number in range(6):
-        client.ask("event", {"Name": "restart", "Payload": str(number), "Coalesce": True})
-    client.close()
-    expect_equal(client.errors, [], "RPC errors from sending events")
+    client = Connection(stage, one)
+    # One write, because a stall between two requests could outlast the receiver's coalescing period.
+    events = [{"Name": "restart", "Payload": str(number), "Coalesce": True} for number in range(6)]
+    client.socket.sendall(b"".join(request("event", event) for event in events))
+    expect_equal({client.value()["Error"] for _ in events}, {""}, "the errors of the events")
     for agent in (one, two):
         stage.wait(
             f"{agent.name} receives the last event",
