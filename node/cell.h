@@ -43,9 +43,10 @@ class Cell final : private Fleet {
   }
   ViewStatus view() override;
   bool force_leave(const std::string& name, bool prune, const Done& done) override;
-  member::QueryTicket send_query(const member::QueryParams& params,
+  member::QueryTicket send_query(const member::QueryParams& params, Scope scope,
                                  member::QueryCallbacks callbacks, Done asked) override {
-    return fleet.requests.send_query(params, std::move(callbacks), std::move(asked));
+    return fleet.requests.send_query(params, std::move(callbacks), std::move(asked),
+                                     scope == Scope::cell);
   }
   void fetch_incidents(ReportDone done) override { incidents_.fetch(std::move(done)); }
   void forget_query(member::QueryTicket ticket) override { fleet.requests.forget(ticket); }

@@ -548,8 +548,8 @@ member::QueryTicket Node::send_query(member::QueryParams params, Scope scope,
     asked(error);
     return 0;
   }
-  if (scope == Scope::fleet && fleet_ != nullptr)
-    return fleet_->send_query(params, std::move(callbacks), std::move(asked));
+  if (fleet_ != nullptr)
+    return fleet_->send_query(params, scope, std::move(callbacks), std::move(asked));
   return member_.queries().send_query(std::move(params), std::move(callbacks), std::move(asked));
 }
 

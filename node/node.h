@@ -61,7 +61,7 @@ class Fleet {
 
   // Returns false, and does not call `done`, if the caller must remove the member from this cell.
   virtual bool force_leave(const std::string& name, bool prune, const Done& done) = 0;
-  virtual member::QueryTicket send_query(const member::QueryParams& params,
+  virtual member::QueryTicket send_query(const member::QueryParams& params, Scope scope,
                                          member::QueryCallbacks callbacks, Done asked) = 0;
   virtual void fetch_incidents(ReportDone done) = 0;
   virtual void forget_query(member::QueryTicket ticket) = 0;

@@ -188,7 +188,8 @@ void Requests::finish_step(Id id) {
 }
 
 member::QueryTicket Requests::send_query(member::QueryParams params,
-                                         member::QueryCallbacks callbacks, Done asked) {
+                                         member::QueryCallbacks callbacks, Done asked,
+                                         bool is_cell_only) {
   const Id id = ++last_id_;
   // A restored virtual machine repeats its random numbers, and a member that has just entered its
   // cell runs each id only once.
@@ -210,7 +211,8 @@ member::QueryTicket Requests::send_query(member::QueryParams params,
     const auto row = topology_.cell().mirror().find(name);
     return row && member::is_live_status(row->status);
   };
-  const bool crosses = params.nodes.empty() || !std::ranges::all_of(params.nodes, is_local);
+  const bool crosses =
+      !is_cell_only && (params.nodes.empty() || !std::ranges::all_of(params.nodes, is_local));
   // The local engine validates the query before other cells receive it.
   const auto start = [=, this](const member::QueryParams& sent,
                                std::optional<CellList::Result> cells) {

@@ -28,9 +28,10 @@ class Requests {
         rng_(topology.options().seed + 3) {}
 
   // As in member::QueryManager, except that a callback must not call forget(). A query that is
-  // forgotten before `asked` may not be sent, and `asked` may not be called.
+  // forgotten before `asked` may not be sent, and `asked` may not be called. If this member moves
+  // during the query, its former cell is incomplete.
   member::QueryTicket send_query(member::QueryParams params, member::QueryCallbacks callbacks,
-                                 Done asked);
+                                 Done asked, bool is_cell_only = false);
   void forget(member::QueryTicket ticket);
   // As in member::KeyManager, which omits failed members. Likewise, this omits failed cells.
   void request_keys(const CellKeyRequest& request, member::KeyManager::Done done);

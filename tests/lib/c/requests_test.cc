@@ -29,8 +29,8 @@ TEST_F(Cluster, FilteredQueryReachesTheMatchingMembers) {
 }
 
 struct FleetThatCountsAcks final : node::Fleet {
-  member::QueryTicket send_query(const member::QueryParams&, member::QueryCallbacks callbacks,
-                                 node::Done) override {
+  member::QueryTicket send_query(const member::QueryParams&, node::Scope,
+                                 member::QueryCallbacks callbacks, node::Done) override {
     callbacks.on_counted_acks("east", 507);
     callbacks.on_done();
     return 1;

@@ -214,6 +214,33 @@ TEST(StrandedMembers, CarryNoQueryIntoTheirNewCellAndRunNoneTwice) {
   }
 }
 
+TEST(StrandedMembers, ReportAQueryOfTheirCellThatTheirMoveMayHaveCutShort) {
+  StrandedFleet fleet(0, true);
+  ASSERT_TRUE(fleet.all_ready());
+  fleet.exit(1);
+  fleet.begin_exit(2, sim::Exit::leave, [](const Error&) {});
+  std::set<std::string> incomplete;
+  std::size_t sent = 0;
+  for (; fleet.cell_of(4) == "z-1"; ++sent) {
+    ASSERT_LT(sent, 500u);
+    const std::string name = std::to_string(sent);
+    fleet.host(4)->node.send_query({.name = name, .timeout = 1s}, node::Scope::cell,
+                                   {.on_incomplete =
+                                        [&, name](std::string_view cell, std::string_view) {
+                                          if (cell == "z-1") incomplete.insert(name);
+                                        }},
+                                   [](const Error&) {});
+    fleet.host(4)->member().commands().flush();
+    fleet.run_for(20ms);
+  }
+  fleet.run_for(10s);
+  EXPECT_FALSE(incomplete.empty());
+  for (std::size_t query = 0; query < sent; ++query) {
+    const std::string name = std::to_string(query);
+    EXPECT_TRUE(fleet.received[3].contains(name) || incomplete.contains(name)) << name;
+  }
+}
+
 TEST(StrandedMembers, StayInACellThatTheOperatorHasNamed) {
   StrandedFleet fleet(0, false);
   for (const std::size_t agent : {1, 2}) fleet.exit(agent);
