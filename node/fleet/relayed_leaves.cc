@@ -118,11 +118,12 @@ void RelayedLeaves::merge(const RelayedLeave& leave, Path path) {
   const Instant at = context_.host.now() - std::chrono::milliseconds(leave.age_ms);
   if (at <= horizon_) return;
   const Key key(leave.process, leave.name);
-  Entry& kept = entries_[key];
-  if (leave.version < kept.version) return;
-  // A copy may have overtaken the call that asks this agent to pass it on.
-  if (leave.version == kept.version && path == Path::copy) return;
-  kept = {leave.version, leave.returned, at};
+  if (const auto kept = entries_.find(key); kept != entries_.end()) {
+    if (leave.version < kept->second.version) return;
+    // A copy may have overtaken the call that asks this agent to pass it on.
+    if (leave.version == kept->second.version && path == Path::copy) return;
+  }
+  entries_[key] = {leave.version, leave.returned, at};
   unsent_[leaves_at_ && path != Path::origin ? Path::from_member : path].insert(key);
   flush_.after(batch_delay);
   inform_.after(call_timeout);
@@ -137,7 +138,9 @@ void RelayedLeaves::flush() {
     call_keepers(batch, [this](bool acked) {
       if (acked || !topology_.knows_other_cells()) return;
       context_.log.routine("leave relay")
-          .info("fleet: No other cell has acked a leave, so they may report it as a failure");
+          .info(
+              "fleet: No other cell keeps a leave; a directory that has missed it will report a "
+              "failure");
     });
   };
   for (const auto& [path, keys] : std::exchange(unsent_, {})) {

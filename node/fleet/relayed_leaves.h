@@ -43,9 +43,11 @@ class RelayedLeaves {
 
   // Returns true if the member, or its host, has left since it was last listed as live.
   bool has(const MissingRow& row) const;
-  bool empty() const { return entries_.empty(); }
-  // Returns false until a member of the backbone has the leaves of its cell's other bridges.
+  bool empty() const { return entries_.empty(); }  // neither a leave nor a revocation
+  // Returns false until a member of the backbone has the leaves of its cell's other bridges. The
+  // first call with the cell's member table requests them.
   bool is_loaded();
+  // Passes every leave and revocation to `send`, in batches, before it returns.
   void send_all(const Send& send) const;
 
  private:

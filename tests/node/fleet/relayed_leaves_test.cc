@@ -11,7 +11,7 @@ namespace starling::fleet {
 namespace {
 
 // Three zones of three cells. In each zone, the first cell has a directory and the second one a
-// subscriber. The last cell of the last zone ends.
+// subscriber. The last cell of the last zone ends. Two of its members are never bridges.
 class EndingCell : node::NodeCluster {
  public:
   static constexpr std::size_t zone_size = 11, machines = 3 * zone_size + 3,
@@ -85,6 +85,8 @@ class EndingCell : node::NodeCluster {
                                                             : "3"),
                   .directory = place == 0};
     if (place == 3) setup.cell->subscriptions = {"svc.web"};
+    if (machine == machines - 2 || machine == machines - 3)
+      setup.options.tags[bridge_tag] = bridge_never;
     if (has_disks_) setup.disk = &disk(machine);
     for (const std::size_t seed : directories) setup.options.retry_join.push_back(name_of(seed));
     for (const std::size_t seed : {last_zone + 3, first_victim, machines - 1})
@@ -245,7 +247,7 @@ TEST_F(WholeFleetTest, TooManyRelayedLeavesDropTheOlderHalfForGood) {
                     static_cast<std::uint16_t>(port)};
   };
   const auto receive = [&](std::uint64_t name, std::uint32_t age_ms) {
-    const LeaveRelay relay{.leaves = {{process(age_ms / 1000), name, 1, false, age_ms}}};
+    const LeaveRelay relay{.leaves = {{process(age_ms / 1000), name, name % 2, false, age_ms}}};
     ASSERT_TRUE(leaves.receive(as_bytes(encode_fields(relay))));
   };
   const auto has = [&](std::size_t age_s) {
