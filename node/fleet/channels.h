@@ -57,6 +57,7 @@ enum class ChannelKind : std::uint32_t {
   decliners = 35,
   departed_peers = 36,
   leave_relay = 37,
+  leave_keeper = 38,
 };
 
 class Channels;

@@ -31,6 +31,10 @@ RelayedLeaves::RelayedLeaves(Topology& topology, Channels& channels, Send on_new
       server_(channels,
               {.kind = ChannelKind::leave_relay,
                .handler = [this](Bytes request, const auto& reply) { serve(request, *reply); }}),
+      keeper_server_(channels, {.kind = ChannelKind::leave_keeper,
+                                .available = [this] { return topology_.cell().stays(); },
+                                .handler = [this](Bytes request,
+                                                  const auto& reply) { serve(request, *reply); }}),
       flush_(context_, [this] { flush(); }),
       inform_(context_, [this] { inform_bridges(); }),
       expire_(context_, [this] { expire(); }),
@@ -103,12 +107,9 @@ bool RelayedLeaves::receive(Bytes message) {
   return true;
 }
 
-// An agent that leaves could pass the leaves back to a caller that does not take them again.
 void RelayedLeaves::serve(Bytes request, Reply& reply) {
   const auto relay = read_message<LeaveRelay>(request);
   if (!relay) return reply.finish("invalid request");
-  if (relay->path == Path::from_other_cell && !topology_.cell().stays())
-    return reply.finish("leaving");
   if (relay->leaves.empty()) send_all([&](const std::string& batch) { reply.send(batch); });
   for (const RelayedLeave& leave : relay->leaves) merge(leave, relay->path);
   reply.finish();
@@ -171,7 +172,7 @@ void RelayedLeaves::send_all(const Send& send) const {
   encode(std::views::keys(entries_) | std::ranges::to<std::set>(), Path::copy, send);
 }
 
-void RelayedLeaves::call(std::vector<Endpoint> servers, std::string request,
+void RelayedLeaves::call(ChannelKind kind, std::vector<Endpoint> servers, std::string request,
                          std::function<void(bool)> done) {
   const auto entry = std::make_shared<std::list<Call>::iterator>();
   const auto end = [=, this](std::string_view error) {
@@ -179,7 +180,7 @@ void RelayedLeaves::call(std::vector<Endpoint> servers, std::string request,
     done(error.empty());
   };
   *entry = calls_.emplace(calls_.end(), channels_,
-                          Call::Options{.kind = ChannelKind::leave_relay,
+                          Call::Options{.kind = kind,
                                         .servers = std::move(servers),
                                         .request = std::move(request),
                                         .failover = true,
@@ -195,7 +196,7 @@ void RelayedLeaves::call_keepers(const std::string& request,
                                  const std::function<void(bool)>& done) {
   const auto first = std::make_shared<std::optional<bool>>();
   for (std::vector<Endpoint>& servers : keepers()) {
-    call(std::move(servers), request, [=](bool acked) {
+    call(ChannelKind::leave_keeper, std::move(servers), request, [=](bool acked) {
       if (const auto other = std::exchange(*first, acked)) done(acked || *other);
     });
   }
@@ -242,7 +243,7 @@ bool RelayedLeaves::is_loaded() {
   peers.erase(topology_.options().advertise);
   copies_ = peers.size();
   for (const Endpoint& peer : peers) {
-    call({peer}, encode_fields(LeaveRelay{}), [this](bool) {
+    call(ChannelKind::leave_relay, {peer}, encode_fields(LeaveRelay{}), [this](bool) {
       --*copies_;
       revoke_returned();
     });
@@ -271,7 +272,7 @@ void RelayedLeaves::revoke_returned() {
 
 void RelayedLeaves::send_to_bridge(const Endpoint& bridge, const std::string& batch) {
   if (bridge == topology_.options().advertise) return;
-  call({bridge}, batch, [this, bridge](bool acked) {
+  call(ChannelKind::leave_relay, {bridge}, batch, [this, bridge](bool acked) {
     if (!acked) informed_.erase(bridge);
   });
 }

@@ -65,7 +65,8 @@ class RelayedLeaves {
   void revoke(const Key& key, Duration age_min);
   void flush();
   void encode(const std::set<Key>& keys, Path path, const Send& send) const;
-  void call(std::vector<Endpoint> servers, std::string request, std::function<void(bool)> done);
+  void call(ChannelKind kind, std::vector<Endpoint> servers, std::string request,
+            std::function<void(bool)> done);
   // Calls a keeper in this zone, which a partition most likely spares, and one in another, which
   // outlives it. `done` receives whether either has acked.
   void call_keepers(const std::string& request, const std::function<void(bool)>& done);
@@ -90,6 +91,9 @@ class RelayedLeaves {
   std::set<Endpoint> informed_;        // the bridges that have been sent all entries
   bool has_own_ = false, has_asked_keeper_ = false;
   CallServer server_;
+  // An agent that leaves could pass the leaves back to a caller that does not take them again. It
+  // refuses the channel, because the caller drops its other attempts for the first that accepts.
+  CallServer keeper_server_;
   member::Timer flush_, inform_, expire_;
   member::CallbackHandle rows_, roles_, backbone_;
 };

@@ -238,6 +238,34 @@ TEST_F(WholeFleetTest, LeavesOutliveTheirZone) {
     EXPECT_EQ(status_at(1, machine), MemberStatus::left) << machine;
 }
 
+struct ShrinkingFleetTest : WholeFleetTest {
+  ShrinkingFleetTest()
+      : WholeFleetTest({.nodes = 33,
+                        .backbones = true,
+                        .compress = false,
+                        .log_store_bytes = 256u << 10,
+                        .stats_interval = {},
+                        .checked = false}) {}
+};
+
+TEST_F(ShrinkingFleetTest, LeavesReachTheOnlyCellThatStaysOnASlowNetwork) {
+  zones = "xxxyyyzzzyyyzzzyyyzzzyyyzzzyyyzzz";
+  adjust = [](std::size_t machine, node::NodeSetup& setup) {
+    if (machine != 1) setup.cell->subscriptions.clear();
+  };
+  ASSERT_TRUE(form("Aaabbbcccdddeeefffggghhhiiijjjkkk"));
+  run_for(30s);
+  cut_power(0);
+  world.links().add_rule(++rules, {.delay = [](sim::NodeId, sim::NodeId) { return 100ms; }});
+  for (std::size_t machine = 3; machine < cells.size(); ++machine)
+    begin_exit(machine, node::Exit::leave, [](const Error&) {});
+  run_for(10s);
+  boot(0);
+  run_for(30s);
+  for (std::size_t machine = 3; machine < cells.size(); ++machine)
+    EXPECT_EQ(status_at(1, machine), MemberStatus::left) << machine;
+}
+
 TEST_F(WholeFleetTest, TooManyRelayedLeavesDropTheOlderHalfForGood) {
   ASSERT_TRUE(form("Aabb"));
   run_for(1min);
