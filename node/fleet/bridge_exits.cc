@@ -12,6 +12,12 @@ constexpr unsigned exit_dials_max = 8;
 constexpr Duration bridge_suspicion_time = std::chrono::minutes(3);
 constexpr Duration exit_burst_pause = std::chrono::seconds(10);
 
+bool was_accepted(const events::Done& done) {
+  if (done.result == CommandResult::refused)
+    return done.number == ECONNRESET || done.number == EPIPE;
+  return done.result == CommandResult::peer_error || done.result == CommandResult::bad_response;
+}
+
 }  // namespace
 
 BridgeExits::BridgeExits(Topology& topology, std::function<void()> on_result)
@@ -65,6 +71,24 @@ bool BridgeExits::refuses(const std::string& name) {
                              on_result_();
                            });
   return false;
+}
+
+void BridgeExits::dial_serf_members(const std::vector<Endpoint>& members,
+                                    std::function<void(bool)> done) {
+  member::Member* const backbone = topology_.backbone();
+  if (backbone == nullptr || !backbone->engine().options().swim.streams) return;
+  const auto open = std::make_shared<std::size_t>(members.size());
+  const auto on_result = [open, done = std::move(done)](const events::Done& result) {
+    if (*open == 0) return;
+    if (was_accepted(result)) {
+      *open = 0;
+      return done(true);
+    }
+    const bool is_silent =
+        result.result == CommandResult::refused || result.result == CommandResult::timed_out;
+    if (is_silent && --*open == 0) done(false);
+  };
+  for (const Endpoint& at : members) backbone->commands().send(commands::Join{.at = at}, on_result);
 }
 
 }  // namespace starling::fleet

@@ -21,6 +21,10 @@ class BridgeExits final : member::Service {
   bool has_exited(const std::string& name, Instant since);
   // Like has_exited(), but also true behind a firewall that rejects connections.
   bool refuses(const std::string& name);
+  // Dials the gossip addresses of Serf members, which ignore roll calls. One that runs accepts the
+  // connection, and then rejects the backbone's label. `done` receives whether any has accepted. It
+  // is called at most once, and not if a dial could not be made.
+  void dial_serf_members(const std::vector<Endpoint>& members, std::function<void(bool)> done);
 
  private:
   enum class Evidence : std::uint8_t { unsuspected, dialed, exited };

@@ -45,6 +45,10 @@ constexpr std::size_t cell_rows_bytes_max = 64u << 20;
 constexpr std::size_t held_rows_max = 256;
 // In the roll calls of all cells that are larger than a sample.
 constexpr std::size_t called_members_max = 8192;
+// A roll call likewise needs an eighth of a large cell.
+constexpr std::size_t dialed_serf_members_max = 8;
+// Each dial makes a Serf member log an error.
+constexpr Duration serf_dial_interval = std::chrono::seconds(15);
 // The concurrent calls per cell. Each waits for a broadcast, and further ones wait for it.
 constexpr std::size_t forced_leaves_max = 64;
 // Per feed_retry_delay.
@@ -191,7 +195,9 @@ View::View(Topology& topology, Channels& channels, Roster& roster, RollCalls& ro
   const auto judge = [this](Bytes cell, const std::shared_ptr<Reply>& reply) {
     const auto feed = feeds_.find(as_text(cell));
     if (feed == feeds_.end()) return reply->finish(cell_unknown);
-    const bool responds = feed->second.state <= CellState::silent || !feed->second.present.empty();
+    const bool responds = feed->second.state <= CellState::silent ||
+                          !feed->second.present.empty() ||
+                          feed->second.serf == SerfMembers::running;
     const bool failed = feed->second.state >= CellState::failed && !responds;
     if (!failed) reply->send(responds ? cell_responds : "retained");
     reply->finish(failed && !feed->second.loaded ? cell_unknown : "");
@@ -688,6 +694,7 @@ void View::connect_feeds() {
   for (auto entry = feeds_.begin(); entry != feeds_.end();) {
     Feed& feed = entry->second;
     feed.cell = entry->first;
+    dial_serf_members(feed);
     std::vector<Endpoint> servers = directory ? feed.live_bridges() : roster_.directories();
     if (!directory || !servers.empty()) {
       feed.state = CellState::live;
@@ -947,6 +954,37 @@ void View::call_survivors(Feed& feed, std::size_t orphans_max) {
                         .enough = feed.present.empty() ? 1 + called / 32 : called + 1,
                         .interval = feed.present.empty() ? RollCall::slow_interval : feed.interval,
                         .done = done});
+}
+
+// Serf members never become bridges, so only a dial shows whether they have outlived the agents.
+void View::dial_serf_members(Feed& feed) {
+  const Instant now = context_.host.now();
+  if (feed.state < CellState::silent || feed.state > CellState::failed) {
+    feed.serf = SerfMembers::unknown;
+    feed.dial_at = {};
+  }
+  if (feed.state != CellState::retained && feed.serf != SerfMembers::running) return;
+  if (now < feed.dial_at) return;
+  feed.dial_at = now + serf_dial_interval;
+  std::vector<Endpoint> members;
+  for (const std::uint32_t index : feed.failed) {
+    const member::MemberView row = row_at(index);
+    if (is_serf_member(row) && !sources_[index].asks_fleet) members.push_back(row.endpoint);
+  }
+  if (members.empty()) return void(feed.serf = SerfMembers::unknown);
+  const auto done = [this, cell = std::string(feed.cell), began = feed.dial_at](bool runs) {
+    const auto found = feeds_.find(cell);
+    if (found == feeds_.end() || found->second.dial_at < began) return;
+    found->second.serf = runs ? SerfMembers::running : SerfMembers::silent;
+    connect_.after({});
+    if (!runs) return;
+    context_.log.refused("serf cell")
+        .warn("fleet: Serf members run without a bridge: cell={}; start an agent in that cell",
+              cell);
+  };
+  const std::size_t stride = (members.size() - 1) / dialed_serf_members_max + 1;
+  exits_->dial_serf_members(members | std::views::stride(stride) | std::ranges::to<std::vector>(),
+                            done);
 }
 
 // A directory that has started since a cell fell silent takes its rows from another directory. The
@@ -1277,6 +1315,8 @@ View::CellState View::next_state(const Feed& feed) const {
     return feed.rows.size() > feed.failed.size() ? left : removed;  // see reap_time()
   if (has_left || feed.state == left) return left;
   if (feed.state == silent) return retained;
+  if (feed.serf == SerfMembers::silent && feed.loss == Loss::by_majority) return failed;
+  if (feed.serf == SerfMembers::running && elapsed({}) < minority_time) return feed.state;
   const bool releases =
       elapsed(minority_at_) >= recovery_time || elapsed(alone_at_) >= minority_time;
   return feed.weight == 0 || feed.loss == Loss::by_exit || releases ? failed : feed.state;

@@ -131,6 +131,8 @@ class View {
   };
   // The evidence that a cell is not merely cut off.
   enum class Loss : std::uint8_t { unconfirmed, by_majority, by_exit };
+  // What the last dials have shown about the Serf members of a cell without bridges.
+  enum class SerfMembers : std::uint8_t { unknown, running, silent };
   struct Bridge {
     Endpoint gossip;
     bool live = false;
@@ -170,7 +172,9 @@ class View {
     CellState state = CellState::live;
     bool is_forgotten = false;      // its last bridge was an inherited row, and has not left
     Loss loss = Loss::unconfirmed;  // unless it is live
-    Instant state_at{};             // its last change, or the start of the last roll call
+    SerfMembers serf = SerfMembers::unknown;
+    Instant dial_at{};   // see dial_serf_members()
+    Instant state_at{};  // its last change, or the start of the last roll call
     std::unique_ptr<RollCall> roll_call;
     std::unique_ptr<Call> copy;     // see copy_rows()
     std::vector<Endpoint> present;  // at the last roll call; in a live cell, they replace bridges
@@ -263,6 +267,7 @@ class View {
   void call_roll(Feed& feed, std::size_t called_max);
   // Calls Feed::present, and a sample of at most `orphans_max` orphans.
   void call_survivors(Feed& feed, std::size_t orphans_max);
+  void dial_serf_members(Feed& feed);
   void copy_rows(Feed& feed);
   void copy_departed();
   void copy_departed_peers();

@@ -237,6 +237,52 @@ TEST_F(WholeFleetTest, BridgeThatWasReapedIsNotDrawnBackIn) {
   EXPECT_EQ(status_at(0, 3), MemberStatus::none);
 }
 
+// The last two machines are Serf members of the cell b.
+struct SerfCellTest : WholeFleetTest {
+  SerfCellTest() : WholeFleetTest(1, 1, 6) {}
+  void SetUp() override {
+    serf_cell = 'b';
+    detect = "1s";
+    adjust = [](std::size_t machine, node::NodeSetup& setup) {
+      if (machine < 6) return;
+      setup.cell.reset();
+      setup.options.detect = {};
+      setup.options.retry_join = {sim::name_of(sim::node_id(5))};
+    };
+    ASSERT_TRUE(form("Aaaaabbb"));
+    ASSERT_EQ(status_at(1, 7), MemberStatus::alive);
+  }
+  bool is_query_complete() {
+    bool is_complete = true;
+    host(1)->node.send_query({.name = "any", .timeout = 1s}, node::Scope::fleet,
+                             {.on_incomplete = [&](auto, auto) { is_complete = false; }},
+                             [](const Error&) {});
+    run_for(10s);
+    return is_complete;
+  }
+};
+
+TEST_F(SerfCellTest, IsReleasedOnceItsSerfMembersIgnoreADial) {
+  for (const std::size_t machine : {5, 6, 7}) cut_power(machine);
+  run_for(15s);
+  EXPECT_EQ(status_at(1, 7), MemberStatus::failed);
+  EXPECT_FALSE(retains(1, 7));
+  EXPECT_TRUE(is_query_complete());
+}
+
+TEST_F(SerfCellTest, IsRetainedAndIncompleteWhileSerfMembersRunWithoutABridge) {
+  for (const std::size_t machine : {5, 6}) cut_power(machine);
+  run_for(View::minority_time - 1min);
+  EXPECT_TRUE(retains(1, 7));
+  EXPECT_FALSE(is_query_complete());
+  run_for(2min);
+  EXPECT_FALSE(retains(1, 7));
+  EXPECT_FALSE(is_query_complete());
+  crash(7);
+  run_for(30s);
+  EXPECT_TRUE(is_query_complete());
+}
+
 TEST_F(WholeFleetTest, MemberWithoutCellsLeavesWhileAllBridgesAreDown) {
   serf_cell = 'b';
   adjust = [](std::size_t machine, node::NodeSetup& setup) {
