@@ -224,12 +224,14 @@ std::optional<RpcClient> connect(const RpcFlags& rpc, Console& console) {
   return std::nullopt;
 }
 
-std::expected<bool, std::string> is_known(RpcClient& client, const std::string& name) {
+std::expected<bool, std::string> is_known(RpcClient& client, const std::string& name,
+                                          bool cell_only) {
   bool known = false;
   MembersFilteredRequest request{.name = re2::RE2::QuoteMeta(name), .status = "", .tags = {}};
+  request.cell_only = cell_only;
   const auto compare = [&](const MemberInfo& member) { known = known || member.name == name; };
   const auto done = client.members_filtered(request, compare);
-  if (done && known) return true;
+  if (done && (known || cell_only)) return known;
   // A member of the agent's own cell is known without a directory.
   request.cell_only = done ? !own_cell(client).empty() : done.error().code == ErrorCode::not_ready;
   if (request.cell_only && client.members_filtered(request, compare) && known) return true;

@@ -168,8 +168,10 @@ Command trace_command();
 Command unhost_command();
 Command version_command();
 
-// Returns whether the agent knows a member with this name, or the RPC error.
-std::expected<bool, std::string> is_known(RpcClient& client, const std::string& name);
+// Returns whether the agent knows a member with this name, or the RPC error. With `cell_only`, it
+// must be in the agent's cell.
+std::expected<bool, std::string> is_known(RpcClient& client, const std::string& name,
+                                          bool cell_only = false);
 
 // Returns the agent's cell, or "" in a flat cluster or if the request fails.
 std::string own_cell(RpcClient& client);

@@ -147,10 +147,11 @@ int run_query(std::span<const std::string> arguments, Console& console) {
   }
   if (!console.as_serf) {
     for (const std::string& node : options.nodes) {
-      const auto known = is_known(*client, node);
+      const auto known = is_known(*client, node, options.cell_only);
       // A query needs no directory, so it is sent if none can confirm the name.
-      if (known && !*known)
-        return console.fail("Error sending query: unknown member " + go_quote(node));
+      if (!known || *known) continue;
+      return console.fail("Error sending query: unknown member " + go_quote(node) +
+                          (options.cell_only ? " in this agent's cell" : ""));
     }
   }
   if (const auto sent = client->query(request); !sent) {

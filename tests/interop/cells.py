@@ -55,6 +55,7 @@ def cells_share_queries_keys_and_the_kv_store(stage):
     client, names = ordinary(east)[0], sorted(agent.name for agent in fleet.agents)
     expect_responses(client, ["whoami"], names, names, "a query to all cells", by="serf")
     expect_responses(client, ["-scope=cell", "whoami"], names[1:6], names[1:6], "a query to one cell")
+    expect_error(client.cli("query", "-scope=cell", f"-node={names[0]}", "whoami"), "in this agent's cell")
     expect_responses(client, ["-tag=zone=west", "whoami"], names[6:], names[6:], "a query to one zone")
     old, fleet.key = fleet.key, new_key()
     for change in (f"-install={fleet.key}", f"-use={fleet.key}", f"-remove={old}"):
