@@ -457,7 +457,11 @@ void begin_relay(LogState& state, Instant now, SenderLog& log, std::uint8_t dept
     const int of_cells = depth >= cell_tree_depth ? depth - cell_tree_depth
                          : depth == 0             ? 0
                                                   : tree_leaf_depth;
-    assign(cells, static_cast<std::uint8_t>(of_cells), false);
+    // A bridge also receives each packet as a member, perhaps first. That must not end a stalled
+    // link, whose successor would lack its packets and never report the stall.
+    const auto is_stalled = [](const TreeLink& link) { return link.of_cells && link.attempts > 0; };
+    if (of_cells <= cells.depth || now < cells.until || !find_link(state, log, is_stalled))
+      assign(cells, static_cast<std::uint8_t>(of_cells), false);
   }
   if (std::min(members.depth, cells.depth) >= tree_leaf_depth && relay.links == 0) return;
   if (relay.tree_version != trees_version(state)) choose_children(state, now, log, first);

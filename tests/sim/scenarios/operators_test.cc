@@ -96,6 +96,10 @@ TEST(Operators, RestoredMachineRepeatsNoIdOfAFleetQuery) {
   EXPECT_TRUE(run_operators(59000357, sample_features(59000357)).ok());
 }
 
+TEST(Operators, BridgeReportsAStallAlthoughItReceivesLaterEventsAsAMemberFirst) {
+  EXPECT_TRUE(run_operators(67000468, sample_features(67000468)).ok());
+}
+
 TEST(Operators, LeaveBehindABlockedBackboneLosesNoWrite) {
   EXPECT_TRUE(run_operators(7200002, sample_features(7200002)).ok());
 }
