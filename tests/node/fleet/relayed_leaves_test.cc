@@ -275,7 +275,7 @@ TEST_F(WholeFleetTest, TooManyRelayedLeavesDropTheOlderHalfForGood) {
                     static_cast<std::uint16_t>(port)};
   };
   const auto receive = [&](std::uint64_t name, std::uint32_t age_ms) {
-    const LeaveRelay relay{.leaves = {{process(age_ms / 1000), name, name % 2, false, age_ms}}};
+    const LeaveRelay relay{.leaves = {{process(age_ms / 1000), name, 0, false, age_ms}}};
     ASSERT_TRUE(leaves.receive(as_bytes(encode_fields(relay))));
   };
   const auto has = [&](std::size_t age_s) {
