@@ -59,6 +59,7 @@ class Cell final : private Fleet {
   bool finish_leave() override;
   bool notify_directories(std::optional<fleet::LeaveAnnouncement>& notice, bool is_due);
   bool is_collecting() const override { return fleet.request_server.is_collecting(); }
+  void shut_down() override { fleet.channels.shut_down(); }
 
   // Receives the answer of a placement request, and whether a seed has responded.
   using Placed = std::function<void(const std::expected<fleet::Placement, std::string>&,

@@ -363,6 +363,7 @@ void Node::finish_events(const char* obstacle) {
             "fleet: Exiting during a request of another cell, which reports this cell as "
             "incomplete");
   }
+  if (fleet_ != nullptr) fleet_->shut_down();
   // The engine has a time limit of its own, unless a shard hangs.
   stop_timeout_.after(4 * options_.broadcast_timeout + std::chrono::seconds(1));
   member_.finish_events([this, obstacle](member::Handover handover) {

@@ -75,6 +75,8 @@ class Fleet {
   virtual bool finish_leave() = 0;
   // Returns true while the node collects its cell's replies for a member of another cell.
   virtual bool is_collecting() const = 0;
+  // Called once the node only hands over its events. Ends its calls and feeds.
+  virtual void shut_down() = 0;
 };
 
 class Node final : private member::Service {

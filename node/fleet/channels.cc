@@ -168,7 +168,8 @@ channel::Budget& Channels::budget(ChannelKind kind, bool accepted) {
 std::shared_ptr<Channel> Channels::add(ChannelKind kind,
                                        const channel::Connection::Options& options) {
   auto channel = std::make_shared<Channel>(*this, kind, options);
-  channels_[channel->key_] = channel;
+  channel->closed_ = is_shut_down_;
+  if (!is_shut_down_) channels_[channel->key_] = channel;
   schedule(*channel, channel->written_at_);
   return channel;
 }
@@ -181,9 +182,23 @@ std::shared_ptr<Channel> Channels::open(const Endpoint& to, ChannelKind kind,
              .service = {cell.empty() ? 0 : to_number(hash_name(cell)), std::to_underlying(kind)}});
 }
 
+void Channels::shut_down() {
+  flush_due();
+  is_shut_down_ = true;
+  due_.clear();
+  for (const auto& [key, entry] : std::exchange(channels_, {})) {
+    const std::shared_ptr<Channel> channel = entry.lock();
+    channel->closed_ = true;
+    if (channel->connection_.is_open())
+      resets_.push_back(
+          {channel->connection_.peer(), channel->route_, channel->connection_.reset()});
+  }
+  flush_due();
+}
+
 bool Channels::accept(const ReplyTo& from, const Route& route, const channel::Frame& frame) {
   const auto listener = listeners_.find(static_cast<ChannelKind>(frame.service.low));
-  if (!may_accept(from, frame) || listener == listeners_.end()) return false;
+  if (is_shut_down_ || !may_accept(from, frame) || listener == listeners_.end()) return false;
   if (frame.service.high != 0 && !serves_cell(NameHash{frame.service.high})) return false;
   if (channels_.size() >= channels_max) {
     cell_.context().log.refused("limit:fleet_channels").warn("fleet: Refused a channel");

@@ -129,6 +129,10 @@ class Channels {
   // Passes incoming channels of `kind` to `accept`, which refuses one by releasing it.
   void listen(ChannelKind kind, Accept accept) { listeners_[kind] = std::move(accept); }
 
+  // Call before the process exits. Resets all channels, so that their peers need no timeout, and
+  // ends all traffic. Their owners are not called again.
+  void shut_down();
+
   // Returns true to accept a channel that open() has addressed to the cell with this name.
   std::function<bool(NameHash)> serves_cell = [](NameHash) { return true; };
   // Returns the gossip addresses of agents that may serve as relays, preferably in all zones.
@@ -164,6 +168,7 @@ class Channels {
   std::set<std::pair<Instant, Key>> due_;  // one entry for each channel
   std::vector<Reset> resets_;              // of released channels
   std::optional<Endpoint> last_relay_;     // of the latest search that has found one
+  bool is_shut_down_ = false;
 };
 
 }  // namespace starling::fleet

@@ -43,6 +43,7 @@ struct FleetThatCountsAcks final : node::Fleet {
   bool announce_leave(bool) override { return true; }
   bool finish_leave() override { return true; }
   bool is_collecting() const override { return false; }
+  void shut_down() override {}
   bool force_leave(const std::string&, bool, const node::Done&) override { return false; }
   void fetch_incidents(node::ReportDone) override {}
   void forget_query(member::QueryTicket) override {}

@@ -237,6 +237,22 @@ TEST_F(WholeFleetTest, BridgeThatWasReapedIsNotDrawnBackIn) {
   EXPECT_EQ(status_at(0, 3), MemberStatus::none);
 }
 
+TEST_F(WholeFleetTest, RollingRestartStallsNoChannel) {
+  // The seed keeps running, because the calls to one that is down rightly warn.
+  adjust = [](std::size_t, node::NodeSetup& setup) { setup.options.retry_join = {"n007"}; };
+  ASSERT_TRUE(form("AabBbccc"));
+  for (const node::Exit how : {node::Exit::leave, node::Exit::stop}) {
+    for (std::size_t machine = 0; machine < 7; ++machine) {
+      ASSERT_EQ(exit(machine, how).text, "");
+      run_for(how == node::Exit::leave ? 10s : 3s);
+      boot(machine);
+      run_for(15s);
+      for (std::size_t peer = 0; peer < cells.size(); ++peer)
+        ASSERT_EQ(host(peer)->logged("transfer=channel"), 0u) << machine << " at " << peer;
+    }
+  }
+}
+
 // The last two machines are Serf members of the cell b.
 struct SerfCellTest : WholeFleetTest {
   SerfCellTest() : WholeFleetTest(1, 1, 6) {}
