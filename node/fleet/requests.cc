@@ -133,8 +133,8 @@ void Requests::find_survivors(Id id, const CellInfo& cell, Survivors found) {
 }
 
 // A roll call covers only a part of a large cell, and no Serf member. The other members have failed
-// if a directory has seen that, or if none of them has become a bridge and no directory knows of a
-// survivor. A query omits a cell of agents unless a directory suspects one.
+// if a directory has seen that, or if all could have become bridges, none has, and no directory
+// knows of a survivor. A query omits a cell of agents unless a directory suspects one.
 void Requests::omit_if_failed(Id id, const CellInfo& info) {
   ++open_.at(id).pending;
   const auto has_survivor = std::make_shared<bool>();
@@ -144,7 +144,8 @@ void Requests::omit_if_failed(Id id, const CellInfo& info) {
   };
   // Serf members never become bridges.
   const bool needs_directory = info.summary.serf || !roster_.directories().empty();
-  const auto end = [=, this, cell = info.name, abandoned = info.abandoned](std::string_view error) {
+  const bool abandoned = info.abandoned && !info.summary.serf && !info.summary.has_decliners;
+  const auto end = [=, this, cell = info.name](std::string_view error) {
     const bool unknown = error == cell_unknown || !needs_directory;
     if (*has_survivor || (needs_proof && !(error.empty() || (abandoned && unknown)))) {
       open_.at(id).on_failure(

@@ -299,6 +299,14 @@ TEST_F(SerfCellTest, IsRetainedAndIncompleteWhileSerfMembersRunWithoutABridge) {
   EXPECT_TRUE(is_query_complete());
 }
 
+TEST_F(SerfCellTest, StaysIncompleteOnceNoDirectoryKnowsItsMembers) {
+  cut_power(5);
+  run_for(30s);
+  boot(0);
+  run_for(Topology::succession_time + 1min);
+  EXPECT_FALSE(is_query_complete());
+}
+
 TEST_F(WholeFleetTest, MemberWithoutCellsLeavesWhileAllBridgesAreDown) {
   serf_cell = 'b';
   adjust = [](std::size_t machine, node::NodeSetup& setup) {

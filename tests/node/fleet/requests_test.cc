@@ -316,6 +316,9 @@ TEST_F(LargeCellTest, SurvivorsThatOnlyOneDirectoryKnowsBlockKeys) {
   for (const std::size_t directory : {0, 14}) restart_directory(directory);
   run_for(Topology::succession_time + 30s);
   EXPECT_EQ(install_key(), "1/4 cells reported failure");
+  for (const std::size_t directory : {0, 14, 28}) restart_directory(directory);
+  run_for(Topology::succession_time + 30s);
+  EXPECT_EQ(install_key(), "1/4 cells reported failure");  // none knows them now
 }
 
 struct EncryptedFleetTest : WholeFleetTest {
