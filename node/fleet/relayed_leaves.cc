@@ -140,7 +140,7 @@ void RelayedLeaves::flush() {
       if (acked || !topology_.knows_other_cells()) return;
       context_.log.routine("leave relay")
           .info(
-              "fleet: No other cell keeps a leave; a directory that has missed it will report a "
+              "fleet: No other cell has acked a leave; a directory that has missed it may report a "
               "failure");
     });
   };
