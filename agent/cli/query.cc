@@ -145,19 +145,22 @@ int run_query(std::span<const std::string> arguments, Console& console) {
   if (options.format != "text" && options.format != "json") {
     return console.fail("Invalid format: " + options.format);
   }
+  // A query needs no directory. If none can confirm a name, only the member's ack does.
+  std::map<std::string, std::string> unconfirmed;  // with the lookup's error
   if (!console.as_serf) {
     for (const std::string& node : options.nodes) {
       const auto known = is_known(*client, node, options.cell_only);
-      // A query needs no directory, so it is sent if none can confirm the name.
+      if (!known) unconfirmed[node] = known.error();
       if (!known || *known) continue;
       return console.fail("Error sending query: unknown member " + go_quote(node) +
                           (options.cell_only ? " in this agent's cell" : ""));
     }
   }
+  request.want_acks |= !unconfirmed.empty();
   if (const auto sent = client->query(request); !sent) {
     return console.fail("Error sending query: " + sent.error());
   }
-  QueryTextPrinter text(console.out, request.want_acks);
+  QueryTextPrinter text(console.out, !options.no_ack);
   QueryResults results;
   const bool json = options.format == "json";
   if (!json) text.start(request.name);
@@ -178,6 +181,8 @@ int run_query(std::span<const std::string> arguments, Console& console) {
     // A Serf agent closes the query's Go channels before it sends "done". In between, it may read
     // hundreds of zero values from them and send those as acks and responses without a sender.
     if (reply->from.empty()) continue;
+    if (reply->type == "ack" || reply->type == "response") unconfirmed.erase(reply->from);
+    if (options.no_ack && reply->type == "ack") continue;
     if (reply->type == "incomplete") {
       incomplete = true;
       console.err << "Incomplete results from cell '" << printable(reply->from)
@@ -201,7 +206,9 @@ int run_query(std::span<const std::string> arguments, Console& console) {
   } else {
     text.finish();
   }
-  return incomplete ? 1 : 0;
+  for (const auto& [node, error] : unconfirmed)
+    console.err << "No ack from " << go_quote(node) << ", which may not exist: " << error << "\n";
+  return incomplete || !unconfirmed.empty() ? 1 : 0;
 }
 
 }  // namespace

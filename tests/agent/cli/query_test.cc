@@ -107,6 +107,26 @@ TEST(QueryCommand, StrictAndJsonReportLostConnection) {
   EXPECT_TRUE(json.err.starts_with("{\"error\":\"Lost connection to the agent: ")) << json.err;
 }
 
+TEST(QueryCommand, NameThatNoDirectoryConfirmsNeedsAnAck) {
+  for (const std::string node : {"a", "b"}) {
+    std::string bytes;
+    append(bytes, ResponseHeader{.error = "", .sequence = 1});
+    append(bytes, ResponseHeader{.error = "no directory", .sequence = 2});
+    append(bytes, ResponseHeader{.error = "", .sequence = 3});
+    for (const QueryRecord& record : {QueryRecord{"a", "", "ack"}, QueryRecord{"", "", "done"}}) {
+      append(bytes, ResponseHeader{.error = "", .sequence = 3});
+      append(bytes, record);
+    }
+    OneShotServer server(bytes, SIZE_MAX);
+    const Outcome outcome = run_command(
+        query_command(), {"-rpc-addr=" + server.address(), "-node=" + node, "-no-ack", "load"});
+    EXPECT_EQ(outcome.out, "Query 'load' dispatched\nTotal Responses: 0\n");
+    EXPECT_EQ(outcome.status, node == "b");
+    EXPECT_EQ(outcome.err,
+              node == "a" ? "" : "No ack from \"b\", which may not exist: no directory\n");
+  }
+}
+
 TEST(QueryCommand, RejectsUnknownFormatBeforeSendingQuery) {
   OneShotServer server(query_responses({}), SIZE_MAX);
   const Outcome outcome =
