@@ -57,7 +57,8 @@ struct LogRepair {
   SyncCookie cookie{};        // sent in the pending request
   Instant asked_at{}, due = Instant::min(), stuck_since = Instant::max();
   Instant previous_at{};
-  Instant age_valid_until{};  // the time to which LogRequest::since_ms refers
+  Instant search_until = Instant::min();  // set once the sender is known to have restarted
+  Instant age_valid_until{};              // the time to which LogRequest::since_ms refers
 };
 
 // Flow control reports to the log's sender. Used by reports.

@@ -29,6 +29,10 @@ constexpr Duration repair_patience = std::chrono::seconds(5);
 // or the sender is in another cell.
 constexpr Duration repair_tail_patience = std::chrono::seconds(60);
 constexpr std::uint32_t repair_round_attempts = 4, repair_gone_responses = 3;
+// A sender that has restarted is no evidence of an eviction, and some peers may have restarted too.
+// The search then takes this many responses, or this long. The sender's new events wait meanwhile.
+constexpr std::uint32_t restart_search_responses = 24;
+constexpr Duration restart_search_time = std::chrono::seconds(2);
 // Limit on the packet numbers that one request, or one search for a stored packet, examines. The
 // request then passes a narrow path.
 constexpr std::uint64_t repair_span = Path::small_bytes_max * 8;
@@ -59,6 +63,17 @@ void reset_attempts(LogRepair& repair) {
   repair.sender_lacks = false;
 }
 
+void note_sender_lacks(LogRepair& repair, Instant now, bool has_restarted) {
+  repair.sender_lacks = true;
+  if (has_restarted && repair.search_until == Instant::min())
+    repair.search_until = now + restart_search_time;
+}
+
+bool extends_search(const LogRepair& repair, Instant now) {
+  return now < repair.search_until && repair.gone_responses >= repair_gone_responses &&
+         repair.gone_responses < restart_search_responses;
+}
+
 // The members of a cell tend to restart together, so they cannot tell that packets are gone. A busy
 // log is exempt, because a slow cell must not burden the others. One round of requests follows
 // the cell's failure to supply the packets, and another one the claim that they are gone.
@@ -77,7 +92,9 @@ std::optional<Endpoint> choose_repair_peer(LogState& state, Instant now, SenderL
   LogRepair& repair = log.repair;
   if (repair.cookie_retry) return repair.asked;
   if (asks_other_cells(state, log)) return remote_source(state, repair.remote_attempts++);
-  const std::uint32_t turn = repair.attempts % repair_round_attempts;
+  // The third turn of a round goes to a random peer.
+  const std::uint32_t turn =
+      extends_search(repair, now) ? 2 : repair.attempts % repair_round_attempts;
   // A parent behind a queue knows what is on its way. Another peer would send it again.
   if (turn < 2 && log.parent.queued && log.complete == log.received_end &&
       now < log.parent.pushed_at + 2 * busy_repair_tail_delay)
@@ -97,7 +114,8 @@ std::optional<Endpoint> choose_repair_peer(LogState& state, Instant now, SenderL
 
 void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t end) {
   LogRepair& repair = log.repair;
-  const bool counts = !repair.cookie_retry && !asks_other_cells(state, log);
+  const bool counts =
+      !repair.cookie_retry && !asks_other_cells(state, log) && !extends_search(repair, now);
   const std::optional<Endpoint> peer = choose_repair_peer(state, now, log);
   if (repair.pending && repair.asked_sender && repair.attempts >= stalled_repair_attempts &&
       state.sender_endpoint(log))
@@ -138,7 +156,7 @@ void request_packets(LogState& state, Instant now, SenderLog& log, std::uint64_t
 // Returns the packet at which the log resumes if its first hole cannot be repaired.
 std::optional<std::uint64_t> give_up_until(LogState& state, Instant now, const SenderLog& log) {
   const LogRepair& repair = log.repair;
-  if (asks_other_cells(state, log)) return std::nullopt;
+  if (asks_other_cells(state, log) || extends_search(repair, now)) return std::nullopt;
   // After a power cut, each peer has another place in the log, but no packet. Resuming at each of
   // those places repeats the search, so that ends with the patience.
   const bool patient = now - repair.stuck_since < repair_patience;
@@ -210,7 +228,7 @@ Instant repair_log(LogState& state, Instant now, SenderLog& log) {
   const std::uint64_t end = now >= tail_due ? log.head.packet : log.received_end;
   if (log.complete >= end) {
     reset_attempts(repair);
-    repair.due = Instant::min();
+    repair.due = repair.search_until = Instant::min();
     repair.stuck_since = Instant::max();
     return log.complete < log.head.packet ? tail_due : Instant::max();
   }
@@ -237,6 +255,7 @@ void note_repair_progress(LogState& state, Instant now, SenderLog& log) {
   LogRepair& repair = log.repair;
   if (repair.stuck_since == Instant::max()) return;
   repair.stuck_since = now;
+  repair.search_until = Instant::min();
   repair.progressed = true;
   reset_attempts(repair);
   if (!repair.pending) await_packets(state, now, log);
@@ -322,8 +341,10 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
     }
     // A few contacts may all have restarted, while the cell's bridges are still searching.
     if (!repair.asked_sender && is_only_contact(state, repair.asked)) return void(repair.due = now);
-    repair.sender_lacks |= repair.asked_sender;
-    if (++repair.gone_responses <= repair_round_attempts + repair.remote_attempts) repair.due = now;
+    if (repair.asked_sender) note_sender_lacks(repair, now, !status.own);
+    if (++repair.gone_responses <= repair_round_attempts + repair.remote_attempts ||
+        (now < repair.search_until && repair.gone_responses <= restart_search_responses))
+      repair.due = now;
   } else if (status.own && status.head.packet == log.received_end) {
     log.head = status.head;  // another peer has claimed packets that do not exist
   } else if (status.own && status.head.packet < log.received_end) {
@@ -331,7 +352,7 @@ void apply_log_status(LogState& state, Instant now, SenderLog& log, const LogSta
     state.send(repair.asked,
                LogNotice{head_of(log, now), cookie_for(state.shard, repair.asked.address)});
   } else if (repair.asked_sender && !status.own && !repair.progressed) {
-    repair.sender_lacks = true;  // the sender has restarted
+    note_sender_lacks(repair, now, true);
   } else if (log.id.is_fleet() && !repair.progressed && repair.attempts >= repair_round_attempts) {
     // The peer has only the head, as do all members of a returning cell.
     if (repair.source == repair.asked) repair.source = {};

@@ -189,6 +189,31 @@ TEST(NodeLifecycle, EventWithoutASerfCopyDoesNotHideAGossipedOneAfterARestart) {
   EXPECT_TRUE(cluster.within(2min, [&] { return delivered; }));
 }
 
+TEST(NodeLifecycle, ReturningMemberFindsTheEventsThatRestartedPeersLack) {
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    NodeCluster cluster(seed);
+    for (std::size_t machine = 0; machine < cluster.size; ++machine) cluster.start(machine);
+    ASSERT_TRUE(cluster.all_ready());
+    cluster.run_for(5s);
+    cluster.exit(7, Exit::stop);
+    cluster.run_for(2s);
+    cluster.host(0)->member().commands().send(commands::UserEvent{.name = "missed"}, {});
+    for (std::size_t machine = 0; machine < 5; ++machine) {
+      cluster.run_for(2s);
+      cluster.exit(machine, Exit::stop);
+      cluster.start(machine);
+    }
+    cluster.run_for(2s);
+    int events = 0, gaps = 0;
+    cluster.start(7).event_hook = [&](const Event& each) {
+      events += !!each.as<events::User>();
+      gaps += !!each.as<events::Gap>();
+    };
+    cluster.run_for(20s);
+    EXPECT_EQ(std::pair(events, gaps), std::pair(1, 0)) << seed;
+  }
+}
+
 TEST(NodeLifecycle, NewMemberReceivesAQueryFromALaggingClock) {
   NodeCluster cluster;
   ASSERT_TRUE(cluster.start_all());
