@@ -337,8 +337,8 @@ void EventRouter::take(Instant, const events::Gap& gap) {
   if (gap.sender == events::Gap::any_sender) {
     parts_.log.refused("any-sender-gap")
         .warn(
-            "agent: User events of any sender may be missing, because logs were evicted too early; "
-            "raise sender_logs_max on the members that count logs_evicted");
+            "agent: User events of any sender may be missing; unless this member has just moved to "
+            "another cell, raise sender_logs_max on the members that count logs_evicted");
   } else {
     parts_.log.refused("event-gap")
         .warn("agent: Missed user events: sender={} count={}",
